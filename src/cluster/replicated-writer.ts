@@ -27,7 +27,7 @@ export interface FrameCounts {
 
 /** What a {@link ReplicatedWriter} works with. */
 export interface ReplicatedWriterOptions {
-  readonly log: NodeLog;
+  readonly log: Pick<NodeLog, "append" | "follow" | "end" | "close">;
   /** Identifies the log. */
   readonly logId: bigint;
   /** This node's own copy of what the log leads to. */
