@@ -9,6 +9,7 @@ import { type Texts, texts } from "./texts.ts";
 interface Node {
   readonly name: string;
   readonly state: "running" | "joining" | "leaving" | "gone";
+  readonly stores: boolean;
   readonly isReachable: boolean;
   readonly sessionsOf: readonly string[];
   readonly behind: number;
@@ -19,7 +20,7 @@ interface Node {
 
 interface Cluster {
   readonly node: string;
-  readonly obstacleCause: "dead" | "full" | "cutOff" | null;
+  readonly obstacleCause: "dead" | "full" | "cutOff" | "noData" | null;
   readonly leader: string | null;
   readonly nodes: readonly Node[];
   readonly refused: readonly {
@@ -132,7 +133,7 @@ function Whole({ cluster: { node, obstacleCause, leader, refused } }: { cluster:
 
 function Row({ node, onLeave }: { readonly node: Node; readonly onLeave: (() => void) | null }) {
   const words = texts();
-  const { name, state, isReachable, sessionsOf, behind, clients, version } = node;
+  const { name, state, stores, isReachable, sessionsOf, behind, clients, version } = node;
   const advice = adviceFor(node, words);
   return (
     <tr>
@@ -141,6 +142,7 @@ function Row({ node, onLeave }: { readonly node: Node; readonly onLeave: (() => 
       </th>
       <td>
         {words[state]}
+        {!stores && `, ${words.servesOnly}`}
         {state !== "gone" && !isReachable && `, ${words.noConnection}`}
         {advice.map((text) => (
           <div key={text}>{text}</div>
@@ -148,7 +150,7 @@ function Row({ node, onLeave }: { readonly node: Node; readonly onLeave: (() => 
       </td>
       <td class="whole">{version}</td>
       <td class="number">{short(clients)}</td>
-      <td class="number">{short(behind)}</td>
+      <td class="number">{stores && short(behind)}</td>
       <td class="whole">{sessionsOf.join(", ")}</td>
       {onLeave !== null && (
         <td>
@@ -205,7 +207,7 @@ function Join() {
               "cluster:",
               `  node: ${JSON.stringify(name)}`,
               `  nodes: ${JSON.stringify(joined.nodes)}`,
-              `  etcd: ${JSON.stringify(joined.etcd)}`,
+              ...(joined.etcd.length === 0 ? [] : [`  etcd: ${JSON.stringify(joined.etcd)}`]),
             ].join("\n")}
           </pre>
         </div>

@@ -79,6 +79,7 @@ function writeControl(tree: string, architecture: string): void {
     Maintainer: maintainer,
     "Installed-Size": sizes.reduce((sum, size) => sum + size, 0),
     Depends: "adduser, libatomic1, libc6 (>= 2.28), libgcc-s1, libstdc++6",
+    Suggests: "etcd-server",
     Provides: "mqtt-broker",
     Section: "net",
     Priority: "optional",

@@ -1,5 +1,5 @@
 import { pause, WorldError } from "../base/mod.ts";
-import type { ClusterState, Membership, NodeLog, Relay } from "../cluster/mod.ts";
+import { type ClusterState, type Membership, type NodeLog, type Relay, replicasIn } from "../cluster/mod.ts";
 import type { LevelStore } from "../store/mod.ts";
 import { CrashPauses } from "./crash-pauses.ts";
 import { patiently, unlessStopped, type Waiting } from "./patience.ts";
@@ -44,7 +44,7 @@ export async function catchUp(dependencies: CatchUpDependencies): Promise<void> 
     const state = await patiently(dependencies, () => membership.read());
     // Also where nobody has them yet: a node that starts goes on when it has met all others.
     meet(state);
-    const source = [...state.nodes].find(([other, { isReady }]) => other !== index && isReady)?.[0];
+    const source = replicasIn(state).find(([other]) => other !== index)?.[0];
     if (source === undefined) {
       if (state.nodes.size > 1 && clock.now() - since < sourceMilliseconds) {
         await pause(clock, lookMilliseconds);
@@ -78,8 +78,13 @@ export async function catchUp(dependencies: CatchUpDependencies): Promise<void> 
  * From now on the log keeps what comes behind the copy. Whoever the copy is from has everything that all nodes have
  * flushed by now.
  */
-async function holdLog({ index, membership }: CatchUpDependencies, { progress, end }: ClusterState): Promise<void> {
-  const noted = [...progress].filter(([, { isNew }]) => isNew !== true).map(([, { flushed }]) => flushed);
+async function holdLog(
+  { index, membership }: CatchUpDependencies,
+  { progress, end, list }: ClusterState,
+): Promise<void> {
+  const noted = [...progress].flatMap(([node, { flushed, isNew }]) =>
+    isNew === true || list[node]?.servesOnly === true ? [] : [flushed],
+  );
   const flushed = Math.min(...noted);
   const own = progress.get(index);
   // Before anybody has noted anything, nothing is forgotten.

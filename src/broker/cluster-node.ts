@@ -9,13 +9,14 @@ import {
   forgetRefusal,
   hasToGo,
   namesOf,
+  type NodeList,
   nodesMax,
   takeFromNodeList,
 } from "../cluster/mod.ts";
-import { etcdUrls, isLocal, nodeName, parseNodeAddress } from "../config/mod.ts";
-import type { StoreServer } from "../store/mod.ts";
+import { etcdUrls, isLocal, memberPortsProblem, nodeName, parseNodeAddress } from "../config/mod.ts";
+import type { SharedStore } from "../store/mod.ts";
 import type { BrokerReading, ClusterAddresses, ClusterChange, ClusterReading, ObstacleCause } from "../shard/mod.ts";
-import { numberOf, ownName, readClusterTls } from "./cluster-place.ts";
+import { listedAs, ownName, readClusterTls } from "./cluster-place.ts";
 import {
   canTakeOver,
   type ClusterNodeConfig,
@@ -29,6 +30,7 @@ import {
 import { readNodes } from "./cluster-view.ts";
 import { CrashPauses } from "./crash-pauses.ts";
 import { hasHeir, tellRefusal } from "./obstacle.ts";
+import { OwnEtcd } from "./own-etcd.ts";
 import { awake, patiently } from "./patience.ts";
 import { shardsMax } from "../mesh/mod.ts";
 import type { ShardThread } from "./shard-thread-handle.ts";
@@ -86,6 +88,7 @@ const obstacles: Readonly<Record<ObstacleCause, string>> = {
   dead: "the others took this node for dead, and it joins them again",
   full: "the disk of this node is full or fails, and others have its sessions",
   cutOff: "this node is cut off from etcd",
+  noData: "this node only serves clients, and no node runs that stores",
 };
 
 /**
@@ -107,6 +110,8 @@ export class ClusterNode implements Neighbours {
   /** Makes the threads of this node's shards. */
   readonly openThread: NonNullable<ThreadsOptions["open"]> = this.#spare.open;
   readonly #options: ClusterRunOptions;
+  /** Null: the cluster uses an etcd that others run. */
+  readonly #etcd: OwnEtcd | null;
   /** Ends a pause between two looks at the cluster. */
   #lookNow: () => void = () => {};
   /** Null before the first entry, and where the node has left. */
@@ -150,7 +155,8 @@ export class ClusterNode implements Neighbours {
   /** Ends when {@link #tend} does. */
   #tending: Promise<void> = Promise.resolve();
 
-  private constructor(options: Omit<ClusterRunOptions, "onGone" | "onExpelled">) {
+  private constructor(options: Omit<ClusterRunOptions, "onGone" | "onExpelled">, etcd: OwnEtcd | null) {
+    this.#etcd = etcd;
     const onGone = (sign: string): void => {
       if (!this.#isGone) this.#end = "dead";
       this.#sign = sign;
@@ -173,14 +179,29 @@ export class ClusterNode implements Neighbours {
     const about = aboutThisNode(clock);
     const client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls });
     const common = { name, about, client, clock, logger, isStopping: () => false };
+    let etcd: OwnEtcd | null = null;
     try {
-      const index = await awake(() => patiently(common, () => numberOf(name, client, { config: cluster, logger })));
-      const node = new ClusterNode({ ...common, config, index, tls });
-      node.#begin(await awake(() => node.#enter()));
-      return node;
+      return await awake(async () => {
+        if (cluster.etcd.length === 0) etcd = await OwnEtcd.start({ ...common, config, tls });
+        const { index, servesOnly, unlisted } = await patiently(common, () => listedAs(name, client, cluster));
+        const others = unlisted.join(" ");
+        if (others !== "")
+          logger.warn("cluster.nodes has some that are not in the cluster; akasa cluster join takes them in", {
+            others,
+          });
+        if (servesOnly) logger.info("this node only serves clients: others keep the data");
+        // It may have stored before it left the cluster and was taken in again.
+        if (servesOnly) await etcd?.stop();
+        await etcd?.settle();
+        const own = { index, servesOnly, about: aboutThisNode(clock, { servesOnly }) };
+        const node = new ClusterNode({ ...common, ...own, config, tls }, etcd);
+        node.#begin(await node.#enter());
+        return node;
+      });
     } catch (error) {
       if (error instanceof WorldError) await awake(() => tellRefusal(common, error.message));
       client.close();
+      await (etcd as OwnEtcd | null)?.stop();
       throw error;
     }
   }
@@ -190,9 +211,9 @@ export class ClusterNode implements Neighbours {
     return nodesMax;
   }
 
-  get store(): StoreServer {
+  get store(): SharedStore {
     assert(this.#run !== null, "a node that has entered its cluster has a store");
-    return this.#run.store;
+    return this.#run.data.store;
   }
 
   get first(): readonly number[] {
@@ -242,12 +263,19 @@ export class ClusterNode implements Neighbours {
     });
     const cause = this.#obstacle;
     const obstacle = cause === null ? null : obstacles[cause];
-    return { node: name, obstacle, obstacleCause: cause, leader: this.#leader, nodes, refused };
+    return {
+      node: name,
+      obstacle,
+      obstacleCause: cause,
+      leader: this.#leader,
+      etcdRestarts: this.#etcd?.restarts ?? 0,
+      nodes,
+      refused,
+    };
   }
 
   async change({ kind, node }: ClusterChange): Promise<ClusterAddresses> {
-    const { client, config } = this.#options;
-    const { cluster } = config;
+    const { cluster } = this.#options.config;
     const address = parseNodeAddress(node);
     if (address === null) throw new WorldError("usage", `expected a node as host or host:port, got ${node}`);
     const name = nodeName(node);
@@ -255,8 +283,7 @@ export class ClusterNode implements Neighbours {
       const advice = "set cluster.tls, or cluster.trusted_network, on all nodes first";
       throw new WorldError("usage", `${name} is another machine: ${advice}`);
     }
-    if (kind === "leave") this.#checkHeirs(name);
-    const changing = kind === "join" ? addToNodeList(client, name) : takeFromNodeList(client, name);
+    const changing = kind === "join" ? this.#takeIn(name) : this.#takeOut(name);
     const { nodes } = await changing.catch((error: unknown) => {
       if (error instanceof WorldError) throw error;
       const reason = error instanceof Error ? error.message : String(error);
@@ -266,7 +293,30 @@ export class ClusterNode implements Neighbours {
       other: name,
     });
     const heir = kind === "leave" ? await this.#heirOf(nodes.findIndex((each) => each.name === name)) : null;
-    return { nodes: namesOf(nodes), etcd: etcdUrls(cluster), heir };
+    return { nodes: namesOf(nodes), etcd: cluster.etcd, heir };
+  }
+
+  async #takeIn(name: string): Promise<NodeList> {
+    const { client, config } = this.#options;
+    const problem = this.#etcd === null ? null : memberPortsProblem([...namesOf(this.#state?.list ?? []), name]);
+    if (problem !== null) throw new WorldError("usage", problem);
+    return addToNodeList(client, name, config.cluster.stores);
+  }
+
+  /** @throws WorldError `usage`: nobody could take over its sessions, or etcd needs it */
+  async #takeOut(name: string): Promise<NodeList> {
+    const running = this.cluster.nodes
+      .filter(({ stores, state }) => stores && state === "running")
+      .map((node) => node.name);
+    if (running.every((other) => other === name)) {
+      throw new WorldError("usage", `no other node runs that could take over from ${name}`);
+    }
+    await this.#etcd?.checkLeave(name, running);
+    const list = await takeFromNodeList(this.#options.client, name);
+    await this.#etcd?.removeLeft().catch(() => {
+      // It is tried again at a later look.
+    });
+    return list;
   }
 
   /** Waits until another node has the sessions of one that leaves. */
@@ -284,16 +334,13 @@ export class ClusterNode implements Neighbours {
     return null;
   }
 
-  /** @throws WorldError `usage`: nobody could take over the sessions of a node that is to leave */
-  #checkHeirs(name: string): void {
-    const others = this.cluster.nodes.filter((node) => node.name !== name && node.state === "running");
-    if (others.length === 0) throw new WorldError("usage", `no other node runs that could take over from ${name}`);
-  }
-
   /** Why this node should get no new clients now. */
   get #obstacle(): ObstacleCause | null {
     if (this.#isGone || this.#isStarting) return this.#end;
-    return this.#run?.isCutOff === true ? "cutOff" : null;
+    if (this.#run === null) return null;
+    const { isCutOff, data } = this.#run;
+    if (isCutOff) return "cutOff";
+    return data.kind === "serving" && data.store.replica === null ? "noData" : null;
   }
 
   async readCounters(): Promise<readonly BrokerReading[]> {
@@ -308,6 +355,8 @@ export class ClusterNode implements Neighbours {
     await this.#run?.leave();
     this.#run = null;
     await this.#spare.close();
+    const etcd = this.#etcd;
+    if (etcd !== null) await awake(() => (this.#hasLeft ? etcd.leave() : etcd.stop()));
     this.#options.client.close();
   }
 
@@ -417,7 +466,7 @@ export class ClusterNode implements Neighbours {
       const isOwn = state.places.get(shardIndex)?.run === run.membership.run;
       const isHomeReady = shardIndex !== index && canReturn(run, state, shardIndex);
       if (threads.isStopping) return;
-      if (!isOwn && !isHomeReady && canTakeOver(run, state, shardIndex)) {
+      if (!isOwn && !isHomeReady && canTakeOver(run.data, state, shardIndex)) {
         const rounds = await run.membership.assign([shardIndex], index, state);
         if (rounds === null) continue;
         logger.warn("a node is gone: this one takes over its sessions", { other: this.#nameOf(shardIndex) });
@@ -441,9 +490,9 @@ export class ClusterNode implements Neighbours {
    * True if this node's disk has taken nothing for a while and another one can have its sessions: here they would wait
    * for their messages until there is room.
    */
-  #hasToMakeWay({ writer }: ClusterRun, state: ClusterState): boolean {
+  #hasToMakeWay({ data }: ClusterRun, state: ClusterState): boolean {
     const { clock, config, index } = this.#options;
-    if (!writer.storeFails) {
+    if (!data.diskFails) {
       this.#fullSince = null;
       return false;
     }
@@ -489,12 +538,12 @@ export class ClusterNode implements Neighbours {
   }
 
   /** Has a node join again that runs and cannot be reached from here, or leaves that to the other: {@link hasToGo}. */
-  async #judgeReach({ relay, membership, writer }: ClusterRun, state: ClusterState): Promise<void> {
+  async #judgeReach({ relay, membership, data }: ClusterRun, state: ClusterState): Promise<void> {
     const { index, config, clock, logger } = this.#options;
     const silent = relay.silent(config.cluster.lease_seconds * 1000 + silenceMilliseconds);
     const unreached = silent.filter((node) => state.nodes.get(node)?.isReady === true).toSorted((a, b) => a - b);
     const told = state.nodes.get(index);
-    const { storeFails } = writer;
+    const storeFails = data.diskFails;
     if (unreached.join() !== told?.unreached.join() || storeFails !== (told.storeFails === true)) {
       await membership.tell({ isReady: true, unreached, storeFails });
       this.#unreachedAt = clock.now();
@@ -517,7 +566,9 @@ export class ClusterNode implements Neighbours {
   }
 
   async #giveBack(shardIndex: number, threads: ShardThreads): Promise<void> {
-    const { membership, store, writer } = this.#current;
+    const { membership, data } = this.#current;
+    assert(data.kind === "storing", "only nodes that store have the places of others");
+    const { store, writer } = data;
     await threads.release(shardIndex);
     // While no majority answers, a shard ends before what it has recorded is safe. That must not come behind what its
     // successor has read: it would write over what that one records.
@@ -530,11 +581,7 @@ export class ClusterNode implements Neighbours {
     this.#options.logger.info("a node has returned: it has its sessions again", { other: this.#nameOf(shardIndex) });
   }
 
-  async #trim(
-    { membership, writer }: ClusterRun,
-    { end, progress }: ClusterState,
-    threads: ShardThreads,
-  ): Promise<void> {
+  async #trim({ membership, data }: ClusterRun, { end, progress }: ClusterState, threads: ShardThreads): Promise<void> {
     const { clock, index } = this.#options;
     if (clock.now() - this.#trimmedAt < trimMilliseconds) return;
     this.#trimmedAt = clock.now();
@@ -542,13 +589,17 @@ export class ClusterNode implements Neighbours {
     void threads.readCounters().then(({ statistics }) => {
       this.#clients = statistics.clients;
     });
-    // What an earlier run has flushed still holds.
-    const flushed = writer.flushed || (progress.get(index)?.flushed ?? 0);
+    const clients = this.#clients;
     try {
-      await membership.trim({ flushed, behind: Math.max(0, end - writer.position), clients: this.#clients });
+      if (data.kind === "serving") return await membership.note({ flushed: 0, behind: 0, clients });
+      // What an earlier run has flushed still holds.
+      const flushed = data.writer.flushed || (progress.get(index)?.flushed ?? 0);
+      await membership.trim({ flushed, behind: Math.max(0, end - data.writer.position), clients });
     } finally {
       // The log is trimmed whether anybody knows who leads or not.
       this.#leader = await membership.leader().catch(() => null);
+      await this.#etcd?.follow();
+      if (this.speaksForAll) await this.#etcd?.removeLeft();
     }
   }
 

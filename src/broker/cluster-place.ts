@@ -1,6 +1,6 @@
 import { lookup } from "node:dns/promises";
 import { networkInterfaces } from "node:os";
-import { assert, type Logger, readPemFile, WorldError } from "../base/mod.ts";
+import { assert, readPemFile, WorldError } from "../base/mod.ts";
 import { type ClusterConfig, type NodeAddress, nodeName, parseNodeAddress } from "../config/mod.ts";
 import { type EtcdClient, foundNodeList, namesOf, type NodeTls } from "../cluster/mod.ts";
 
@@ -33,17 +33,21 @@ export async function ownName({ nodes, node }: ClusterConfig): Promise<string> {
   );
 }
 
+/** A node in the list of all nodes. */
+export interface NodeListing {
+  readonly index: number;
+  readonly servesOnly: boolean;
+  /** Nodes that its configuration names and the list does not. */
+  readonly unlisted: readonly string[];
+}
+
 /**
- * The node's number in the list of all nodes. That begins with the configuration of the first node that ever starts.
+ * The node's entry in the list of all nodes. That begins with the configuration of the first node that ever starts.
  * @throws WorldError `config_invalid`: it is no node of this cluster; EtcdSilent, EtcdError
  */
-export async function numberOf(
-  name: string,
-  client: EtcdClient,
-  { config, logger }: { readonly config: ClusterConfig; readonly logger: Logger },
-): Promise<number> {
+export async function listedAs(name: string, client: EtcdClient, config: ClusterConfig): Promise<NodeListing> {
   const configured = config.nodes.map(nodeName);
-  const { nodes } = await foundNodeList(client, configured);
+  const { nodes } = await foundNodeList(client, configured, config.stores);
   const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
   const names = namesOf(nodes);
   if (number < 0) {
@@ -52,10 +56,8 @@ export async function numberOf(
     const advice = `"akasa cluster join ${name}" takes it in; ask a node that runs`;
     throw new WorldError("config_invalid", `cluster.node: ${name} ${what}: ${advice}`);
   }
-  const others = configured.filter((each) => !names.includes(each)).join(" ");
-  if (others !== "")
-    logger.warn("cluster.nodes has some that are not in the cluster; akasa cluster join takes them in", { others });
-  return number;
+  const unlisted = configured.filter((each) => !names.includes(each));
+  return { index: number, servesOnly: nodes[number]?.servesOnly === true, unlisted };
 }
 
 /** @throws WorldError `file_missing`, `file_unreadable` */

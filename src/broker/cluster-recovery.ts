@@ -1,9 +1,10 @@
 import { readdir, stat, utimes } from "node:fs/promises";
-import { join } from "node:path";
-import { type Clock, type Logger, pause, unguessableText, WorldError } from "../base/mod.ts";
+import { join, sep } from "node:path";
+import { type Clock, type Logger, pause, WorldError } from "../base/mod.ts";
 import {
   type ClusterState,
   EtcdClient,
+  newLogId,
   NodeLog,
   readWhole,
   replaceNodeList,
@@ -13,7 +14,9 @@ import { etcdUrls, nodeName } from "../config/mod.ts";
 import { isDataFolder, LevelStore, type LogPosition, noEntries, StoreWriter } from "../store/mod.ts";
 import { ownName, readClusterTls } from "./cluster-place.ts";
 import type { ClusterNodeConfig } from "./cluster-run.ts";
+import { membersFolder } from "./member-site.ts";
 import { awake } from "./patience.ts";
+import { RecoveryEtcd } from "./recovery-etcd.ts";
 
 /** What a node that is left alone begins anew with. */
 export interface RecoveryReport {
@@ -43,6 +46,15 @@ interface FolderReading extends Pick<RecoveryReport, "sessions" | "queuedMessage
   readonly places: number;
 }
 
+/** What is left. */
+interface Found {
+  readonly client: EtcdClient;
+  readonly etcd: RecoveryEtcd | null;
+  readonly folder: FolderReading;
+  /** Null: etcd knows of no cluster. */
+  readonly state: ClusterState | null;
+}
+
 const lookMilliseconds = 250;
 
 /** Milliseconds beyond a lease that it takes a new etcd to notice who is gone. */
@@ -50,25 +62,24 @@ const leaseMilliseconds = 10_000;
 
 /**
  * Begins a cluster anew with the one node that is left of it, where most machines are lost for good and etcd has no
- * majority any more. The node has to be stopped. Its etcd was started with `--force-new-cluster`, or is a new one.
+ * majority any more. The node has to be stopped. An etcd that others run was started with
+ * `--force-new-cluster`, or is a new one.
  */
 export class ClusterRecovery {
   readonly report: RecoveryReport;
   readonly #config: ClusterNodeConfig;
   readonly #client: EtcdClient;
+  /** Null: the cluster uses an etcd that others run. */
+  readonly #etcd: RecoveryEtcd | null;
   readonly #dependencies: RecoveryDependencies;
   readonly #folder: FolderReading;
   readonly #state: ClusterState | null;
 
-  private constructor(
-    config: ClusterNodeConfig,
-    dependencies: RecoveryDependencies,
-    found: { readonly client: EtcdClient; readonly folder: FolderReading; readonly state: ClusterState | null },
-    node: string,
-  ) {
+  private constructor(config: ClusterNodeConfig, dependencies: RecoveryDependencies, found: Found, node: string) {
     this.#config = config;
     this.#dependencies = dependencies;
     this.#client = found.client;
+    this.#etcd = found.etcd;
     this.#folder = found.folder;
     this.#state = found.state;
     const { position: _, places: __, ...counts } = found.folder;
@@ -86,18 +97,26 @@ export class ClusterRecovery {
     const { cluster, data_dir: path } = config;
     const node = await ownName(cluster);
     const folder = await readFolder(path, dependencies);
-    const client = new EtcdClient({ urls: etcdUrls(cluster), clock: dependencies.clock, tls: readClusterTls(cluster) });
+    const tls = readClusterTls(cluster);
+    const client = new EtcdClient({ urls: etcdUrls(cluster), clock: dependencies.clock, tls });
+    let etcd: RecoveryEtcd | null = null;
     try {
-      const state = await awake(() => stateWithoutNodes(client, config, dependencies.clock));
+      const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };
+      if (cluster.etcd.length === 0) etcd = await awake(() => RecoveryEtcd.open(options));
+      // To look is no change of the data.
+      await setBack(path, folder.changedAt);
+      const hasState = (await etcd?.showOld()) ?? true;
+      const state = hasState ? await awake(() => stateWithoutNodes(client, config, dependencies.clock)) : null;
       if (state !== null && state.log !== folder.position.log && state.places.size > 0) {
         throw new WorldError(
           "config_invalid",
           "cluster.etcd: has another cluster; expected that of this data, or a new one",
         );
       }
-      return new ClusterRecovery(config, dependencies, { client, folder, state }, node);
+      return new ClusterRecovery(config, dependencies, { client, etcd, folder, state }, node);
     } catch (error) {
       client.close();
+      await etcd?.close();
       throw error;
     }
   }
@@ -106,7 +125,8 @@ export class ClusterRecovery {
   async begin(): Promise<void> {
     const { data_dir: path } = this.#config;
     if (this.report.hasLog) await awake(() => this.#takeLog(path));
-    const log = Buffer.from(unguessableText(), "base64url").readBigUInt64BE();
+    await this.#etcd?.beginAnew();
+    const log = newLogId();
     const known = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);
     // Each place that the data knows of has a number, whose sessions this node gets.
     const names = Array.from({ length: Math.max(known.length, this.#folder.places) }, (_, number) => {
@@ -123,8 +143,9 @@ export class ClusterRecovery {
     }
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#client.close();
+    await this.#etcd?.close();
   }
 
   /** Applies what etcd has and the data has not. */
@@ -198,7 +219,9 @@ async function setBack(path: string, changedAt: number): Promise<void> {
 }
 
 async function entriesOf(path: string): Promise<string[]> {
-  return (await readdir(path, { recursive: true }).catch(() => [])).map((entry) => join(path, entry));
+  const entries = await readdir(path, { recursive: true }).catch(() => []);
+  // A member of etcd writes also while no message is stored.
+  return entries.filter((entry) => entry.split(sep)[0] !== membersFolder).map((entry) => join(path, entry));
 }
 
 /**

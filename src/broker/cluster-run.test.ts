@@ -67,6 +67,7 @@ test("a node that has lost its data meets one that starts later, which is to hav
   const ofRun = {
     config,
     onExpelled: () => {},
+    servesOnly: false,
     name: nodes[1] ?? "",
     about,
     index: 1,
@@ -110,6 +111,7 @@ test("a node whose disk has failed again and again does not join at once, and sa
     client,
     onGone: () => {},
     onExpelled: () => {},
+    servesOnly: false,
     restsUntil: systemClock.now() + 60_000,
     isStopping: () => reasons.length > 0,
   });
@@ -129,6 +131,6 @@ test("a node whose disk fails leaves the sessions of one that is gone to the oth
     log: 1n,
     refusals: [],
   };
-  const outcomes = [false, true].map((failing) => canTakeOver({ writer: { failing } }, state, 0));
+  const outcomes = [true, false].map((hasRoomForOthers) => canTakeOver({ hasRoomForOthers }, state, 0));
   assert.deepEqual(outcomes, [true, false]);
 });

@@ -9,11 +9,11 @@ import {
   type NodeTls,
   type Peer,
   Relay,
-  ReplicatedWriter,
+  replicasIn,
 } from "../cluster/mod.ts";
-import { Lease, LevelStore, StoreServer, StoreWriter } from "../store/mod.ts";
-import { catchUp } from "./catch-up.ts";
+import { Lease } from "../store/mod.ts";
 import { addressOf } from "./cluster-place.ts";
+import { type NodeData, servingData, storingData, type StoringData } from "./node-data.ts";
 import { fullDisk, type Joining, incompatibleIn, unhindered, unsteadyDisk, wrongClock } from "./obstacle.ts";
 import { patiently, unlessStopped } from "./patience.ts";
 
@@ -24,6 +24,8 @@ export type ClusterNodeConfig = Config & { readonly cluster: ClusterConfig };
 export interface ClusterRunOptions extends Joining {
   readonly config: ClusterNodeConfig;
   readonly tls: NodeTls | null;
+  /** True if this node keeps no data. */
+  readonly servesOnly: boolean;
   /** The others have taken this run for dead; `sign`: how it shows. */
   readonly onGone: (sign: string) => void;
   /** This node has declared another one gone, whose process has ended. */
@@ -57,12 +59,21 @@ export class NotListed extends Error {
   override readonly name = "NotListed";
 }
 
+/** The places that have had a shard. */
+class UsedPlaces {
+  /** They are below this number. */
+  count = 0;
+
+  add(places: Iterable<number>): void {
+    for (const place of places) this.count = Math.max(this.count, place + 1);
+  }
+}
+
 /** One life of a node in its cluster, from its entry until it leaves or is taken for dead. */
 export class ClusterRun {
   readonly membership: Membership;
   readonly relay: Relay;
-  readonly writer: ReplicatedWriter;
-  readonly store: StoreServer;
+  readonly data: NodeData;
   readonly log: NodeLog;
   /** Places at which this node has shards from the beginning. */
   first: readonly number[] = [];
@@ -75,26 +86,29 @@ export class ClusterRun {
   #watching: Timer;
   /** All nodes, as they were read last. */
   #list: readonly ListedNode[] = [];
-  /** Places that have had a shard are below this number. */
-  #places = 0;
+  readonly #places: UsedPlaces;
+  /** Revision of etcd with which the other nodes were met last: an answer that comes behind a later one is outdated. */
+  #revision = 0;
   /** True if its lease was over when it was looked at last. */
   isCutOff = false;
 
   private constructor(
     options: ClusterRunOptions,
     state: ClusterState,
-    dependencies: Pick<ClusterRun, "membership" | "relay" | "writer" | "log"> & { readonly lease: Lease },
+    dependencies: Pick<ClusterRun, "membership" | "relay" | "data" | "log"> & {
+      readonly lease: Lease;
+      readonly places: UsedPlaces;
+    },
   ) {
     this.#options = options;
     this.enteredAt = state.revision;
+    this.#places = dependencies.places;
     this.#know(state);
     this.membership = dependencies.membership;
     this.relay = dependencies.relay;
-    this.writer = dependencies.writer;
+    this.data = dependencies.data;
     this.log = dependencies.log;
     this.#lease = dependencies.lease;
-    this.store = new StoreServer(dependencies.writer, nodesMax, dependencies.lease, () => this.#places);
-    this.writer.given = () => this.store.lastNumbers;
     this.#watching = options.clock.after(leaseMilliseconds, () => this.#watch());
   }
 
@@ -129,40 +143,31 @@ export class ClusterRun {
       onRefused: (peer) => void expel(membership, peer).then(given.onExpelled),
     });
     const log = new NodeLog({ client, node: index, clock });
-    let writer: ReplicatedWriter | null = null;
+    let data: NodeData | null = null;
     let own: ClusterRun | null = null;
     try {
       const read = (): Promise<ClusterState> => patiently(options, () => membership.read());
       await unhindered(options, async () => {
         const before = await read();
         if (!isListed(before, options)) throw new NotListed(`${name} has left the cluster`);
-        const reason = incompatibleIn(before, options) ?? (await fullDisk(config.data_dir, before, index));
-        return reason ?? unsteadyDisk(options, before);
+        const reason = incompatibleIn(before, options);
+        if (reason !== null || options.servesOnly) return reason;
+        return (await fullDisk(config.data_dir, before, index)) ?? unsteadyDisk(options, before);
       });
       log.begin(await entered(options, membership));
       const state = await read();
       const meet = (now: ClusterState): void => relay.setPeers(peersIn(options, now), now.revision);
       meet(state);
-      const folder = config.data_dir;
-      const database = await LevelStore.open(folder);
-      await catchUp({ ...options, folder, database, log, relay, membership, meet }).catch(async (error: unknown) => {
-        await database.close();
-        throw error;
-      });
-      const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
-      const common = { log, logId: state.log, replica, run, frames: relay, clock, logger };
-      writer = await ReplicatedWriter.open(
-        { ...common, onFenced: () => onGone("its records are refused") },
-        config.data_dir,
-      );
-      relay.onCopy = () => replica.copy();
-      own = new ClusterRun(options, state, { membership, relay, writer, log, lease });
+      const places = new UsedPlaces();
+      const parts = { membership, relay, log, lease, places: () => places.count, onGone };
+      data = options.servesOnly ? servingData(options, parts) : await storingData(options, { ...parts, state, meet });
+      own = new ClusterRun(options, state, { membership, relay, data, log, lease, places });
       await unlessStopped(options, own.#begin());
       return own;
     } catch (error) {
       if (own !== null) own.#watching.cancel();
       log.close();
-      await writer?.close();
+      await data?.cut();
       await relay.close();
       await membership.leave().catch(() => {
         // Its lease ends by itself.
@@ -175,12 +180,15 @@ export class ClusterRun {
   /** The nodes that run, as the relay knows them; connects with new ones. */
   meet(state: ClusterState): void {
     this.#know(state);
+    if (state.revision < this.#revision) return;
+    this.#revision = state.revision;
     this.relay.setPeers(peersIn(this.#options, state), state.revision);
+    this.data.meet(state);
   }
 
   #know({ list, places }: ClusterState): void {
     this.#list = list;
-    this.#places = Math.max(this.#places, ...Array.from(places.keys(), (place) => place + 1));
+    this.#places.add(places.keys());
   }
 
   /** Ends it without a word to the others. */
@@ -188,7 +196,7 @@ export class ClusterRun {
     this.#watching.cancel();
     this.membership.close();
     await this.relay.close();
-    await this.writer.close();
+    await this.data.cut();
   }
 
   /** Ends it and says so: the others would wait for the end of its lease. */
@@ -217,7 +225,7 @@ export class ClusterRun {
   }
 
   async #begin(): Promise<void> {
-    const { index, logger } = this.#options;
+    const { index } = this.#options;
     // As long as one of them cannot be reached, this node's sessions are better off where they are.
     await this.#meetAll(Infinity);
     await unhindered(this.#options, async () => {
@@ -225,28 +233,51 @@ export class ClusterRun {
       this.meet(now);
       return wrongClock(now, index, (node) => this.relay.clockAhead(node));
     });
-    const state = await this.#read();
-    const places = Array.from(state.list, (_, shardIndex) => shardIndex);
-    const onLost = (reason: string): void => this.#lost(reason);
-    const isRunning = places.some((shardIndex) => isLive(state, shardIndex));
-    if (!isRunning && (await this.#assign(places, state))) {
-      logger.info("no other node runs: this one begins with the sessions of all", { nodes: places.length });
-      await this.writer.follow(onLost);
-      // A session that was on its way is at two places: the shard that finds out has to have both.
-      const isMoving = await this.writer.hasMarks();
-      this.first = isMoving ? places : [index];
-      // Not all places that there are by then: another node may have joined meanwhile, and has its own.
-      this.store.beginning = this.first.length;
-      if (!isMoving) await this.store.follow();
-      return;
-    }
-    await this.store.follow();
-    await this.writer.follow(onLost);
+    const { data } = this;
+    if (data.kind === "serving") await this.#awaitReplica();
+    else if (await this.#beginWithAll(data)) return;
+    else await this.#follow(data);
     this.first = [index];
     // The others may give this node its place from now on.
     await patiently(this.#options, () => this.membership.tell({ isReady: true, unreached: [] }));
     await this.#ownPlace();
     await this.#meetAll(meetMilliseconds);
+  }
+
+  /** Takes all places, if no other node has one; false: one has. */
+  async #beginWithAll({ writer, store }: StoringData): Promise<boolean> {
+    const { index, logger } = this.#options;
+    const state = await this.#read();
+    const places = Array.from(state.list, (_, shardIndex) => shardIndex);
+    const isRunning = places.some((shardIndex) => isLive(state, shardIndex));
+    if (isRunning || !(await this.#assign(places, state))) return false;
+    logger.info("no other node runs: this one begins with the sessions of all", { nodes: places.length });
+    await writer.follow((reason) => this.#lost(reason));
+    // A session that was on its way is at two places: the shard that finds out has to have both.
+    const isMoving = await writer.hasMarks();
+    this.first = isMoving ? places : [index];
+    // Not all places that there are by then: another node may have joined meanwhile, and has its own.
+    store.beginning = this.first.length;
+    if (!isMoving) await store.follow();
+    return true;
+  }
+
+  /** Takes in what the others have recorded. */
+  async #follow({ writer, store }: StoringData): Promise<void> {
+    await store.follow();
+    await writer.follow((reason) => this.#lost(reason));
+  }
+
+  /** Waits until a node runs that has the data: the first of them decides who gets which place. */
+  async #awaitReplica(): Promise<void> {
+    const { clock, logger } = this.#options;
+    for (let looks = 1; ; looks++) {
+      const state = await this.#read();
+      this.meet(state);
+      if (replicasIn(state).some(([node]) => isLive(state, node))) return;
+      if (looks % meetingsPerWarning === 0) logger.warn("waiting for a node that stores: this one only serves clients");
+      await pause(clock, lookMilliseconds);
+    }
   }
 
   /**
@@ -292,7 +323,7 @@ export class ClusterRun {
     const rounds = await patiently(this.#options, () => this.membership.assign(places, this.#options.index, state));
     if (rounds === null) return false;
     for (const [at, round] of rounds.entries()) this.rounds.set(places[at] as number, round);
-    this.#places = Math.max(this.#places, ...places.map((place) => place + 1));
+    this.#places.add(places);
     return true;
   }
 
@@ -338,8 +369,13 @@ function peersIn({ index }: ClusterRunOptions, { nodes, list }: ClusterState): P
 }
 
 /** False if the node has left the cluster for good; its number may be another one's by now. */
-export function isListed({ list }: ClusterState, { name, index }: Pick<ClusterRunOptions, "name" | "index">): boolean {
-  return list[index]?.name === name && !list[index].hasLeft;
+export function isListed(
+  { list }: ClusterState,
+  { name, index, servesOnly }: Pick<ClusterRunOptions, "name" | "index" | "servesOnly">,
+): boolean {
+  const entry = list[index];
+  // With another role it has left and was taken in again, and starts anew.
+  return entry?.name === name && !entry.hasLeft && (entry.servesOnly === true) === servesOnly;
 }
 
 /** True if a place has a shard on a node that runs. */
@@ -353,11 +389,11 @@ export function isLive({ nodes, places }: ClusterState, shardIndex: number): boo
  * would wait for that here, and another node has them at once.
  */
 export function canTakeOver(
-  { writer }: { readonly writer: Pick<ReplicatedWriter, "failing"> },
+  { hasRoomForOthers }: Pick<NodeData, "hasRoomForOthers">,
   state: ClusterState,
   shardIndex: number,
 ): boolean {
-  return !writer.failing && !isLive(state, shardIndex);
+  return hasRoomForOthers && !isLive(state, shardIndex);
 }
 
 /** The process of a node has ended: the others need not wait for its lease. */

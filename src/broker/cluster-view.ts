@@ -7,7 +7,7 @@ export function readNodes(
   index: number,
   relay: Pick<Relay, "connected" | "clockAhead"> | null,
 ): readonly NodeReading[] {
-  return state.list.flatMap(({ name, hasLeft }, node): NodeReading[] => {
+  return state.list.flatMap(({ name, hasLeft, servesOnly }, node): NodeReading[] => {
     const entry = state.nodes.get(node);
     if (hasLeft && entry === undefined) return [];
     const progress = state.progress.get(node);
@@ -17,6 +17,7 @@ export function readNodes(
       {
         name,
         state: entry === undefined ? "gone" : hasLeft ? "leaving" : entry.isReady ? "running" : "joining",
+        stores: servesOnly !== true,
         isReachable: node === index || relay?.connected.includes(node) === true,
         sessionsOf: places.map(([place]) => state.list[place]?.name ?? ""),
         behind: progress?.behind ?? 0,

@@ -26,8 +26,16 @@ function clusterWith(other: Partial<NodeEntry>): ClusterState {
 test("a node waits for others that it does not understand, and names them with their versions", () => {
   const own = { index: 1, about };
   assert.equal(incompatibleIn(clusterWith({ version: "9.8.7" }), own), null);
-  const reason = incompatibleIn(clusterWith({ version: "9.8.7", format: about.format + 1 }), own);
+  const reason = incompatibleIn(clusterWith({ version: "9.8.7", format: 99, newestFormat: 99 }), own);
   assert.match(reason ?? "", /mqtt-1 \(9\.8\.7\)/);
+});
+
+test("nodes of two versions run together as long as neither needs what the other one does not know", () => {
+  const older = clusterWith({ format: 1, newestFormat: 1 });
+  assert.equal(incompatibleIn(older, { index: 1, about }), null);
+  const serving = { index: 1, about: aboutThisNode(systemClock, { servesOnly: true }) };
+  assert.match(incompatibleIn(older, serving) ?? "", /do not understand each other/);
+  assert.equal(incompatibleIn(clusterWith({}), serving), null);
 });
 
 test("a node with the wrong clock is told by how much, and which clock it was compared with", () => {

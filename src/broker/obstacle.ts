@@ -7,6 +7,8 @@ import {
   isOddClock,
   type NodeAbout,
   noteRefusal,
+  replicasIn,
+  understandEachOther,
 } from "../cluster/mod.ts";
 import type { Waiting } from "./patience.ts";
 
@@ -61,15 +63,15 @@ export function incompatibleIn(
   { nodes, list }: ClusterState,
   { index, about }: Pick<Joining, "index" | "about">,
 ): string | null {
-  const incompatible = [...nodes].filter(([node, { format }]) => node !== index && format !== about.format);
+  const incompatible = [...nodes].filter(([node, other]) => node !== index && !understandEachOther(about, other));
   if (incompatible.length === 0) return null;
   const names = incompatible.map(([node, { version }]) => `${list[node]?.name} (${version})`).join(", ");
   return `Akasa ${about.version} and that of ${names} do not understand each other: this node waits until those have stopped`;
 }
 
 /** True if another node runs that can have this one's sessions. */
-export function hasHeir({ nodes }: Pick<ClusterState, "nodes">, index: number): boolean {
-  return [...nodes].some(([node, { isReady, storeFails }]) => node !== index && isReady && storeFails !== true);
+export function hasHeir(state: Pick<ClusterState, "nodes" | "list">, index: number): boolean {
+  return replicasIn(state).some(([node, { storeFails }]) => node !== index && storeFails !== true);
 }
 
 /** Bytes that have to be free where a node joins others that can do without it. */

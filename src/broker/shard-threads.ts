@@ -11,7 +11,7 @@ import {
   openSharedStore,
   renewedConfig,
 } from "../shard/mod.ts";
-import { type FromStore, type StoreServer, ThreadPort, type ToStore } from "../store/mod.ts";
+import { type FromStore, type SharedStore, ThreadPort, type ToStore } from "../store/mod.ts";
 import { CrashPauses } from "./crash-pauses.ts";
 import { SilenceWatch } from "./silence-watch.ts";
 import { countersOf, noReading, sumReadings } from "./sum-readings.ts";
@@ -22,7 +22,7 @@ import type { ThreadListeners } from "./thread-listeners.ts";
 /** The other machines of a broker that runs on several. */
 export interface Neighbours {
   /** What the shards of all machines record. */
-  readonly store: StoreServer;
+  readonly store: SharedStore;
   /** Places at which this process has shards from the beginning. */
   readonly first: readonly number[];
   /** A number for the next shard at a place; resolves when this process may run it. */
@@ -112,13 +112,13 @@ export class ShardThreads {
   #changed = Promise.withResolvers<void>();
 
   /** The store that the shards share; null where nothing is kept beyond the process. */
-  #store: StoreServer | null;
+  #store: SharedStore | null;
   /** Threads that were made for each place. */
   readonly #rounds = new Map<number, number>();
   /** Places that are to have a shard here. */
   readonly #places = new Map<number, Place>();
 
-  private constructor(options: ThreadsOptions, store: StoreServer | null) {
+  private constructor(options: ThreadsOptions, store: SharedStore | null) {
     this.#options = options;
     this.#config = options.config;
     this.#store = store;

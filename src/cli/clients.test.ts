@@ -85,7 +85,15 @@ describe("commands that ask a running broker", () => {
   });
 
   it("show the nodes of a cluster, and what to do about those with which something is wrong", async () => {
-    const well = { isReachable: true, sessionsOf: [], behind: 0, clients: 0, version: "1.2.3", clockAheadSeconds: 0 };
+    const well = {
+      stores: true,
+      isReachable: true,
+      sessionsOf: [],
+      behind: 0,
+      clients: 0,
+      version: "1.2.3",
+      clockAheadSeconds: 0,
+    };
     const nodes = [
       { ...well, name: "mqtt-1", state: "running" },
       { ...well, name: "mqtt-2", state: "gone", isReachable: false, version: null },

@@ -10,6 +10,7 @@ interface ClusterAnswer {
   readonly nodes: readonly {
     readonly name: string;
     readonly state: string;
+    readonly stores: boolean;
     readonly isReachable: boolean;
     readonly sessionsOf: readonly string[];
     readonly behind: number;
@@ -73,9 +74,17 @@ async function showStatus(options: ApiOptions): Promise<void> {
   const answer = (await (await askBroker(options, "/cluster")).json()) as ClusterAnswer;
   if (options.json === true) return void process.stdout.write(`${JSON.stringify(answer)}\n`);
   const rows = answer.nodes.map((node) => {
-    const { name, state, isReachable, sessionsOf, behind, clients, version } = node;
+    const { name, state, stores, isReachable, sessionsOf, behind, clients, version } = node;
     const shown = state === "gone" || isReachable ? state : `${state}, no connection`;
-    return [name, shown, version ?? "-", String(clients), String(behind), sessionsOf.join(" ") || "-"];
+    return [
+      name,
+      shown,
+      stores ? "yes" : "no",
+      version ?? "-",
+      String(clients),
+      stores ? String(behind) : "-",
+      sessionsOf.join(" ") || "-",
+    ];
   });
   const troubles = [
     ...(answer.leader === null ? ["etcd: most of its members have to run; start them"] : []),
@@ -86,7 +95,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
     `asked    ${answer.node}${answer.obstacle === null ? "" : ` (${answer.obstacle})`}`,
     `etcd     ${answer.leader === null ? "no leader" : `led by ${answer.leader}`}`,
     "",
-    ...tableLines([["NODE", "STATE", "VERSION", "CLIENTS", "BEHIND", "SESSIONS OF"], ...rows]),
+    ...tableLines([["NODE", "STATE", "STORES", "VERSION", "CLIENTS", "BEHIND", "SESSIONS OF"], ...rows]),
     ...(troubles.length === 0 ? [] : ["", ...troubles]),
   ];
   process.stdout.write(`${lines.map(safeText).join("\n")}\n`);
@@ -116,12 +125,12 @@ async function joinNode(node: string, options: ApiOptions): Promise<void> {
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd })}\n`);
   const name = nodeName(node);
   const lines = [
-    `${name} may join. Give it the configuration of another node, with this in place of its nodes and etcd:`,
+    `${name} may join. Give it the configuration of another node, with this in its section cluster:`,
     "",
     "cluster:",
     `  node: ${JSON.stringify(name)}`,
     `  nodes: ${JSON.stringify(nodes)}`,
-    `  etcd: ${JSON.stringify(etcd)}`,
+    ...(etcd.length === 0 ? [] : [`  etcd: ${JSON.stringify(etcd)}`]),
     "",
     "Then start it. Nothing has to change on the others.",
   ];

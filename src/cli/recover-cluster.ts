@@ -30,7 +30,7 @@ export async function recoverCluster({
     const advice = "Start its broker now; akasa cluster join lets others in, with empty data folders.";
     say(["", `Done: ${node} is the cluster${lost.length === 0 ? "" : `, without ${lost.join(", ")}`}.`, advice]);
   } finally {
-    recovery.close();
+    await recovery.close();
   }
 }
 

@@ -64,8 +64,9 @@ const passingCodes = new Set([4, 14]);
 export class EtcdClient {
   readonly #options: EtcdOptions;
   readonly #agent: HttpAgent | HttpsAgent;
+  #urls: readonly string[];
   /** One for each member, for calls by gRPC. */
-  readonly #connections: readonly GrpcConnection[];
+  #connections: readonly GrpcConnection[];
   /** The member that is asked first: the last one that answered. */
   #member = 0;
 
@@ -74,7 +75,18 @@ export class EtcdClient {
     const { tls, urls } = options;
     const isSecure = urls.some((url) => url.startsWith("https:"));
     this.#agent = isSecure ? new HttpsAgent({ keepAlive: true, ...tls }) : new HttpAgent({ keepAlive: true });
+    this.#urls = urls;
     this.#connections = urls.map((url) => new GrpcConnection(url, tls));
+  }
+
+  /** These are the members from now on; the first one is asked first. Streams go on where they are. */
+  setUrls(urls: readonly string[]): void {
+    if (urls.join() === this.#urls.join()) return;
+    const before = new Map(this.#urls.map((url, member) => [url, this.#connections[member] as GrpcConnection]));
+    for (const [url, connection] of before) if (!urls.includes(url)) connection.close();
+    this.#connections = urls.map((url) => before.get(url) ?? new GrpcConnection(url, this.#options.tls));
+    this.#urls = urls;
+    this.#member = 0;
   }
 
   /**
@@ -103,9 +115,8 @@ export class EtcdClient {
   }
 
   async #askAny<T>(ask: (member: number) => Promise<T>): Promise<T> {
-    const { urls } = this.#options;
     let last = "";
-    for (let tried = 0; tried < urls.length; tried++) {
+    for (let tried = 0; tried < this.#urls.length; tried++) {
       const member = this.#member;
       try {
         return await ask(member);
@@ -123,14 +134,13 @@ export class EtcdClient {
    * since, it is that.
    */
   passOn(member: number): void {
-    if (this.#member === member) this.#member = (member + 1) % this.#options.urls.length;
+    if (this.#member === member) this.#member = (member + 1) % this.#urls.length;
   }
 
   /** Opens a stream of answers from one member, on a connection of its own. */
   stream(method: string, message: Pieces, { onAnswer, onEnd }: StreamEvents): Stream {
-    const { urls, tls } = this.#options;
     const member = this.#member;
-    const connection = new GrpcConnection(urls[member] as string, tls);
+    const connection = new GrpcConnection(this.#urls[member] as string, this.#options.tls);
     let open = true;
     const onMessage = (answer: Buffer): void => {
       if (open) onAnswer(answer);
@@ -213,7 +223,7 @@ export class EtcdClient {
   }
 
   #request(member: number, path: string, onResponse: (response: IncomingMessage) => void): ClientRequest {
-    const url = new URL(path, this.#options.urls[member]);
+    const url = new URL(path, this.#urls[member]);
     const options = { method: "POST", agent: this.#agent, headers: { "content-type": "application/json" } };
     return url.protocol === "https:" ? httpsRequest(url, options, onResponse) : httpRequest(url, options, onResponse);
   }

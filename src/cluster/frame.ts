@@ -23,6 +23,10 @@ export const Frame = {
   entries: 8,
   /** Those were all. */
   copied: 9,
+  /** A `ToReplica`, as node:v8 serializes it: a node without data reads those of the receiver. */
+  toReplica: 10,
+  /** A `FromReplica`, the same. */
+  fromReplica: 11,
 } as const;
 
 /** One of {@link Frame}'s values. */

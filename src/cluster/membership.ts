@@ -13,6 +13,7 @@ import {
   putOf,
   valueOf,
 } from "./etcd-keys.ts";
+import { listMembers } from "./etcd-members.ts";
 import type { NodeAbout } from "./node-about.ts";
 import type { ListedNode, NodeList } from "./node-list.ts";
 import { markValue } from "./node-log.ts";
@@ -221,11 +222,9 @@ export class Membership {
 
   /** Address of the member of etcd that leads; null: there is none. */
   async leader(): Promise<string | null> {
-    const [status, list] = await Promise.all(
-      ["/v3/maintenance/status", "/v3/cluster/member/list"].map((path) => this.#call(path, {})),
-    );
+    const { client } = this.#options;
+    const [status, members] = await Promise.all([this.#call("/v3/maintenance/status", {}), listMembers(client)]);
     const { leader } = status as { readonly leader?: string };
-    const { members = [] } = list as { readonly members?: readonly EtcdMember[] };
     return members.find(({ ID }) => ID === leader)?.clientURLs?.[0] ?? null;
   }
 
@@ -244,7 +243,9 @@ export class Membership {
     if (list[0] === undefined) return;
     const known = new Map(entries.map((entry) => [numberOf(entry, Prefix.position), valueOf(entry) as Progress]));
     const { nodes } = valueOf(list[0]) as NodeList;
-    const awaited = nodes.flatMap(({ hasLeft }, node) => (hasLeft ? [] : [known.get(node)]));
+    const awaited = nodes.flatMap(({ hasLeft, servesOnly }, node) =>
+      hasLeft || servesOnly === true ? [] : [known.get(node)],
+    );
     // One that the cluster began with and that was never there may be the only one with another copy soon.
     if (awaited.includes(undefined)) return;
     const flushed = awaited.flatMap((each) => (each === undefined || each.isNew === true ? [] : [each.flushed]));
@@ -338,12 +339,6 @@ export class Membership {
   }
 }
 
-/** A member of etcd, as far as it is of interest. */
-interface EtcdMember {
-  readonly ID: string;
-  readonly clientURLs?: readonly string[];
-}
-
 /** etcd leaves numbers out that are 0. */
 interface LeaseAnswer {
   readonly result?: { readonly header: EtcdHeader; readonly TTL?: string };
@@ -352,6 +347,11 @@ interface LeaseAnswer {
 /** Milliseconds between two renewals of a lease. */
 function renewalMilliseconds(leaseSeconds: number): number {
   return (leaseSeconds * 1000) / 4;
+}
+
+/** The nodes that run, store, and have everything, by their numbers. */
+export function replicasIn({ nodes, list }: Pick<ClusterState, "nodes" | "list">): (readonly [number, NodeEntry])[] {
+  return [...nodes].filter(([node, { isReady }]) => isReady && list[node]?.servesOnly !== true);
 }
 
 /**

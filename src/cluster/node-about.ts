@@ -1,12 +1,14 @@
 import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { type Clock, packageVersion } from "../base/mod.ts";
+import type { ListedNode } from "./node-list.ts";
 
 /**
- * Version of what nodes tell each other: frames, batches of the mesh, records of the log, entries in etcd. It is raised
- * with every change that an older node would misread; nodes with different ones do not run together.
+ * Versions of what nodes tell each other: frames, batches of the mesh, records of the log, entries in etcd. There is a
+ * new one for every change that an older node would misread. A node speaks the oldest that has all it needs, so nodes
+ * are upgraded one after the other while the cluster runs.
  */
-const clusterFormat = 1;
+const Format = { first: 1, servingNodes: 2 } as const;
 
 /** What a node tells the others of itself. */
 export interface NodeAbout {
@@ -19,15 +21,23 @@ export interface NodeAbout {
   readonly machine: string;
   /** Of Akasa. */
   readonly version: string;
-  /** See {@link clusterFormat}. */
+  /** The {@link Format} that it speaks. */
   readonly format: number;
+  /** The newest one that it understands. Default: the one that it speaks. */
+  readonly newestFormat?: number;
 }
 
 /** What this process tells. */
-export function aboutThisNode(clock: Clock): NodeAbout {
+export function aboutThisNode(clock: Clock, { servesOnly = false }: Pick<ListedNode, "servesOnly"> = {}): NodeAbout {
   const boot = clock.uptime?.()?.boot ?? "";
   const machine = boot === "" ? "" : `${boot} ${ownNetwork()}`;
-  return { host: hostname(), machine, version: packageVersion(), format: clusterFormat };
+  const format = servesOnly ? Format.servingNodes : Format.first;
+  return { host: hostname(), machine, version: packageVersion(), format, newestFormat: Format.servingNodes };
+}
+
+/** True if each of two nodes understands what the other one speaks. */
+export function understandEachOther(one: NodeAbout, other: NodeAbout): boolean {
+  return one.format <= (other.newestFormat ?? other.format) && other.format <= (one.newestFormat ?? one.format);
 }
 
 function ownNetwork(): string {

@@ -34,7 +34,7 @@ for (const [what, change, name, left] of [
       return { status: 503, body: JSON.stringify({ code: 14, message: "the member stops" }) };
     });
     const client = new EtcdClient({ urls: [etcd.url, etcd.url], clock: systemClock, tls: null });
-    const { nodes } = await change(client, name);
+    const { nodes } = await change(client, name, 5);
     client.close();
     assert.deepEqual(namesOf(nodes), left);
   });

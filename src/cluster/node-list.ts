@@ -1,4 +1,4 @@
-import { WorldError } from "../base/mod.ts";
+import { unguessableText, WorldError } from "../base/mod.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import {
   allWith,
@@ -18,6 +18,8 @@ export interface ListedNode {
   readonly name: string;
   /** True if it has left for good: others have its sessions, and the next node that joins gets its number. */
   readonly hasLeft: boolean;
+  /** True if it keeps no data, and reads those of another node. Default: it stores. */
+  readonly servesOnly?: boolean;
 }
 
 /** The cluster as a whole. */
@@ -38,19 +40,21 @@ interface Change {
 
 /**
  * The nodes of the cluster. Where etcd knows of none, it begins with these.
+ * @param stores so many of them store, the first ones
  * @throws EtcdSilent, EtcdError
  */
-export function foundNodeList(client: EtcdClient, names: readonly string[]): Promise<NodeList> {
-  return change(client, (before, log) => {
-    return before === null ? { list: { log, nodes: names.map((name) => ({ name, hasLeft: false })) } } : null;
-  });
+export function foundNodeList(client: EtcdClient, names: readonly string[], stores: number): Promise<NodeList> {
+  const nodes = names.map((name, number) => ({ name, hasLeft: false, servesOnly: number >= stores }));
+  const list = { log: `${newLogId()}`, nodes };
+  return change(client, (before) => (before === null ? { list } : null));
 }
 
 /**
  * Takes a node into the cluster, which may start from then on.
+ * @param stores it stores if fewer nodes than this do
  * @throws WorldError `usage`; EtcdSilent, EtcdError
  */
-export async function addToNodeList(client: EtcdClient, name: string): Promise<NodeList> {
+export async function addToNodeList(client: EtcdClient, name: string, stores: number): Promise<NodeList> {
   const { kvs = [] } = (await client.call("/v3/kv/range", allWith(Prefix.node))) as EtcdRange;
   const running = new Set(kvs.map((entry) => numberOf(entry, Prefix.node)));
   return change(client, (before) => {
@@ -61,7 +65,8 @@ export async function addToNodeList(client: EtcdClient, name: string): Promise<N
     const own = free.findIndex((isFree, number) => isFree && nodes[number]?.name === name);
     const number = own >= 0 ? own : free.includes(true) ? free.indexOf(true) : nodes.length;
     if (number === nodesMax) throw usage(`a cluster has at most ${nodesMax} nodes`);
-    const list = { log, nodes: nodes.toSpliced(number, 1, { name, hasLeft: false }) };
+    const servesOnly = storingNames(nodes).length >= stores;
+    const list = { log, nodes: nodes.toSpliced(number, 1, { name, hasLeft: false, servesOnly }) };
     return { list, also: [putOf(`${Prefix.position}${number}`, { flushed: 0, behind: 0, clients: 0, isNew: true })] };
   });
 }
@@ -75,8 +80,10 @@ export function takeFromNodeList(client: EtcdClient, name: string): Promise<Node
     const { log, nodes } = known(before);
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
     if (number < 0) throw usage(`${name} is no node of the cluster: ${namesOf(nodes).join(", ")}`);
-    if (namesOf(nodes).length === 1) throw usage(`${name} is the only node: nobody could take over its sessions`);
-    const list = { log, nodes: nodes.toSpliced(number, 1, { name, hasLeft: true }) };
+    if (storingNames(nodes).every((each) => each === name)) {
+      throw usage(`${name} is the only node that stores: nobody could take over its sessions`);
+    }
+    const list = { log, nodes: nodes.map((node, at) => (at === number ? { ...node, hasLeft: true } : node)) };
     // The log does not wait for it any more.
     return { list, also: [{ request_delete_range: { key: encoded(`${Prefix.position}${number}`) } }] };
   });
@@ -98,20 +105,27 @@ export function namesOf(nodes: readonly ListedNode[]): string[] {
   return nodes.flatMap(({ name, hasLeft }) => (hasLeft ? [] : [name]));
 }
 
+/** Names of those among them that store. */
+export function storingNames(nodes: readonly ListedNode[]): string[] {
+  return namesOf(nodes.filter(({ servesOnly }) => servesOnly !== true));
+}
+
+/** Identifies a log that begins. Not etcd's number of its cluster: the same addresses give the same one again. */
+export function newLogId(): bigint {
+  return Buffer.from(unguessableText(), "base64url").readBigUInt64BE();
+}
+
 /** @param decide null: the list stays as it is */
-async function change(
-  client: EtcdClient,
-  decide: (before: NodeList | null, clusterId: string) => Change | null,
-): Promise<NodeList> {
+async function change(client: EtcdClient, decide: (before: NodeList | null) => Change | null): Promise<NodeList> {
   const key = encoded(listKey);
   let wanted = "";
   for (;;) {
-    const { header, kvs = [] } = (await client.call("/v3/kv/range", { key })) as EtcdRange;
+    const { kvs = [] } = (await client.call("/v3/kv/range", { key })) as EtcdRange;
     const found = kvs.at(0);
     const before = found === undefined ? null : (valueOf(found) as NodeList);
     // Etcd did what it was asked, the answer was lost, and another member has refused to do it twice.
     if (before !== null && JSON.stringify(before) === wanted) return before;
-    const next = decide(before, header.cluster_id);
+    const next = decide(before);
     if (next === null) return before as NodeList;
     const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: found?.mod_revision ?? "0" }];
     const success = [putOf(listKey, next.list), ...(next.also ?? [])];

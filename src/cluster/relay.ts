@@ -6,8 +6,9 @@ import { cannotListen, type Clock, type Logger } from "../base/mod.ts";
 import { newWay, type PortEnd, shardsMax } from "../mesh/mod.ts";
 import { Frame, frameHead, readFrames } from "./frame.ts";
 import { NodeLink, readLink } from "./node-link.ts";
-import type { NodeRecord, SentFrames } from "./record-bytes.ts";
-import type { FrameCounts } from "./replicated-writer.ts";
+import type { FrameCounts, RecordHead } from "./own-records.ts";
+import type { SentFrames } from "./record-bytes.ts";
+import type { FromReplica, NodeRun, ToReplica } from "./replica-message.ts";
 
 /** Certificates between nodes: each shows one, and checks that the other's is from the authority. PEM. */
 export interface NodeTls {
@@ -111,6 +112,10 @@ export class Relay implements FrameCounts {
   onQuestion: () => Promise<Uint8Array> = () => Promise.resolve(new Uint8Array(0));
   /** Gives the entries of this node's database as they are at one time. Set by the owner, where it has them all. */
   onCopy: (() => AsyncIterable<EntryPage>) | null = null;
+  /** Takes what a node without data asks. Set by the owner, where it has them. */
+  onToReplica: (from: NodeRun, message: ToReplica) => void = () => {};
+  /** Takes the answers. Set by the owner, where it has none. */
+  onFromReplica: (message: FromReplica) => void = () => {};
   readonly #options: RelayOptions;
   readonly #server: Server;
   /** Connections that end with the relay: those that others have made, those for copies, and the one with itself. */
@@ -267,12 +272,29 @@ export class Relay implements FrameCounts {
     link.send(head, answer);
   }
 
+  /** Asks a node that has the data, if that run of it is still there. */
+  toReplica(to: NodeRun, message: ToReplica): void {
+    this.#tell(to, Frame.toReplica, message);
+  }
+
+  /** Answers a node that has none. */
+  fromReplica(to: NodeRun, message: FromReplica): void {
+    this.#tell(to, Frame.fromReplica, message);
+  }
+
+  #tell({ index, run }: NodeRun, kind: Frame, message: object): void {
+    const connected = this.#links.get(index);
+    if (connected?.peer.run !== run) return;
+    const body = serialize(message);
+    connected.link.send(frameHead(kind, 0, body.length), body);
+  }
+
   sent(): readonly SentFrames[] {
     this.#drain();
     return Array.from(this.#links, ([to, { link }]) => ({ to, frames: link.sent }));
   }
 
-  arrived(index: number, { run, sent }: NodeRecord): Promise<void> | null {
+  arrived(index: number, { run, sent }: RecordHead): Promise<void> | null {
     const connected = this.#links.get(index);
     const frames = sent.find(({ to }) => to === this.#options.index)?.frames ?? 0;
     if (connected === undefined || connected.peer.run !== run) return null;
@@ -490,6 +512,12 @@ export class Relay implements FrameCounts {
         break;
       case Frame.answer:
         this.#questions.get(body.readUInt32BE(0))?.(body.subarray(4));
+        break;
+      case Frame.toReplica:
+        this.onToReplica(connected.peer, deserialize(body) as ToReplica);
+        break;
+      case Frame.fromReplica:
+        this.onFromReplica(deserialize(body) as FromReplica);
         break;
       default:
         this.#options.logger.warn("another node has sent a frame of an unknown kind", { kind });

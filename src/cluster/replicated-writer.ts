@@ -1,8 +1,9 @@
-import { type Clock, coalesced, type Logger, type Timer, WorldError } from "../base/mod.ts";
+import { coalesced, WorldError } from "../base/mod.ts";
 import {
   type EntryVisitor,
   type JournalStatistics,
   type LastNumbers,
+  type LogPosition,
   noEntries,
   noListener,
   type PageRead,
@@ -15,37 +16,20 @@ import {
   type Stretch,
 } from "../store/mod.ts";
 import type { LogRecord, NodeLog } from "./node-log.ts";
-import { type NodeRecord, readRecord, type SentFrames, writeRecord } from "./record-bytes.ts";
-
-/** The connections between nodes, as the log sees them. */
-export interface FrameCounts {
-  /** What this node has sent to others, up to what its shards have given away by now. */
-  sent(): readonly SentFrames[];
-  /** Resolves when everything has come that a node had sent before this record; null: it is here. */
-  arrived(node: number, record: NodeRecord): Promise<void> | null;
-}
+import { OwnRecords, type OwnRecordsOptions, type RecordHead } from "./own-records.ts";
+import { type NodeRecord, readRecord } from "./record-bytes.ts";
 
 /** What a {@link ReplicatedWriter} works with. */
-export interface ReplicatedWriterOptions {
+export interface ReplicatedWriterOptions extends OwnRecordsOptions {
   readonly log: Pick<NodeLog, "append" | "follow" | "end" | "close">;
   /** Identifies the log. */
   readonly logId: bigint;
   /** This node's own copy of what the log leads to. */
   readonly replica: StoreWriter;
-  /** Identifies this run of the node. */
-  readonly run: string;
-  readonly frames: FrameCounts;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Somebody has declared this run gone: nothing that it writes from now on becomes safe. */
-  readonly onFenced: () => void;
 }
 
 /** Bytes of records above which the log waits until they are applied. */
 const waitingBytesMax = 4 * 1024 * 1024;
-
-/** Milliseconds without a commit after which durable work is refused: more than etcd needs for a new leader. */
-const patienceMilliseconds = 3000;
 
 /** Milliseconds between two batches that are flushed, so that the log may forget what is before them. */
 const flushMilliseconds = 5000;
@@ -74,22 +58,14 @@ export class ReplicatedWriter implements SharedWriter {
   listener: StoreListener = noListener;
   /** The largest numbers that this node's shards and others were given. Set by who knows. */
   given: () => Pick<LastNumbers, "lastSession" | "lastBody"> = () => this.#last;
+  /** Resolves when this node has applied what the log had when it was called. Rejects once it is closed. */
+  readonly current: () => Promise<void> = coalesced(() => this.#reachEnd());
+  /** Of the last record that has come from each node, by its number. */
+  readonly heads: Map<number, RecordHead> = new Map();
   readonly #options: ReplicatedWriterOptions;
-  /** The same as far as the database has it. */
+  /** The same as {@link given}, as far as the database has it. */
   #last: Pick<LastNumbers, "lastSession" | "lastBody"> = { lastSession: 0, lastBody: 0 };
-  /** Resolves when this node has applied what the log had when it was called. */
-  readonly #current: () => Promise<void>;
-  /** Records that this run has appended. */
-  #number = 0;
-  /** The one that is under way; 0: none. */
-  #pending = 0;
-  /** The last one that the log has. */
-  #logged = 0;
-  #patience: Timer | null = null;
-  /** Ends when it is known whether the log has the record that was given to it last. */
-  #appending: Promise<void> = Promise.resolve();
-  /** True while no majority takes what is recorded. */
-  #isAlone = false;
+  readonly #own: OwnRecords;
   #arrived: Arrived[] = [];
   #applying: readonly Arrived[] = [];
   #position = 0;
@@ -105,7 +81,10 @@ export class ReplicatedWriter implements SharedWriter {
 
   private constructor(options: ReplicatedWriterOptions) {
     this.#options = options;
-    this.#current = coalesced(() => this.#reachEnd());
+    this.#own = new OwnRecords(options, {
+      answered: () => this.#commitWithoutDisk(),
+      state: () => this.listener.state(),
+    });
     options.replica.listener = {
       stretch: (stretch) => this.listener.stretch(stretch),
       written: () => this.#applied(),
@@ -140,10 +119,7 @@ export class ReplicatedWriter implements SharedWriter {
     const visitor = { ...noEntries, retained: count, delayed: count };
     const { position, entries, lastSession, lastBody } = await options.replica.restore(visitor);
     if (position === null ? entries + lastSession + others > 0 : position.log !== options.logId) {
-      const whose = position === null ? "a broker without a cluster" : "another cluster";
-      const advice = "name another data_dir";
-      const lost = position === null ? "" : "; if that cluster is lost for good, see akasa cluster recover";
-      throw new WorldError("config_invalid", `data_dir: ${path} has the data of ${whose}: ${advice}${lost}`);
+      throw foreignData(path, position);
     }
     this.#last = { lastSession, lastBody };
     this.#position = position?.position ?? 0;
@@ -162,11 +138,11 @@ export class ReplicatedWriter implements SharedWriter {
   }
 
   get failing(): boolean {
-    return this.#closed || this.#isAlone || this.#options.replica.failing;
+    return this.#closed || this.#own.isAlone || this.#options.replica.failing;
   }
 
   get refuses(): boolean {
-    return this.#isAlone || this.#options.replica.refuses;
+    return this.#own.isAlone || this.#options.replica.refuses;
   }
 
   get outOfRoom(): boolean {
@@ -201,30 +177,16 @@ export class ReplicatedWriter implements SharedWriter {
         lost.reject(new Error(reason));
       },
     });
-    return Promise.race([this.#current(), lost.promise]);
+    return Promise.race([this.current(), lost.promise]);
   }
 
   write(stretches: readonly Stretch[]): void {
-    const { log, run, frames, clock, onFenced } = this.#options;
-    const number = ++this.#number;
-    this.#pending = number;
-    let reason = "no answer";
-    this.#patience = clock.after(patienceMilliseconds, () => this.#setAlone(true, reason));
-    const record = writeRecord({ run, number, sent: frames.sent(), stretches });
-    const onFailed = (why: string): void => {
-      reason = why;
-    };
-    this.#appending = log.append(record, onFailed).then((outcome) => {
-      // A run that is over has no say in the next one.
-      if (outcome === "fenced" && !this.#closed) onFenced();
-      if (outcome === "safe") this.#logged = number;
-      this.#commitWithoutDisk();
-    });
+    this.#own.append(stretches);
   }
 
   /** Resolves when the log has everything that was given to {@link write} until now, or never takes it. */
   appended(): Promise<void> {
-    return this.#appending;
+    return this.#own.appended();
   }
 
   async restore(visitor: EntryVisitor, onPage: PageRead = () => {}): Promise<LastNumbers> {
@@ -233,7 +195,7 @@ export class ReplicatedWriter implements SharedWriter {
 
   async scan(visitor: EntryVisitor, onPage: PageRead): Promise<LastNumbers> {
     // What another node's shard has left is there for its successor.
-    await this.#current();
+    await this.current();
     return this.#options.replica.scan(visitor, onPage);
   }
 
@@ -247,7 +209,7 @@ export class ReplicatedWriter implements SharedWriter {
 
   async readQueue(request: QueueRequest): Promise<PackedValues> {
     // A session that has come from another node has in its queue what was recorded there until then.
-    await this.#current();
+    await this.current();
     return this.#options.replica.readQueue(request);
   }
 
@@ -263,8 +225,7 @@ export class ReplicatedWriter implements SharedWriter {
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#patience?.cancel();
-    this.#options.log.close();
+    this.#own.close();
     this.#goOn?.();
     // Whoever waits for a commit need not wait for this one.
     this.listener.state();
@@ -274,7 +235,10 @@ export class ReplicatedWriter implements SharedWriter {
   /** A record of the log has come; the next one may when the promise resolves. */
   async #take({ position, node, bytes }: LogRecord): Promise<void> {
     const record = bytes.length === 0 ? null : readRecord(bytes);
-    if (record !== null) await this.#options.frames.arrived(node, record);
+    if (record !== null) {
+      this.heads.set(node, { run: record.run, sent: record.sent });
+      await this.#options.frames.arrived(node, record);
+    }
     this.#arrived.push({ position, record, bytes: bytes.length });
     this.#applyNext();
     if (this.#arrived.reduce((sum, each) => sum + each.bytes, 0) <= waitingBytesMax) return;
@@ -314,8 +278,7 @@ export class ReplicatedWriter implements SharedWriter {
     const reached = this.#waiting.filter(({ position }) => position <= this.#position);
     this.#waiting = this.#waiting.filter(({ position }) => position > this.#position);
     for (const { resolve } of reached) resolve();
-    const { run } = this.#options;
-    if (applied.some(({ record }) => record?.run === run && record.number === this.#pending)) this.#committed();
+    if (applied.some(({ record }) => record !== null && this.#own.isPending(record))) this.#committed();
     this.#applyNext();
   }
 
@@ -324,25 +287,12 @@ export class ReplicatedWriter implements SharedWriter {
    * must go on recording, or no session would move anywhere.
    */
   #commitWithoutDisk(): void {
-    const isLogged = this.#pending > 0 && this.#pending === this.#logged;
-    if (isLogged && this.#options.replica.failing && !this.#closed) this.#committed();
+    if (this.#own.isLogged && this.#options.replica.failing) this.#committed();
   }
 
   #committed(): void {
-    this.#pending = 0;
-    this.#patience?.cancel();
-    this.#patience = null;
-    this.#setAlone(false, "");
+    this.#own.committed();
     this.listener.written();
-  }
-
-  #setAlone(isAlone: boolean, reason: string): void {
-    if (this.#isAlone === isAlone) return;
-    this.#isAlone = isAlone;
-    const { logger } = this.#options;
-    if (isAlone) logger.error("no majority of the cluster answers: what has to be safe is refused", { reason });
-    else logger.info("a majority of the cluster answers again");
-    this.listener.state();
   }
 
   /** Resolves when this node has applied what the log has now. */
@@ -351,4 +301,11 @@ export class ReplicatedWriter implements SharedWriter {
     if (end <= this.#position) return;
     await new Promise<void>((resolve) => void this.#waiting.push({ position: end, resolve }));
   }
+}
+
+/** What is said of a data folder that is not of this cluster. @param position its own; null: it is of none */
+export function foreignData(path: string, position: Pick<LogPosition, "log"> | null): WorldError {
+  const whose = position === null ? "a broker without a cluster" : "another cluster";
+  const lost = position === null ? "" : "; if that cluster is lost for good, see akasa cluster recover";
+  return new WorldError("config_invalid", `data_dir: ${path} has the data of ${whose}: name another data_dir${lost}`);
 }

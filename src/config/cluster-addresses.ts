@@ -8,7 +8,9 @@ export interface NodeAddress {
 }
 
 const nodePort = 7883;
-const etcdPort = 2379;
+
+/** Ports of a node that runs a member of etcd: its own, and the next two. */
+const portsPerNode = 3;
 
 /** Reads an entry of `cluster.nodes`: `host` or `host:port`; null: it is neither. */
 export function parseNodeAddress(name: string): NodeAddress | null {
@@ -25,13 +27,31 @@ export function nodeName(name: string): string {
   return address.port === nodePort ? written : `${written}:${address.port}`;
 }
 
-/** URLs of the members of etcd: those that are named, or one on each node. */
-export function etcdUrls({ etcd, nodes, tls }: ClusterConfig): readonly string[] {
-  if (etcd.length > 0) return etcd;
-  const urls = nodes.map((name) => {
-    const host = parseNodeAddress(name)?.host ?? "";
-    return `${tls === null ? "http" : "https"}://${host.includes(":") ? `[${host}]` : host}:${etcdPort}`;
+/** The URLs of the member of etcd that a node runs: where it takes calls, and where the other members reach it. */
+export function memberOf({ tls }: Pick<ClusterConfig, "tls">, name: string): { client: string; peer: string } {
+  const { host = "", port = 0 } = parseNodeAddress(nodeName(name)) ?? {};
+  const site = `${tls === null ? "http" : "https"}://${host.includes(":") ? `[${host}]` : host}`;
+  return { client: `${site}:${port + 1}`, peer: `${site}:${port + 2}` };
+}
+
+/** Why these nodes cannot each run a member of etcd; null: they can. */
+export function memberPortsProblem(names: readonly string[]): string | null {
+  const addresses = [...new Set(names.map(nodeName))].flatMap((name) => {
+    const address = parseNodeAddress(name);
+    return address === null ? [] : [{ name, ...address }];
   });
-  // Several nodes on one machine have the same.
-  return [...new Set(urls)];
+  for (const { name, host, port } of addresses) {
+    const near = addresses.find(
+      (other) => other.host === host && other.port > port && other.port < port + portsPerNode,
+    );
+    const why = "a node's etcd takes the two ports behind its own";
+    if (near !== undefined) return `${name} and ${near.name} are too close: ${why}, unless cluster.etcd names another`;
+    if (port + portsPerNode - 1 > 0xffff) return `the port of ${name} is too high: ${why}`;
+  }
+  return null;
+}
+
+/** URLs of the members of etcd: those that are named, or where the nodes would run theirs. */
+export function etcdUrls(cluster: ClusterConfig): readonly string[] {
+  return cluster.etcd.length > 0 ? cluster.etcd : cluster.nodes.map((name) => memberOf(cluster, name).client);
 }

@@ -34,8 +34,18 @@ export const clusterKeys = {
     items: { type: "string", description: "A URL as http://10.0.0.1:2379." },
     default: [],
     description: [
-      "URLs of the members of an etcd cluster (3.4 or later) that is used for nothing else. Empty: there is one on port",
-      "2379 of each node.",
+      "URLs of the members of an etcd cluster (3.4 or later) that is used for nothing else. Empty: each node that stores",
+      "runs a member itself, the program `etcd` from the PATH, on the two ports behind its own.",
+    ],
+  },
+  stores: {
+    type: "integer",
+    minimum: 1,
+    maximum: 32,
+    default: 5,
+    description: [
+      "Nodes that keep the data: the first ones of `nodes`, and one that joins while there are fewer. The others only",
+      "serve clients. With fewer than 3, the cluster does not survive the loss of one of them.",
     ],
   },
   lease_seconds: {

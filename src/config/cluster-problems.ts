@@ -1,5 +1,5 @@
 import { isLocal } from "./address.ts";
-import { etcdUrls, nodeName, parseNodeAddress } from "./cluster-addresses.ts";
+import { memberPortsProblem, nodeName, parseNodeAddress } from "./cluster-addresses.ts";
 import type { Config } from "./config.ts";
 import type { Problem } from "./problem.ts";
 
@@ -26,11 +26,14 @@ export function clusterProblems({ cluster, durability, shards }: Config): Proble
   const names = nodes.map(nodeName);
   const twice = names.find((name, index) => names.indexOf(name) !== index);
   if (twice !== undefined) refuse("nodes", `${twice} is in the list twice`);
-  for (const url of etcdUrls(cluster)) {
+  const all = [...nodes, ...(node === null ? [] : [node])];
+  const ports = cluster.etcd.length === 0 ? memberPortsProblem(all) : null;
+  if (ports !== null) refuse("nodes", ports);
+  for (const url of cluster.etcd) {
     if (!URL.canParse(url) || !/^https?:$/.test(new URL(url).protocol)) refuse("etcd", `expected a URL, got ${url}`);
     else if (url.startsWith("https:") && tls === null) refuse("tls", `expected a section, because of ${url}`);
   }
-  const open = [...nodes, ...(node === null ? [] : [node])].find((name) => {
+  const open = all.find((name) => {
     const address = parseNodeAddress(name);
     return address !== null && !isLocal({ kind: "tcp", ...address });
   });

@@ -15,7 +15,7 @@ test("a cluster can be the list of its machines, each with an etcd, and variable
   assert.equal(cluster.node, "a.example.com");
   const addresses = cluster.nodes.map(parseNodeAddress).map((address) => `${address?.host} ${address?.port}`);
   assert.deepEqual(addresses, ["a.example.com 7883", "b.example.com 7000", "::1 7883"]);
-  assert.deepEqual(etcdUrls(cluster), ["http://a.example.com:2379", "http://b.example.com:2379", "http://[::1]:2379"]);
+  assert.deepEqual(etcdUrls(cluster), ["http://a.example.com:7884", "http://b.example.com:7001", "http://[::1]:7884"]);
 });
 
 test("a list of machines that may not speak openly is refused with what is missing", () => {
@@ -23,4 +23,13 @@ test("a list of machines that may not speak openly is refused with what is missi
   assert.throws(() => createConfig(settings), /cluster\.tls: missing.*trusted_network: true/);
   const wrong = { durability: "quorum", cluster: ["127.0.0.1", "http://b"] } as const;
   assert.throws(() => createConfig(wrong), /cluster\.nodes: expected host or host:port, got http:\/\/b/);
+});
+
+test("nodes on one machine leave room for the ports of their etcd, unless they use another", () => {
+  const nodes = ["127.0.0.1:7881", "127.0.0.1:7883"];
+  const tooClose = /cluster\.nodes: 127\.0\.0\.1:7881 and 127\.0\.0\.1 are too close/;
+  assert.throws(() => createConfig({ durability: "quorum", cluster: nodes }), tooClose);
+  assert.throws(() => createConfig({ durability: "quorum", cluster: ["127.0.0.1:65534"] }), /too high/);
+  createConfig({ durability: "quorum", cluster: ["127.0.0.1:7880", "127.0.0.1:7883"] });
+  createConfig({ durability: "quorum", cluster: { nodes, etcd: ["http://127.0.0.1:2379"] } });
 });

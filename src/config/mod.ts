@@ -17,7 +17,14 @@ export type {
 } from "./config.ts";
 export { authenticatorKinds, type NamedAuthenticator, namedAuthenticators } from "./authenticators.ts";
 export { readYaml, type YamlSource } from "./yaml-source.ts";
-export { etcdUrls, type NodeAddress, nodeName, parseNodeAddress } from "./cluster-addresses.ts";
+export {
+  etcdUrls,
+  memberOf,
+  memberPortsProblem,
+  type NodeAddress,
+  nodeName,
+  parseNodeAddress,
+} from "./cluster-addresses.ts";
 export { changedKeys } from "./changed-keys.ts";
 export {
   type ClientListener,

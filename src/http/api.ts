@@ -158,7 +158,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addUserRoutes(api, files);
       addConfigRoutes(api, files);
       addTalkerRoutes(api, files);
-      addBackupRoutes(api, files, logger);
+      addBackupRoutes(api, files, logger, broker);
       addRateRoutes(api, broker);
       const history = new MetricHistory(clock, read);
       api.addHook("onClose", async () => history.stop());

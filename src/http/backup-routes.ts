@@ -1,6 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
 import type { Clock, Logger } from "../base/mod.ts";
+import type { Broker } from "../broker/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { backupOf, removeCopies } from "./backup.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "./configured-files.ts";
@@ -18,6 +19,7 @@ export function addBackupRoutes(
   api: FastifyInstance,
   files: Pick<ConfiguredFiles, "control" | "clock">,
   logger: Logger,
+  broker: Pick<Broker, "cluster"> = { cluster: null },
 ): void {
   const downloads = new Downloads(api);
   let running = 0;
@@ -43,6 +45,10 @@ export function addBackupRoutes(
     async (request, reply) => {
       const config = configOf(files);
       if (!storesAnything(config)) throw notConfigured("durability is memory: the broker stores nothing");
+      const { node, nodes = [] } = broker.cluster ?? {};
+      if (nodes.some(({ name, stores }) => name === node && !stores)) {
+        throw notConfigured("this node only serves clients: ask one that stores");
+      }
       // First: nothing may come between the look at the number and the change of it.
       await cleaned;
       if (running >= backupsMax) throw new Problem("busy", `${backupsMax} other backups run`);

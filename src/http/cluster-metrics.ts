@@ -1,5 +1,5 @@
 import type { NodeReading } from "../broker/mod.ts";
-import { gauge, type ReadMetric, type Sample } from "./metric.ts";
+import { counter, gauge, type ReadMetric, type Sample } from "./metric.ts";
 
 function byNode(value: (node: NodeReading) => number): ReadMetric["read"] {
   return ({ cluster }) =>
@@ -31,6 +31,14 @@ export const clusterMetrics: readonly ReadMetric[] = [
     help: "1 for each node with which this one has a connection, and for itself.",
     labels: label,
     read: byNode(({ isReachable }) => (isReachable ? 1 : 0)),
+  },
+  {
+    type: "gauge",
+    name: "akasa_cluster_node_stores",
+    unit: "boolean",
+    help: "1 for each node that keeps the data, 0 for one that only serves clients.",
+    labels: label,
+    read: byNode(({ stores }) => (stores ? 1 : 0)),
   },
   {
     type: "gauge",
@@ -75,5 +83,11 @@ export const clusterMetrics: readonly ReadMetric[] = [
     "boolean",
     "1 while a member of etcd leads; 0 where there is none, so that nothing can be made safe, and without a cluster.",
     ({ cluster }) => (cluster !== null && cluster.leader !== null ? 1 : 0),
+  ),
+  counter(
+    "akasa_cluster_etcd_restarts_total",
+    "restarts",
+    "How often the member of etcd that this node runs has ended unasked; the log says why.",
+    ({ cluster }) => cluster?.etcdRestarts ?? 0,
   ),
 ];

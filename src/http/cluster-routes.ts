@@ -10,6 +10,7 @@ const ClusterNode = Type.Object(
     state: Type.Enum(["running", "joining", "leaving", "gone"], {
       description: "joining: it cannot have sessions yet. leaving: it was told to leave for good, and still runs.",
     }),
+    stores: Type.Boolean({ description: "False if it only serves clients, and keeps no data." }),
     isReachable: Type.Boolean({ description: "False if the node that answers has no connection with it." }),
     sessionsOf: Type.Array(Type.String(), { description: "The nodes whose sessions it has; in order its own." }),
     behind: Type.Integer({ description: "Changes that it had yet to take over some seconds ago." }),
@@ -40,9 +41,10 @@ const Cluster = Type.Object(
     }),
     obstacleCause: orNull(oneOf(obstacleCauses), {
       description:
-        "The same for programs. dead: the others took it for dead. full: its disk takes nothing. cutOff: it does not reach etcd.",
+        "The same for programs. dead: the others took it for dead. full: its disk takes nothing. cutOff: it does not reach etcd. noData: it only serves clients, and no node runs that stores.",
     }),
     leader: orNull(Type.String(), { description: "Address of the member of etcd that leads." }),
+    etcdRestarts: Type.Integer({ description: "How often the member of etcd that it runs has ended unasked." }),
     nodes: Type.Array(Type.Ref("ClusterNode")),
     refused: Type.Array(Type.Ref("RefusedNode"), { description: "Machines that could not join in the last minutes." }),
   },
@@ -52,7 +54,9 @@ const Cluster = Type.Object(
 const ClusterAddresses = Type.Object(
   {
     nodes: Type.Array(Type.String(), { description: "All nodes: cluster.nodes of one that joins." }),
-    etcd: Type.Array(Type.String(), { description: "The members of etcd: its cluster.etcd." }),
+    etcd: Type.Array(Type.String(), {
+      description: "The members of etcd: its cluster.etcd. Empty: the nodes run them.",
+    }),
     heir: orNull(Type.String(), {
       description: "Who has the sessions of a node that has left. Null: nobody yet, or it had none.",
     }),

@@ -4,12 +4,13 @@ import { clusterWarnings } from "./cluster-warnings.ts";
 
 test("/health names the nodes with which something is wrong, and no machines that are none", () => {
   const node = { sessionsOf: [], behind: 0, clients: 0, version: "1.2.3", isReachable: true, clockAheadSeconds: 0 };
-  const running = { ...node, name: "a", state: "running" } as const;
+  const running = { ...node, name: "a", state: "running", stores: true } as const;
   const well = {
     node: "a",
     obstacle: null,
     obstacleCause: null,
     leader: "http://a:2379",
+    etcdRestarts: 0,
     nodes: [running],
     refused: [],
   };
@@ -17,10 +18,11 @@ test("/health names the nodes with which something is wrong, and no machines tha
   const nodes = [
     running,
     { ...running, name: "b", isReachable: false },
-    { ...node, name: "c", state: "gone", isReachable: false },
+    { ...node, name: "c", state: "gone", isReachable: false, stores: false },
   ] as const;
   const refused = [{ name: "d", host: "d", reason: "its clock is wrong", time: 0 }];
   assert.deepEqual(clusterWarnings({ ...well, leader: null, nodes, refused }), [
+    "cluster: only 2 of 3 nodes store, too few to do without one",
     "cluster: no member of etcd leads",
     "cluster: b cannot be reached from here",
     "cluster: c does not run",

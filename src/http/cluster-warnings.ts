@@ -3,6 +3,9 @@ import type { ClusterReading, NodeReading } from "../broker/mod.ts";
 /** Seconds by which a clock may be wrong. */
 const clockSecondsMax = 1;
 
+/** Nodes that have to store so that any one of them may be lost. */
+const storingMin = 3;
+
 /** What of a node somebody should look at. */
 const troubles: readonly (readonly [what: string, isSo: (node: NodeReading) => boolean])[] = [
   ["does not run", ({ state }) => state === "gone"],
@@ -19,7 +22,10 @@ export function clusterWarnings({ nodes, leader, refused }: ClusterReading): str
   const ofNodes = nodes.flatMap((node) =>
     troubles.flatMap(([what, isSo]) => (isSo(node) ? [`cluster: ${node.name} ${what}`] : [])),
   );
+  const storing = nodes.filter(({ stores }) => stores).length;
+  const isFragile = storing < Math.min(storingMin, nodes.length);
   return [
+    ...(isFragile ? [`cluster: only ${storing} of ${nodes.length} nodes store, too few to do without one`] : []),
     ...(leader === null ? ["cluster: no member of etcd leads"] : []),
     ...ofNodes,
     ...(refused.length === 0 ? [] : [`cluster: machines that could not join: ${refused.length}`]),

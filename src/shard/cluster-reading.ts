@@ -9,6 +9,8 @@ export interface NodeReading {
    * not run, or the others count it as dead.
    */
   readonly state: "running" | "joining" | "leaving" | "gone";
+  /** False if it only serves clients, and reads the data of another node. */
+  readonly stores: boolean;
   /** False where the machine that tells has no connection with it. */
   readonly isReachable: boolean;
   /** The nodes whose sessions it has; in order these are its own. */
@@ -35,10 +37,10 @@ export interface RefusedNode {
 }
 
 /**
- * Why a node should get no new clients: the others have taken it for dead, its disk takes nothing, or it does not reach
- * etcd.
+ * Why a node should get no new clients: the others have taken it for dead, its disk takes nothing, it does not reach
+ * etcd, or it has no data and no node runs that has them.
  */
-export const obstacleCauses = ["dead", "full", "cutOff"] as const;
+export const obstacleCauses = ["dead", "full", "cutOff", "noData"] as const;
 
 /** One of {@link obstacleCauses}. */
 export type ObstacleCause = (typeof obstacleCauses)[number];
@@ -53,6 +55,8 @@ export interface ClusterReading {
   readonly obstacleCause: ObstacleCause | null;
   /** Address of the member of etcd that leads; null: there is none, or it is not known. */
   readonly leader: string | null;
+  /** How often the member of etcd that the machine runs has ended unasked. */
+  readonly etcdRestarts: number;
   /** All machines, in the order of the list. */
   readonly nodes: readonly NodeReading[];
   readonly refused: readonly RefusedNode[];
@@ -68,7 +72,7 @@ export interface ClusterChange {
 /** The cluster after a change, as far as a node has to know it before it can join. */
 export interface ClusterAddresses {
   readonly nodes: readonly string[];
-  /** URLs of the members of etcd. */
+  /** URLs of the members of etcd; empty: the nodes run them. */
   readonly etcd: readonly string[];
   /**
    * The node that has the sessions of one that has left; null: it never had any, still runs after a minute, or is the

@@ -23,6 +23,7 @@ export type { PackedValues } from "./packed-values.ts";
 export { Lease } from "./ports/lease.ts";
 export { SharedJournal, type SharedJournalDependencies } from "./ports/shared-journal.ts";
 export type { FromStore, StorePort, ToStore } from "./ports/store-message.ts";
+export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
 export { StoreServer } from "./ports/store-server.ts";
 export { ThreadPort } from "./ports/thread-port.ts";

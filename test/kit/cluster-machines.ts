@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { ConfigSettings } from "../../src/config/mod.ts";
-import { askEtcd, etcdArguments } from "./etcd.ts";
-import { freePorts } from "./free-ports.ts";
+import { askEtcd, etcdArguments, etcdOf, needEtcd } from "./etcd.ts";
+import { freePort, freePortRow } from "./free-ports.ts";
 import { transportUnderTest } from "./transport-under-test.ts";
 
 /** Where what runs on one machine listens, as `host:port`. */
@@ -36,6 +36,10 @@ export interface ClusterMachinesOptions {
   /** Gets what they print, in a file for each. */
   readonly logs: string;
   readonly leaseSeconds: number;
+  /** True where the nodes run the members of etcd, and start them again. Default: these run by themselves. */
+  readonly ownEtcd?: boolean;
+  /** So many machines store and have a member of etcd, the first ones. Default: all. */
+  readonly stores?: number;
   /** Further settings of each node. */
   readonly settings?: ConfigSettings;
   /** Runs the nodes as a user's command does, for measurements; otherwise as is quickest to start. */
@@ -86,6 +90,7 @@ export class ClusterMachines implements AsyncDisposable {
    * @throws SkipTest etcd is not installed
    */
   static async start(site: MachineSite, options: ClusterMachinesOptions): Promise<ClusterMachines> {
+    needEtcd();
     const cluster = new ClusterMachines(site, options);
     mkdirSync(options.logs, { recursive: true });
     try {
@@ -105,6 +110,11 @@ export class ClusterMachines implements AsyncDisposable {
   /** The machines: 0, 1, 2... */
   get numbers(): readonly number[] {
     return [...this.site.machines.keys()];
+  }
+
+  /** Those that store. */
+  get storing(): readonly number[] {
+    return this.numbers.slice(0, this.#options.stores);
   }
 
   folderOf(machine: number): string {
@@ -134,6 +144,7 @@ export class ClusterMachines implements AsyncDisposable {
 
   /** Starts a program, for the first time or again on what it has kept. */
   run(machine: number, program: MachineProgram, start: ProgramStart = {}): void {
+    if (program === "etcd" && (this.#options.ownEtcd === true || !this.storing.includes(machine))) return;
     const name = `${program}-${machine}`;
     if (this.#running.has(name)) throw new Error(`${name} runs already`);
     const argv = program === "node" ? this.#nodeCommand(machine, start) : this.#etcdCommand(machine);
@@ -152,13 +163,14 @@ export class ClusterMachines implements AsyncDisposable {
 
   /** Sends a program a signal; SIGSTOP and SIGCONT are how it hangs and goes on. */
   signal(machine: number, program: MachineProgram, name: NodeJS.Signals): void {
-    process.kill(this.pidOf(machine, program), name);
+    const pid = program === "etcd" ? this.#etcdPid(machine) : this.pidOf(machine, program);
+    if (pid !== null) process.kill(pid, name);
   }
 
   /** Ends a program and waits for its end: as a loss of power would, or by the signal that is given. */
   async end(machine: number, program: MachineProgram, by: NodeJS.Signals = "SIGKILL"): Promise<void> {
     const child = this.#running.get(`${program}-${machine}`);
-    if (child === undefined) return;
+    if (child === undefined) return program === "etcd" ? this.signal(machine, program, by) : undefined;
     const ended = once(child, "exit");
     child.kill(by);
     await ended;
@@ -177,13 +189,25 @@ export class ClusterMachines implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     process.off("exit", this.#killAtExit);
-    await Promise.all(this.numbers.flatMap((machine) => [this.end(machine, "node"), this.end(machine, "etcd")]));
+    await Promise.all(this.numbers.flatMap((machine) => [this.end(machine, "etcd"), this.end(machine, "node")]));
+  }
+
+  #etcdPid(machine: number): number | null {
+    const isOwn = this.#options.ownEtcd === true;
+    const pid = this.#running.get(`${isOwn ? "node" : "etcd"}-${machine}`)?.pid ?? null;
+    return isOwn && pid !== null ? etcdOf(pid) : pid;
   }
 
   #nodeCommand(machine: number, { aheadMilliseconds = 0 }: ProgramStart): readonly string[] {
     const { machines } = this.site;
     const { node, mqtt } = machines[machine] as MachineAddresses;
-    const { leaseSeconds, settings = {}, asInstalled = false } = this.#options;
+    const {
+      leaseSeconds,
+      settings = {},
+      asInstalled = false,
+      ownEtcd = false,
+      stores = machines.length,
+    } = this.#options;
     const config: ConfigSettings = {
       listeners: { mqtt: { addr: mqtt } },
       auth: { enable: false },
@@ -192,7 +216,8 @@ export class ClusterMachines implements AsyncDisposable {
       cluster: {
         nodes: machines.map((each) => each.node),
         node,
-        etcd: machines.map((each) => `http://${each.etcd}`),
+        etcd: ownEtcd ? [] : machines.slice(0, stores).map((each) => `http://${each.etcd}`),
+        stores,
         lease_seconds: leaseSeconds,
         trusted_network: true,
       },
@@ -209,7 +234,10 @@ export class ClusterMachines implements AsyncDisposable {
   #etcdCommand(machine: number): readonly string[] {
     const { machines } = this.site;
     const { etcd, etcdPeer } = machines[machine] as MachineAddresses;
-    const peers = machines.map((each, number) => `m${number}=http://${each.etcdPeer}`).join(",");
+    const peers = machines
+      .slice(0, this.#options.stores)
+      .map((each, number) => `m${number}=http://${each.etcdPeer}`)
+      .join(",");
     const urls = { name: `m${machine}`, peers, client: `http://${etcd}`, peer: `http://${etcdPeer}` };
     return etcdArguments(join(this.folderOf(machine), "etcd"), urls);
   }
@@ -217,17 +245,20 @@ export class ClusterMachines implements AsyncDisposable {
 
 /** So many machines that are all this one. */
 export async function loopbackMachines(count: number): Promise<MachineSite> {
-  const addresses = (await freePorts(count * 4)).map((port) => `127.0.0.1:${port}`);
-  const machines = Array.from({ length: count }, (_, machine) => {
-    const [node = "", mqtt = "", etcd = "", etcdPeer = ""] = addresses.slice(machine * 4);
-    return { node, mqtt, etcd, etcdPeer };
-  });
+  const machines: MachineAddresses[] = [];
+  while (machines.length < count) {
+    // As a node has them that runs its etcd itself.
+    const first = await freePortRow(3);
+    const ports = [first, first + 1, first + 2, await freePort()];
+    const [node = "", etcd = "", etcdPeer = "", mqtt = ""] = ports.map((port) => `127.0.0.1:${port}`);
+    machines.push({ node, mqtt, etcd, etcdPeer });
+  }
   return { machines, at: (_, argv) => argv };
 }
 
 /** The machine whose member of etcd leads the others; null: none does, or none of those that are asked answers. */
-export async function leadingMachine({ site, numbers }: ClusterMachines): Promise<number | null> {
-  for (const machine of numbers) {
+export async function leadingMachine({ site, storing }: ClusterMachines): Promise<number | null> {
+  for (const machine of storing) {
     const member = site.machines[machine] as MachineAddresses;
     const status = (await askEtcd(member, "maintenance/status").catch(() => ({}))) as EtcdStatus;
     if (status.leader !== undefined && status.leader === status.header?.member_id) return machine;

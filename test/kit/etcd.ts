@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { SkipTest } from "./skip-test.ts";
 
 const program = "/usr/bin/etcd";
@@ -21,7 +21,7 @@ export function etcdArguments(
   { name, peers, client, peer }: EtcdMemberUrls,
   more: readonly string[] = [],
 ): readonly string[] {
-  if (!existsSync(program)) throw new SkipTest("etcd is not installed (Debian package etcd-server)");
+  needEtcd();
   const options = {
     name,
     "data-dir": folder,
@@ -33,6 +33,27 @@ export function etcdArguments(
     "initial-advertise-peer-urls": peer,
   };
   return [program, ...Object.entries(options).map(([key, value]) => `--${key}=${value}`), ...more];
+}
+
+/** @throws SkipTest etcd is not installed */
+export function needEtcd(): void {
+  if (!existsSync(program)) throw new SkipTest("etcd is not installed (Debian package etcd-server)");
+}
+
+/** The process of the member that a node runs; null: it has none just now. */
+export function etcdOf(node: number): number | null {
+  const tasks = `/proc/${node}/task`;
+  const read = (path: string): string => {
+    try {
+      return readFileSync(path, "utf8").trim();
+    } catch {
+      // It has ended meanwhile.
+      return "";
+    }
+  };
+  const children = readdirSync(tasks).flatMap((task) => read(`${tasks}/${task}/children`).split(" "));
+  const pid = children.find((child) => child !== "" && read(`/proc/${child}/comm`) === "etcd");
+  return pid === undefined ? null : Number(pid);
 }
 
 /** Asks the member of etcd at this address (`host:port`), with JSON. */

@@ -35,6 +35,14 @@ export async function freePort(): Promise<number> {
   return port;
 }
 
+/** The first of so many such ports in a row. */
+export async function freePortRow(count: number): Promise<number> {
+  for (;;) {
+    const [first = 0, ...others] = await freePorts(count);
+    if (others.every((port, at) => port === first + at + 1)) return first;
+  }
+}
+
 /** Takes a port for this process, as long as it runs; false if another one that needs ports has it. */
 async function isOurs(port: number): Promise<boolean> {
   // A name that is no file, and that the system gives back however this process ends.

@@ -244,6 +244,18 @@ export async function letIn(connect: () => RealClient): Promise<RealClient> {
   }
 }
 
+/** Tries something until it does not fail, where nothing tells when it will not. */
+export async function eventually<T>(attempt: () => Promise<T> | T): Promise<T> {
+  for (const until = performance.now() + patienceMilliseconds; ;) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (performance.now() > until) throw error;
+    }
+    await new Promise((resolve) => void setTimeout(resolve, againMilliseconds));
+  }
+}
+
 /** All on loopback. */
 export async function oneMachine(count: number): Promise<ClusterSite> {
   const addresses = (await freePorts(3 + count * 2)).map((port) => `127.0.0.1:${port}`);

@@ -708,7 +708,7 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
   await using api = await startTestApi();
   await using dashboard = await browser.open(api.admin.url);
   const { page } = dashboard;
-  const common = { behind: 0, version: "1.2.3", clockAheadSeconds: 0, isReachable: true };
+  const common = { behind: 0, version: "1.2.3", clockAheadSeconds: 0, isReachable: true, stores: true };
   const answer = {
     node: "mqtt-1",
     obstacleCause: "cutOff",
@@ -723,6 +723,7 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
         clients: 0,
         version: null,
         isReachable: false,
+        stores: false,
       },
     ],
     refused: [{ name: "mqtt-3", host: "<b>box</b>", reason: "its clock is wrong", time: "2026-01-01T00:00:00Z" }],
@@ -736,6 +737,7 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
   await page.getByRole("link", { name: "Nodes" }).click();
   await page.getByRole("cell", { name: "mqtt-1, 192.0.2.102:7883" }).waitFor();
   await page.getByText("akasa cluster leave 192.0.2.102:7883").waitFor();
+  await page.getByText("Gone, only serves clients").waitFor();
   const lines = await page.getByRole("rowheader", { name: "192.0.2.102:7883" }).evaluate((cell) => {
     const range = cell.ownerDocument.createRange();
     range.selectNodeContents(cell);

@@ -28,12 +28,14 @@ export class Owners {
   }
 
   /** The same where shards run already, on other machines, so that reading the store moves no session. */
-  async follow(writer: SharedWriter): Promise<void> {
+  async follow(writer: SharedWriter): Promise<LastNumbers> {
     await writer.presences((session, shardIndex) => {
       if (shardIndex !== null) this.#bySession.set(session, shardIndex);
     });
     const ofSession: EntryVisitor["ofSession"] = (...entry) => void this.ofEntry(...entry);
-    this.found(await writer.restore({ ...noEntries, ofSession }));
+    const found = await writer.restore({ ...noEntries, ofSession });
+    this.found(found);
+    return found;
   }
 
   /** Index of the shard that gets what was on its way to `shardIndex` when the process ended. */

@@ -5,6 +5,7 @@ import type { JournalStatistics } from "../journal.ts";
 import type { Lease } from "./lease.ts";
 import { Owners } from "./owners.ts";
 import { pageOf, PartWriter } from "./part-writer.ts";
+import type { SharedStore } from "./shared-store.ts";
 import type { SharedWriter } from "./shared-writer.ts";
 import type { FromStore, StorePort, ToStore } from "./store-message.ts";
 
@@ -31,7 +32,7 @@ const forwardedBytesMax = 1024 * 1024;
  *
  * It knows at which place each session is, so that a shard that takes the place of a crashed one gets the same ones.
  */
-export class StoreServer {
+export class StoreServer implements SharedStore {
   /** How long the shards may promise anything; null: for ever, there is no other machine. */
   readonly lease: Lease | null;
   /** Shards that begin together: the store is read when all of them are there. Default: all that may share it. */
@@ -41,6 +42,10 @@ export class StoreServer {
   readonly #indexCount: () => number;
   readonly #owners: Owners;
   readonly #clients = new Map<number, Client>();
+  /** Shards of machines without a store, which only read here. */
+  readonly #readers = new Set<Client>();
+  /** Number of the last thing that has set out for a shard. */
+  #lastForwarded = 0;
   #waiting: { readonly client: Client; readonly events: Buffer }[] = [];
   #writing: { readonly client: Client; readonly events: Buffer }[] | null = null;
   /** Shards that wait for the first reading of the store. */
@@ -93,7 +98,8 @@ export class StoreServer {
    * ran elsewhere. Nothing may be written meanwhile.
    */
   async follow(): Promise<void> {
-    await this.#owners.follow(this.#writer);
+    const { lastForwarded } = await this.#owners.follow(this.#writer);
+    this.#lastForwarded = Math.max(this.#lastForwarded, lastForwarded);
     this.#read = Promise.resolve();
   }
 
@@ -103,6 +109,24 @@ export class StoreServer {
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
     this.#tellStateTo(client);
+  }
+
+  /**
+   * A shard of another machine reads here from now on; it records elsewhere. The store has to have been read.
+   * @returns ends that
+   */
+  attachReader(shardIndex: number, port: Port): () => void {
+    const client: Client = { shardIndex, port, took: () => {}, isGone: false };
+    this.#readers.add(client);
+    port.onMessage = (message) => this.#receive(client, message);
+    this.#tellStateTo(client);
+    // It may have read at another machine until now, which did not come to tell it of everything.
+    port.send({ kind: "waiting", last: this.#lastForwarded, count: 0 });
+    return () => {
+      this.#readers.delete(client);
+      client.isGone = true;
+      client.took();
+    };
   }
 
   /** The shard with this index has ended, or crashed: what it has sent still counts. */
@@ -193,6 +217,7 @@ export class StoreServer {
   #setOut(forwardedMessages: readonly { readonly shardIndex: number; readonly number: number }[]): void {
     const waiting = new Map<number, { last: number; count: number }>();
     for (const { shardIndex, number } of forwardedMessages) {
+      this.#lastForwarded = number;
       const known = waiting.get(shardIndex);
       if (known === undefined) {
         waiting.set(shardIndex, { last: number, count: 1 });
@@ -202,10 +227,14 @@ export class StoreServer {
       }
     }
     for (const [shardIndex, news] of waiting) this.#clients.get(shardIndex)?.port.send({ kind: "waiting", ...news });
+    for (const { shardIndex, port } of this.#readers) {
+      const news = waiting.get(shardIndex);
+      if (news !== undefined) port.send({ kind: "waiting", ...news });
+    }
   }
 
   #tellState(): void {
-    for (const client of this.#clients.values()) this.#tellStateTo(client);
+    for (const client of [...this.#clients.values(), ...this.#readers]) this.#tellStateTo(client);
     if (this.#writer.failing) this.#tellBatch();
   }
 
@@ -251,6 +280,7 @@ export class StoreServer {
       for (const client of this.#asked) this.#tellTime(client);
       const found = await this.#writer.restore(this.#spread(dependencies), () => flush(dependencies));
       this.#owners.found(found);
+      this.#lastForwarded = Math.max(this.#lastForwarded, found.lastForwarded);
       await flush(dependencies);
       for (const { port } of this.#asked) port.send(this.#restored(found.lastForwarded));
     } catch (error) {

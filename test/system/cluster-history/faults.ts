@@ -104,6 +104,17 @@ export const faults: Readonly<Record<string, Fault>> = {
       return () => startAll(world, machine);
     },
   },
+  "data-lost": {
+    what: "the node of machine N is killed, and comes back with an empty data folder",
+    async strike(world, machine) {
+      const { machines } = world;
+      await machines.end(machine, "node");
+      return () => {
+        rmSync(machines.dataOf(machine), { recursive: true, force: true });
+        startNode(world, machine);
+      };
+    },
+  },
   "machine-hangs": { what: "machine N hangs", strike: hangs("node", "etcd") },
   "machine-cut-off": {
     what: "machine N is cut off from the others",

@@ -14,12 +14,14 @@ import { History } from "./history.ts";
 
 const usage = `node test/system/cluster-history/main.ts [options]
 
-Three machines, each with a node and a member of etcd, under load. In each round something goes wrong and is put right;
-then everything that was acknowledged has to be there. Ends at the first broken promise, with what it was.
+Machines with a node and a member of etcd, under load. In each round something goes wrong and is put right; then
+everything that was acknowledged has to be there. Ends at the first broken promise, with what it was.
 
   --rounds N       (default 10)
   --seed N         chooses what goes wrong, and where (default: another one each time; it is printed)
   --faults LIST    only these of: ${Object.keys(faults).join(", ")}
+  --serving N      machines beside the three that store, which only serve clients (default 0)
+  --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
   --lease N        seconds after which a silent node counts as dead (default 3)
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
   --logs FOLDER    keeps there what the programs print
@@ -31,6 +33,8 @@ interface Words {
   readonly rounds: number;
   readonly seed: number;
   readonly names: readonly string[];
+  readonly serving: number;
+  readonly ownEtcd: boolean;
   readonly lease: number;
   readonly patience: number;
   readonly logs: string | undefined;
@@ -44,6 +48,8 @@ function readWords(): Words | null {
       rounds: { type: "string", default: "10" },
       seed: { type: "string", default: `${Date.now() % 1_000_000}` },
       faults: { type: "string", default: Object.keys(faults).join(",") },
+      serving: { type: "string", default: "0" },
+      "own-etcd": { type: "boolean", default: false },
       lease: { type: "string", default: "3" },
       patience: { type: "string", default: "60" },
       logs: { type: "string" },
@@ -55,9 +61,19 @@ function readWords(): Words | null {
   const names = values.faults.split(",");
   const wrong = names.find((name) => !Object.hasOwn(faults, name));
   if (wrong !== undefined) throw new Error(`no fault ${wrong}: there are ${Object.keys(faults).join(", ")}`);
-  const numbers = [values.rounds, values.seed, values.lease, values.patience].map(Number);
-  const [rounds = 0, seed = 0, lease = 0, patience = 0] = numbers;
-  return { rounds, seed, names, lease, patience, logs: values.logs, inside: values.inside };
+  const numbers = [values.rounds, values.seed, values.lease, values.patience, values.serving].map(Number);
+  const [rounds = 0, seed = 0, lease = 0, patience = 0, serving = 0] = numbers;
+  return {
+    rounds,
+    seed,
+    names,
+    serving,
+    ownEtcd: values["own-etcd"],
+    lease,
+    patience,
+    logs: values.logs,
+    inside: values.inside,
+  };
 }
 
 /** What one of several processes sees that nobody else does; all end with the first one. */
@@ -77,14 +93,17 @@ function mayHaveOwnWorld(): boolean {
   return spawnSync("unshare", [...ownWorld, "ip", "link", "add", "n", "type", "bridge"]).status === 0;
 }
 
+/** Machines that store. */
+const stores = 3;
+
 const diskMegabytes = 400;
 
 /** Machines with networks that can be cut, and disks that can be full. */
-async function separateMachines(folder: string): Promise<{ site: MachineSite; network: SplitNetwork }> {
-  const network = await SplitNetwork.make(3, { isInside: true, within: 86_400_000 });
+async function separateMachines(folder: string, count: number): Promise<{ site: MachineSite; network: SplitNetwork }> {
+  const network = await SplitNetwork.make(count, { isInside: true, within: 86_400_000 });
   const machines = network.nodes.map((node, machine) => {
     const host = node.slice(0, node.lastIndexOf(":"));
-    return { node, mqtt: network.mqtt[machine] ?? "", etcd: `${host}:2379`, etcdPeer: `${host}:2380` };
+    return { node, mqtt: network.mqtt[machine] ?? "", etcd: `${host}:7884`, etcdPeer: `${host}:7885` };
   });
   for (const machine of machines.keys()) {
     const path = join(folder, `${machine}`);
@@ -108,15 +127,17 @@ function lastWords(logs: string): string {
     .join("\n");
 }
 
-async function run({ rounds, seed, names, lease, patience, logs, inside }: Words): Promise<number> {
+async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, logs, inside }: Words): Promise<number> {
   const folder = inside ?? temporaryFolder("history");
   const logFolder = logs ?? join(folder, "logs");
   const random = new SeededRandom(seed);
-  const separate = inside === undefined ? null : await separateMachines(folder);
-  const site = separate?.site ?? (await loopbackMachines(3));
+  const separate = inside === undefined ? null : await separateMachines(folder, stores + serving);
+  const site = separate?.site ?? (await loopbackMachines(stores + serving));
   await using machines = await ClusterMachines.start(site, {
     folder,
     logs: logFolder,
+    ownEtcd,
+    stores,
     leaseSeconds: lease,
     startSeconds: patience,
   });

@@ -21,7 +21,7 @@ const toldMax = 8;
  * @returns what is different
  */
 export async function differencesOf(machines: ClusterMachines, folder: string): Promise<string[]> {
-  const { numbers } = machines;
+  const { storing: numbers } = machines;
   const copies = numbers.map((machine) => join(folder, `copy-${machine}`));
   for (const machine of numbers) machines.signal(machine, "node", "SIGSTOP");
   try {
@@ -43,9 +43,9 @@ export async function differencesOf(machines: ClusterMachines, folder: string): 
   });
 }
 
-/** Without the reserve for a full disk, which holds nothing. */
+/** Without the reserve for a full disk, which holds nothing, and the member of etcd. */
 function copyStore(from: string, to: string): void {
-  cpSync(from, to, { recursive: true, filter: (path) => !["RESERVE", "LOCK"].includes(basename(path)) });
+  cpSync(from, to, { recursive: true, filter: (path) => !["RESERVE", "LOCK", "etcd"].includes(basename(path)) });
 }
 
 async function entriesOf(path: string): Promise<ReadonlyMap<string, string>> {

@@ -1,0 +1,86 @@
+import { cp, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { pause, unguessableText, WorldError } from "../base/mod.ts";
+import { checkEtcdProgram, type EtcdClient, EtcdProcess, type MemberSettings, readWhole } from "../cluster/mod.ts";
+import { askOthers, type MemberOptions } from "./member-entry.ts";
+import { atOtherPorts, hasMemberData, type MemberSite, prepareMemberSite } from "./member-site.ts";
+
+/** Milliseconds that a member has to answer: it reads all its data first. */
+const startMilliseconds = 120_000;
+const lookMilliseconds = 100;
+
+/** What is left of an etcd that the nodes ran themselves, for the one node that begins anew. */
+export class RecoveryEtcd {
+  readonly #options: MemberOptions;
+  readonly #site: MemberSite;
+  #process: EtcdProcess | null = null;
+
+  private constructor(options: MemberOptions, site: MemberSite) {
+    this.#options = options;
+    this.#site = site;
+  }
+
+  /** @throws WorldError `usage`: the others have a majority; `address_in_use`, `config_invalid` and the like */
+  static async open(options: MemberOptions): Promise<RecoveryEtcd> {
+    const { config, name, client, clock } = options;
+    const isAnswered = (await askOthers(options)).some(({ kind }) => kind === "member");
+    if (isAnswered && (await answers(client))) {
+      throw new WorldError("usage", "nothing to recover: most nodes that store run; see akasa cluster leave");
+    }
+    await checkEtcdProgram();
+    return new RecoveryEtcd(options, await prepareMemberSite(config, name, clock));
+  }
+
+  /**
+   * Has the client reach what this node's member had, without the others. That is a copy, at ports that no other node
+   * knows: whoever only looks changes nothing. False: the member has no data.
+   * @throws WorldError `store_damaged`
+   */
+  async showOld(): Promise<boolean> {
+    if (!(await hasMemberData(this.#site.folder))) return false;
+    const folder = this.#copy;
+    await rm(folder, { recursive: true, force: true });
+    await cp(this.#site.folder, folder, { recursive: true });
+    await this.#run({ ...(await atOtherPorts(this.#site)), folder, beginning: { kind: "alone" } });
+    return true;
+  }
+
+  /** Has the client reach a new member in the place of the old one. Members of lost nodes cannot talk to it. */
+  async beginAnew(): Promise<void> {
+    await this.close();
+    const site = this.#site;
+    await rm(join(site.folder, "member"), { recursive: true, force: true });
+    await this.#run({ ...site, beginning: { kind: "new", peers: [site.peer], token: unguessableText() } });
+  }
+
+  async close(): Promise<void> {
+    await this.#process?.stop();
+    await rm(this.#copy, { recursive: true, force: true });
+  }
+
+  get #copy(): string {
+    return `${this.#site.folder}.copy`;
+  }
+
+  async #run(settings: MemberSettings): Promise<void> {
+    const { client, clock, logger } = this.#options;
+    this.#process = new EtcdProcess(settings, { clock, logger });
+    const life: { reason: string | null } = { reason: null };
+    void this.#process.ended.then((reason) => (life.reason = reason));
+    client.setUrls([settings.client]);
+    for (const until = clock.now() + startMilliseconds; !(await answers(client));) {
+      if (life.reason !== null || clock.now() > until) {
+        const advice = `delete ${this.#site.folder} to recover from the node's own data alone`;
+        throw new WorldError("store_damaged", `etcd does not start (${life.reason ?? "no answer"}): ${advice}`);
+      }
+      await pause(clock, lookMilliseconds);
+    }
+  }
+}
+
+function answers(client: EtcdClient): Promise<boolean> {
+  return readWhole(client).then(
+    () => true,
+    () => false,
+  );
+}
