@@ -20,21 +20,23 @@ import { appendResult } from "./results.ts";
 
 const usage = `node bench/cluster.ts [options]
 
-  Three nodes and a member of etcd for each share all cores of this machine with the load. What they do is compared with
-  one node, or with something else that they do in the same run.
+  Three nodes, each with its member of etcd, share all cores of this machine with the load. What they do is compared
+  with one node, or with something else that they do in the same run.
 
-  durable     QoS 1 messages of 200 bytes for 1000 sessions that are away, from 1000 publishers with one under way each;
-              clients are spread over the nodes. Acknowledged per second, compared with a single node
-  crossing    the same, but each session was on another node than its publisher is
-  parts       the same with all clients on one node: what a message costs that node, each of the others, and each member
-              of etcd, in microseconds of CPU time
-  pairs       QoS 0 messages of 1000 publishers to a subscriber each, on another node: the CPU time that this costs all
-              nodes beyond the same on one node, compared with that
-  windows     the same for 50 pairs with 32 messages under way
-  take-over   a connected client comes to another node: time until it is accepted, compared with that of a message from
-              one publisher until it is acknowledged
-  leader      the member of etcd that leads is killed: time without an acknowledgement
-  death       a node with 10,000 sessions is killed: time until their clients are accepted elsewhere
+  durable       QoS 1 messages of 200 bytes for 1000 sessions that are away, from 1000 publishers with one under way
+                each; clients are spread over the nodes. Acknowledged per second, compared with a single node
+  crossing      the same, but each session was on another node than its publisher is
+  parts         the same with all clients on one node: what a message costs that node, each of the others, and each
+                member of etcd, in microseconds of CPU time
+  serving       the same with all clients on a fourth node, which only serves them
+  pairs         QoS 0 messages of 1000 publishers to a subscriber each, on another node: the CPU time that this costs
+                all nodes beyond the same on one node, compared with that
+  windows       the same for 50 pairs with 32 messages under way
+  take-over     a connected client comes to another node: time until it is accepted, compared with that of a message
+                from one publisher until it is acknowledged
+  leader        the member of etcd that leads is killed: time without an acknowledgement
+  death         a node with 10,000 sessions is killed, with its member: time until their clients are accepted elsewhere
+  leader-death  the same where that member has led
 
   --only LIST       some of these
   --repeat N        runs of each, the median counts (default 1)
@@ -63,11 +65,18 @@ function targetOf(cluster: ClusterMachines, node: number): Target {
  */
 const settleMilliseconds = 6000;
 
-async function withCluster<T>(body: (cluster: ClusterMachines) => Promise<T>): Promise<T> {
+async function withCluster<T>(body: (cluster: ClusterMachines) => Promise<T>, count = nodes): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "akasa-cluster-"));
   try {
-    const options = { folder, logs: join(folder, "logs"), leaseSeconds: 3, asInstalled: true };
-    await using cluster = await ClusterMachines.start(await loopbackMachines(nodes), options);
+    const options = {
+      folder,
+      logs: join(folder, "logs"),
+      leaseSeconds: 3,
+      asInstalled: true,
+      ownEtcd: true,
+      stores: nodes,
+    };
+    await using cluster = await ClusterMachines.start(await loopbackMachines(count), options);
     await pause(settleMilliseconds);
     return await body(cluster);
   } finally {
@@ -117,27 +126,33 @@ function cpuSecondsOfNodes(cluster: ClusterMachines): number {
   return cluster.numbers.reduce((sum, machine) => sum + cpuSecondsOf(cluster, machine, "node"), 0);
 }
 
-/** What a message costs that comes to the first node, for a session there: see docs/guide/cluster-size.md. */
-function parts(seconds: number): Promise<Measurement> {
+/**
+ * What a message costs that comes to the last node, for a session there: see docs/guide/cluster-size.md.
+ * @param count nodes; one beyond those that store only serves clients
+ */
+function parts(seconds: number, count: number): Promise<Measurement> {
   return withCluster(async (cluster) => {
     const read = (): number[] => {
       const ofNodes = cluster.numbers.map((machine) => cpuSecondsOf(cluster, machine, "node"));
-      return [...ofNodes, ...cluster.numbers.map((machine) => cpuSecondsOf(cluster, machine, "etcd"))];
+      return [...ofNodes, ...cluster.storing.map((machine) => cpuSecondsOf(cluster, machine, "etcd"))];
     };
     const marks: number[][] = [];
-    const { port = 0 } = portsOf(cluster);
+    const { port } = cluster.endpointOf(count - 1);
     const { delivered = 0 } = await runGenerator({
       workload: "durable-write",
       options: { ...durableLoad, port, milliseconds: seconds * 1000 },
       onMark: () => void marks.push(read()),
     });
     const [before = [], after = []] = marks;
-    const [serving = 0, one = 0, other = 0, ...members] = after.map((cpu, index) => {
-      return ((cpu - (before[index] ?? 0)) * 1e6) / delivered;
-    });
-    const engine = members.reduce((sum, each) => sum + each, 0) / members.length;
-    return { serving_us: serving, applying_us: (one + other) / 2, etcd_us: engine, etcd_most_us: Math.max(...members) };
-  });
+    const used = after.map((cpu, index) => ((cpu - (before[index] ?? 0)) * 1e6) / delivered);
+    const [others, members] = [used.slice(0, count - 1), used.slice(count)];
+    const ofNodes = { serving_us: used[count - 1] ?? 0, applying_us: meanOf(others) };
+    return { ...ofNodes, etcd_us: meanOf(members), etcd_most_us: Math.max(...members) };
+  }, count);
+}
+
+function meanOf(values: readonly number[]): number {
+  return values.reduce((sum, each) => sum + each, 0) / values.length;
 }
 
 /** Microseconds of CPU time that a message costs all nodes. */
@@ -232,17 +247,18 @@ const returning = 50;
 /** Until a refused one tries again; most clients wait longer. */
 const againMilliseconds = 20;
 
-function nodeDies(): Promise<Measurement> {
+function nodeDies(leads: boolean): Promise<Measurement> {
   return withCluster(async (cluster) => {
-    const { port = 0 } = portsOf(cluster);
+    const dying = (((await leadingMachine(cluster)) ?? 0) + (leads ? 0 : 1)) % nodes;
+    const { port } = cluster.endpointOf(dying);
     // 2000 come before those that are counted.
     const load = { port, count: 8000, clean: 0, subscribe: 1, qos: 1, milliseconds: 100 };
     await runGenerator({ workload: "idle", options: load });
     const since = performance.now();
-    await cluster.end(0, "node");
+    await cluster.end(dying, "node");
     const back = Array.from({ length: returning }, async (_, index) => {
       for (;;) {
-        const client = await RawClient.open(targetOf(cluster, 1 + (index % 2)), 4);
+        const client = await RawClient.open(targetOf(cluster, (dying + 1 + (index % 2)) % nodes), 4);
         const connack = await client.connect({ clientId: `idle-${index * 100}`, cleanStart: false });
         client.close();
         if (connack.reasonCode !== 0) {
@@ -260,12 +276,14 @@ function nodeDies(): Promise<Measurement> {
 const figures: Readonly<Record<string, (seconds: number) => Promise<Measurement>>> = {
   durable: (seconds) => durable(seconds, 0),
   crossing: (seconds) => durable(seconds, 1),
-  parts,
+  parts: (seconds) => parts(seconds, nodes),
+  serving: (seconds) => parts(seconds, nodes + 1),
   pairs: (seconds) => farther(seconds, { publishers: 1000, subscribers: 1000 }),
   windows: (seconds) => farther(seconds, { publishers: 50, subscribers: 50, window: 32 }),
   "take-over": takeOver,
   leader: leaderDies,
-  death: nodeDies,
+  death: () => nodeDies(false),
+  "leader-death": () => nodeDies(true),
 };
 
 function readWords(): Words | null {
@@ -292,7 +310,7 @@ async function run({ only, repeat, seconds, record }: Words): Promise<void> {
     for (let round = 0; round < repeat; round++) runs.push(await measure(seconds));
     const measured = medianOf(runs);
     const told = Object.entries(measured).map(([what, value]) => `${what} ${shortNumber(value)}`);
-    process.stdout.write(`${name.padEnd(12)}${told.join("; ")}\n`);
+    process.stdout.write(`${name.padEnd(14)}${told.join("; ")}\n`);
     if (!record) continue;
     const about = { workload: `cluster-${name}`, peer: "akasa", version: peers.get("akasa")?.version() ?? "" };
     const ratio = measured["ratio"] ?? null;

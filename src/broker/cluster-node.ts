@@ -11,6 +11,7 @@ import {
   namesOf,
   type NodeList,
   nodesMax,
+  storingNames,
   takeFromNodeList,
 } from "../cluster/mod.ts";
 import { etcdUrls, isLocal, memberPortsProblem, nodeName, parseNodeAddress } from "../config/mod.ts";
@@ -190,8 +191,6 @@ export class ClusterNode implements Neighbours {
             others,
           });
         if (servesOnly) logger.info("this node only serves clients: others keep the data");
-        // It may have stored before it left the cluster and was taken in again.
-        if (servesOnly) await etcd?.stop();
         await etcd?.settle();
         const own = { index, servesOnly, about: aboutThisNode(clock, { servesOnly }) };
         const node = new ClusterNode({ ...common, ...own, config, tls }, etcd);
@@ -293,7 +292,8 @@ export class ClusterNode implements Neighbours {
       other: name,
     });
     const heir = kind === "leave" ? await this.#heirOf(nodes.findIndex((each) => each.name === name)) : null;
-    return { nodes: namesOf(nodes), etcd: cluster.etcd, heir };
+    // Those that store first: a node that starts empty takes the first ones for those that have a member of etcd.
+    return { nodes: [...new Set([...storingNames(nodes), ...namesOf(nodes)])], etcd: cluster.etcd, heir };
   }
 
   async #takeIn(name: string): Promise<NodeList> {
@@ -308,11 +308,13 @@ export class ClusterNode implements Neighbours {
     const running = this.cluster.nodes
       .filter(({ stores, state }) => stores && state === "running")
       .map((node) => node.name);
-    if (running.every((other) => other === name)) {
-      throw new WorldError("usage", `no other node runs that could take over from ${name}`);
-    }
-    await this.#etcd?.checkLeave(name, running);
-    const list = await takeFromNodeList(this.#options.client, name);
+    const checkMajority = await this.#etcd?.leaveCheck(name);
+    const list = await takeFromNodeList(this.#options.client, name, (storing) => {
+      // Not those that were told to leave a moment ago.
+      const staying = running.filter((other) => other !== name && storing.includes(other));
+      if (staying.length === 0) throw new WorldError("usage", `no other node runs that could take over from ${name}`);
+      checkMajority?.(staying);
+    });
     await this.#etcd?.removeLeft().catch(() => {
       // It is tried again at a later look.
     });

@@ -9,6 +9,7 @@ import {
   readWhole,
   replaceNodeList,
   ReplicatedWriter,
+  storingNames,
 } from "../cluster/mod.ts";
 import { etcdUrls, nodeName } from "../config/mod.ts";
 import { isDataFolder, LevelStore, type LogPosition, noEntries, StoreWriter } from "../store/mod.ts";
@@ -107,6 +108,7 @@ export class ClusterRecovery {
       await setBack(path, folder.changedAt);
       const hasState = (await etcd?.showOld()) ?? true;
       const state = hasState ? await awake(() => stateWithoutNodes(client, config, dependencies.clock)) : null;
+      await etcd?.checkAlone(storingNames(state?.list ?? []));
       if (state !== null && state.log !== folder.position.log && state.places.size > 0) {
         throw new WorldError(
           "config_invalid",

@@ -1,6 +1,6 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { pause, WorldError } from "../base/mod.ts";
+import { pause, unguessableText, WorldError } from "../base/mod.ts";
 import {
   addLearner,
   askPeer,
@@ -18,16 +18,17 @@ import {
   type NodeTls,
   type PeerAnswer,
   peerUrlOf,
+  portOf,
   readWhole,
   removeMember,
   sayEmpty,
   votersOf,
 } from "../cluster/mod.ts";
-import { memberOf, nodeName } from "../config/mod.ts";
+import { etcdUrls, memberOf, nodeName } from "../config/mod.ts";
 import { isDataFolder, LevelStore } from "../store/mod.ts";
 import { listedAs } from "./cluster-place.ts";
 import type { ClusterNodeConfig } from "./cluster-run.ts";
-import { hasMemberData, memberFolder, type MemberSite, prepareMemberSite } from "./member-site.ts";
+import { hasMemberData, memberFolders, type MemberSite, prepareMemberSite } from "./member-site.ts";
 import { patiently, type Waiting } from "./patience.ts";
 
 /** A node of a cluster that runs its etcd itself. */
@@ -44,13 +45,19 @@ export interface MemberOptions extends Waiting {
 const lookMilliseconds = 200;
 
 /** Looks after which the log says what is waited for, and after which it says so again. */
-const looksUntilTold = 10;
+const looksUntilTold = 15;
 const looksPerWarning = 150;
 
 /** Milliseconds beyond a lease after which a node that still counts as running does run. */
 const leaseMilliseconds = 3000;
 
-/** The same for all clusters that are founded: each founder has to come to the same number for each member. */
+/** Milliseconds for which an empty node listens whether members call that take it for one of them. */
+const listenMilliseconds = 2000;
+
+/** Callers that are asked who they are: as many as a cluster can have members. */
+const callersMax = 32;
+
+/** The same wherever several nodes found a cluster: each has to come to the same number for each member. */
 const foundingToken = "akasa";
 
 /**
@@ -62,25 +69,35 @@ const foundingToken = "akasa";
 export async function memberEntry(options: MemberOptions): Promise<MemberSettings | null> {
   const { config, name } = options;
   const log = await logOf(config.data_dir);
-  if (await hasMemberData(memberFolder(config, name))) return returning(options, log);
+  const folders = memberFolders(config, name);
+  if (await hasMemberData(folders.own)) return returning(options, log);
+  if (await hasMemberData(folders.other)) {
+    const was = config.cluster.tls === null ? "with" : "without";
+    const advice = "to change that, stop all nodes, and see akasa cluster recover";
+    throw new WorldError("config_invalid", `cluster.tls: the cluster of this data runs ${was} it; ${advice}`);
+  }
   const founders = config.cluster.nodes.map(nodeName).slice(0, config.cluster.stores);
   // With data it belongs to a cluster that has been there.
   const site = log === null && founders.includes(name) ? await siteOf(options) : null;
   const peers = site === null ? [] : founders.map((founder) => memberOf(config.cluster, founder).peer);
   const step = await awaitOthers(options, site, peers);
   if (step.kind === "found" && site !== null) {
+    const token = founders.length === 1 ? unguessableText() : foundingToken;
     options.logger.info("no node has data yet: a cluster begins", { stores: founders.join(" ") });
     options.client.setUrls([
       ...new Set([site.client, ...founders.map((each) => memberOf(config.cluster, each).client)]),
     ]);
-    return { ...site, beginning: { kind: "new", peers, token: foundingToken } };
+    return { ...site, beginning: { kind: "new", peers, token } };
   }
   return joining(options, log, site);
 }
 
-/** What the nodes in the configuration, other than this one, say at the addresses of their members. */
-export function askOthers({ config: { cluster }, name, tls, clock }: MemberOptions): Promise<PeerAnswer[]> {
-  const others = cluster.nodes.map(nodeName).filter((other) => other !== name);
+/** What nodes other than this one say at the addresses of their members; by default those in the configuration. */
+export function askOthers(
+  { config: { cluster }, name, tls, clock }: MemberOptions,
+  nodes: readonly string[] = cluster.nodes,
+): Promise<PeerAnswer[]> {
+  const others = nodes.map(nodeName).filter((other) => other !== name);
   return Promise.all(others.map((other) => askPeer(memberOf(cluster, other).peer, { tls, clock })));
 }
 
@@ -122,7 +139,8 @@ async function returning(options: MemberOptions, log: bigint | null): Promise<Me
     // It has left the cluster, and may have been taken in again.
     if (now !== null && !now.some(isOwn)) return joining(options, log, null);
   }
-  client.setUrls([...others, own.client]);
+  // Also nodes that are silent now: this one's member may be of no use.
+  client.setUrls([...new Set([...others, own.client, ...etcdUrls(config.cluster)])]);
   return { ...(await siteOf(options)), beginning: { kind: "again" } };
 }
 
@@ -133,16 +151,22 @@ async function returning(options: MemberOptions, log: bigint | null): Promise<Me
 async function awaitOthers(options: MemberOptions, site: MemberSite | null, founders: string[]): Promise<FirstStep> {
   const { config, name, client, tls, clock, logger } = options;
   const { peer } = memberOf(config.cluster, name);
-  const port = Number(new URL(peer).port);
-  await using _ = site === null ? null : await sayEmpty({ host: site.address, port, founders, tls, logger });
+  // Nodes that have joined later need not be in this one's configuration.
+  const callers = new Set<string>();
+  const onCalled = (caller: string): void => void (callers.size < callersMax && callers.add(caller));
+  const saying = { port: portOf(peer), founders, tls, logger, onCalled };
+  await using _ = site === null ? null : await sayEmpty({ ...saying, host: site.address });
+  const since = clock.now();
   for (let looks = 0, wasFound = false; ; looks++) {
+    const asking = Promise.all(Array.from(callers, (caller) => askPeer(caller, { tls, clock })));
     const answers = await askOthers(options);
-    const step = firstStep(peer, founders, answers);
+    const step = firstStep(peer, founders, [...answers, ...(await asking)]);
     if (step.kind === "join") client.setUrls(callUrlsOf(step.members));
     // Twice: a member that starts again knows of nobody's start for a moment.
     if (step.kind === "join" || (step.kind === "found" && wasFound)) return step;
-    wasFound = step.kind === "found";
-    if (looks % looksPerWarning === looksUntilTold) tellWaiting(options, answers, site !== null);
+    wasFound = step.kind === "found" && clock.now() - since >= listenMilliseconds;
+    if (looks % looksPerWarning === looksUntilTold && step.kind === "wait")
+      tellWaiting(options, answers, site !== null);
     await pause(clock, lookMilliseconds);
   }
 }
@@ -172,7 +196,11 @@ async function joining(
 ): Promise<MemberSettings | null> {
   const { config, name, client, logger } = options;
   const { index, servesOnly } = await patiently(options, () => listedAs(name, client, config.cluster));
-  if (servesOnly) return null;
+  if (servesOnly) {
+    // It may have stored before it left the cluster and was taken in again.
+    await rm(memberFolders(config, name).own, { recursive: true, force: true });
+    return null;
+  }
   const state = await patiently(options, () => readWhole(client));
   if (log !== null && state?.log !== log) throw foreignData(config.data_dir, { log });
   const site = prepared ?? (await siteOf(options));

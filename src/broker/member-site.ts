@@ -4,7 +4,7 @@ import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
 import { cannotListen, type Clock, pause, readPemFile, systemReason, WorldError } from "../base/mod.ts";
-import type { MemberSettings } from "../cluster/mod.ts";
+import { type MemberSettings, portOf } from "../cluster/mod.ts";
 import { memberOf } from "../config/mod.ts";
 import { LevelStore } from "../store/mod.ts";
 import { addressOf } from "./cluster-place.ts";
@@ -20,9 +20,13 @@ export const membersFolder = "etcd";
 const releaseMilliseconds = 2000;
 const lookMilliseconds = 50;
 
-/** The folder of a node's member. It has the node's name: with a copy of another node's data, this is no second one. */
-export function memberFolder({ data_dir }: ClusterNodeConfig, name: string): string {
-  return resolve(data_dir, membersFolder, name.replaceAll(/[^\w.-]/g, "_"));
+/**
+ * The folder of a node's member, with and without TLS: members know each other by URLs, so these are two members. It
+ * has the node's name: with a copy of another node's data, this one is no second of that.
+ */
+export function memberFolders({ data_dir, cluster }: ClusterNodeConfig, name: string): { own: string; other: string } {
+  const plain = resolve(data_dir, membersFolder, name.replaceAll(/[^\w.-]/g, "_"));
+  return cluster.tls === null ? { own: plain, other: `${plain}-tls` } : { own: `${plain}-tls`, other: plain };
 }
 
 /** True if a member has run in this folder. */
@@ -41,10 +45,10 @@ export async function prepareMemberSite(config: ClusterNodeConfig, name: string,
     throw cannotListen(error.code ?? error.message, host, { key: "cluster.nodes", cause: error });
   });
   const until = clock.now() + releaseMilliseconds;
-  for (const url of [client, peer]) await awaitPort(address, Number(new URL(url).port), { until, clock });
+  for (const url of [client, peer]) await awaitPort(address, portOf(url), { until, clock });
   // First: a folder with files of others and none of its own is not taken for a data folder.
   await (await LevelStore.open(config.data_dir)).close();
-  const folder = memberFolder(config, name);
+  const folder = memberFolders(config, name).own;
   try {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     return { folder, client, peer, address, tls: await pemFiles(config, folder) };

@@ -16,6 +16,7 @@ import {
 import { memberOf } from "../config/mod.ts";
 import { CrashPauses } from "./crash-pauses.ts";
 import { memberEntry, type MemberOptions } from "./member-entry.ts";
+import { hasMemberData } from "./member-site.ts";
 import { patiently } from "./patience.ts";
 
 /** Milliseconds for which a node that leaves for good tries to have its member taken out. Others do it later. */
@@ -40,10 +41,12 @@ export class OwnEtcd {
   restarts = 0;
   readonly #options: MemberOptions;
   /** Null: this node only serves clients. */
-  readonly #settings: MemberSettings | null;
+  #settings: MemberSettings | null;
   readonly #pauses: CrashPauses;
   #process: EtcdProcess | null = null;
   #again: Timer | null = null;
+  /** True once its member is known to count for a majority. */
+  #hasAnswered = false;
   #stopping = false;
 
   private constructor(options: MemberOptions, settings: MemberSettings | null) {
@@ -73,7 +76,16 @@ export class OwnEtcd {
     for (let looks = 0; ; looks++) {
       const members = await patiently(this.#options, () => listMembers(client));
       const own = members.find((member) => peerUrlOf(member) === this.#settings?.peer);
-      if (own?.isLearner !== true) return this.#use(members);
+      if (own === undefined && this.#settings !== null) {
+        await this.#beginAnew();
+        continue;
+      }
+      if (own?.isLearner !== true) {
+        // A node that has lost its disk while all others were away may have begun another cluster at its address.
+        client.pin();
+        this.#hasAnswered = true;
+        return this.#use(members);
+      }
       await promoteMember(client, own).catch(async (error: unknown) => {
         const what = "waiting until this node's member of etcd has what the others have";
         if (looks % looksPerWarning === looksPerWarning - 1) this.#options.logger.warn(what, { reason: String(error) });
@@ -106,18 +118,22 @@ export class OwnEtcd {
   }
 
   /**
-   * @param running names of the nodes that run
-   * @throws WorldError `usage`: etcd would have no majority without this node's member; EtcdSilent, EtcdError
+   * Answers what checks, by the names of the nodes that run and stay, whether etcd can do without a node's member. That
+   * throws a WorldError `usage` where it cannot.
+   * @throws EtcdSilent, EtcdError
    */
-  async checkLeave(name: string, running: readonly string[]): Promise<void> {
+  async leaveCheck(name: string): Promise<(staying: readonly string[]) => void> {
     const { client, config } = this.#options;
     const voters = votersOf(await listMembers(client)).map(peerUrlOf);
-    const staying = this.#peersOf(running.filter((other) => other !== name));
-    const needed = Math.min(majorityOf(voters.length), voters.length - 1);
     const isVoter = voters.includes(memberOf(config.cluster, name).peer);
-    if (!isVoter || voters.filter((peer) => staying.has(peer)).length >= needed) return;
-    const advice = "start those that do not run, or have them leave first";
-    throw new WorldError("usage", `without ${name} too few nodes that store would run for a majority: ${advice}`);
+    // The second of two takes part in its own removal.
+    const needed = Math.min(majorityOf(voters.length), voters.length - 1);
+    return (staying) => {
+      const peers = this.#peersOf(staying);
+      if (!isVoter || voters.filter((peer) => peers.has(peer)).length >= needed) return;
+      const advice = "start those that do not run, or wait until they have left";
+      throw new WorldError("usage", `without ${name} too few nodes that store would run for a majority: ${advice}`);
+    };
   }
 
   /** Stops the member of a node that has left for good, and takes it out. */
@@ -144,6 +160,15 @@ export class OwnEtcd {
     await this.#process?.stop();
   }
 
+  /** Its member had data and nobody to ask when it started, and was taken out of etcd meanwhile. */
+  async #beginAnew(): Promise<void> {
+    await this.stop();
+    await pause(this.#options.clock, lookMilliseconds);
+    this.#settings = await memberEntry(this.#options);
+    this.#stopping = false;
+    if (this.#settings !== null) this.#run(this.#settings);
+  }
+
   #peersOf(names: readonly string[]): ReadonlySet<string> {
     return new Set(names.map((name) => memberOf(this.#options.config.cluster, name).peer));
   }
@@ -160,14 +185,17 @@ export class OwnEtcd {
     const running = new EtcdProcess(settings, { clock, logger });
     this.#process = running;
     logger.info("this node runs a member of etcd", { url: settings.client, pid: running.pid ?? 0 });
-    void running.ended.then((reason) => {
-      if (this.#stopping) return;
+    void running.ended.then(async (reason) => {
+      // Once it has had data it never begins again: if they are gone, it would be back under its number without them.
+      const hasBegun = this.#hasAnswered || (await hasMemberData(settings.folder));
+      const next: MemberSettings = hasBegun ? { ...settings, beginning: { kind: "again" } } : settings;
+      if (this.#stopping || this.#process !== running) return;
       this.restarts++;
       const wait = this.#pauses.next();
       const advice = `if its data is damaged, stop this node and delete ${settings.folder}`;
       const fields = wait === 0 ? { reason } : { reason, nextTrySeconds: wait / 1000, advice };
       logger.error("this node's member of etcd has ended, and is started again", fields);
-      this.#again = clock.after(wait, () => this.#run(settings));
+      this.#again = clock.after(wait, () => this.#run(next));
     });
   }
 }

@@ -1,9 +1,17 @@
 import { cp, rm } from "node:fs/promises";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { pause, unguessableText, WorldError } from "../base/mod.ts";
-import { checkEtcdProgram, type EtcdClient, EtcdProcess, type MemberSettings, readWhole } from "../cluster/mod.ts";
+import {
+  callUrlsOf,
+  checkEtcdProgram,
+  EtcdClient,
+  EtcdProcess,
+  type MemberSettings,
+  readWhole,
+} from "../cluster/mod.ts";
 import { askOthers, type MemberOptions } from "./member-entry.ts";
-import { atOtherPorts, hasMemberData, type MemberSite, prepareMemberSite } from "./member-site.ts";
+import { atOtherPorts, hasMemberData, memberFolders, type MemberSite, prepareMemberSite } from "./member-site.ts";
+import { awake } from "./patience.ts";
 
 /** Milliseconds that a member has to answer: it reads all its data first. */
 const startMilliseconds = 120_000;
@@ -22,11 +30,8 @@ export class RecoveryEtcd {
 
   /** @throws WorldError `usage`: the others have a majority; `address_in_use`, `config_invalid` and the like */
   static async open(options: MemberOptions): Promise<RecoveryEtcd> {
-    const { config, name, client, clock } = options;
-    const isAnswered = (await askOthers(options)).some(({ kind }) => kind === "member");
-    if (isAnswered && (await answers(client))) {
-      throw new WorldError("usage", "nothing to recover: most nodes that store run; see akasa cluster leave");
-    }
+    const { config, name, clock } = options;
+    await checkAlone(options, config.cluster.nodes);
     await checkEtcdProgram();
     return new RecoveryEtcd(options, await prepareMemberSite(config, name, clock));
   }
@@ -37,12 +42,20 @@ export class RecoveryEtcd {
    * @throws WorldError `store_damaged`
    */
   async showOld(): Promise<boolean> {
-    if (!(await hasMemberData(this.#site.folder))) return false;
+    const { own, other } = memberFolders(this.#options.config, this.#options.name);
+    const old = (await hasMemberData(own)) ? own : other;
+    if (!(await hasMemberData(old))) return false;
     const folder = this.#copy;
     await rm(folder, { recursive: true, force: true });
-    await cp(this.#site.folder, folder, { recursive: true });
-    await this.#run({ ...(await atOtherPorts(this.#site)), folder, beginning: { kind: "alone" } });
+    await cp(old, folder, { recursive: true });
+    const site = await atOtherPorts(this.#site);
+    await awake(() => this.#run({ ...site, folder, beginning: { kind: "alone" } }));
     return true;
+  }
+
+  /** @throws WorldError `usage`: these nodes, which the configuration may not name, have a majority */
+  checkAlone(nodes: readonly string[]): Promise<void> {
+    return awake(() => checkAlone(this.#options, nodes));
   }
 
   /** Has the client reach a new member in the place of the old one. Members of lost nodes cannot talk to it. */
@@ -50,7 +63,8 @@ export class RecoveryEtcd {
     await this.close();
     const site = this.#site;
     await rm(join(site.folder, "member"), { recursive: true, force: true });
-    await this.#run({ ...site, beginning: { kind: "new", peers: [site.peer], token: unguessableText() } });
+    await rm(memberFolders(this.#options.config, this.#options.name).other, { recursive: true, force: true });
+    await awake(() => this.#run({ ...site, beginning: { kind: "new", peers: [site.peer], token: unguessableText() } }));
   }
 
   async close(): Promise<void> {
@@ -70,12 +84,25 @@ export class RecoveryEtcd {
     client.setUrls([settings.client]);
     for (const until = clock.now() + startMilliseconds; !(await answers(client));) {
       if (life.reason !== null || clock.now() > until) {
-        const advice = `delete ${this.#site.folder} to recover from the node's own data alone`;
+        const advice = `delete ${dirname(this.#site.folder)} to recover from the node's own data alone`;
         throw new WorldError("store_damaged", `etcd does not start (${life.reason ?? "no answer"}): ${advice}`);
       }
       await pause(clock, lookMilliseconds);
     }
   }
+}
+
+async function checkAlone(options: MemberOptions, nodes: readonly string[]): Promise<void> {
+  const members = (await askOthers(options, nodes)).flatMap((answer) =>
+    answer.kind === "member" ? answer.members : [],
+  );
+  const urls = [...new Set(callUrlsOf(members))];
+  if (urls.length === 0) return;
+  const client = new EtcdClient({ urls, clock: options.clock, tls: options.tls });
+  const hasMajority = await answers(client);
+  client.close();
+  if (hasMajority)
+    throw new WorldError("usage", "nothing to recover: most nodes that store run; see akasa cluster leave");
 }
 
 function answers(client: EtcdClient): Promise<boolean> {

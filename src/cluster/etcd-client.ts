@@ -1,6 +1,7 @@
 import { Agent as HttpAgent, type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import { Agent as HttpsAgent, request as httpsRequest } from "node:https";
 import type { Clock } from "../base/mod.ts";
+import type { EtcdHeader } from "./etcd-keys.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
 import type { Pieces } from "./protocol-buffers.ts";
 
@@ -69,6 +70,9 @@ export class EtcdClient {
   #connections: readonly GrpcConnection[];
   /** The member that is asked first: the last one that answered. */
   #member = 0;
+  /** The cluster of etcd that has answered last; empty: none has. */
+  #cluster = "";
+  #isPinned = false;
 
   constructor(options: EtcdOptions) {
     this.#options = options;
@@ -77,6 +81,11 @@ export class EtcdClient {
     this.#agent = isSecure ? new HttpsAgent({ keepAlive: true, ...tls }) : new HttpAgent({ keepAlive: true });
     this.#urls = urls;
     this.#connections = urls.map((url) => new GrpcConnection(url, tls));
+  }
+
+  /** From now on a member of another cluster than the one that has answered last counts as silent. */
+  pin(): void {
+    this.#isPinned = true;
   }
 
   /** These are the members from now on; the first one is asked first. Streams go on where they are. */
@@ -197,7 +206,10 @@ export class EtcdClient {
 
   async #ask(member: number, path: string, body: object, timeoutMilliseconds: number): Promise<unknown> {
     const { status, text } = await this.#answer(member, path, body, timeoutMilliseconds);
-    const answer = JSON.parse(text) as { readonly code?: number; readonly message?: string; readonly error?: string };
+    const answer = JSON.parse(text) as JsonAnswer;
+    const cluster = (answer.result ?? answer).header?.cluster_id ?? this.#cluster;
+    if (this.#isPinned && cluster !== this.#cluster) throw new Error("it is a member of another cluster");
+    this.#cluster = cluster;
     if (status === 200) return answer;
     throw new EtcdError(answer.code ?? 0, answer.message ?? answer.error ?? `status ${status}`);
   }
@@ -227,6 +239,15 @@ export class EtcdClient {
     const options = { method: "POST", agent: this.#agent, headers: { "content-type": "application/json" } };
     return url.protocol === "https:" ? httpsRequest(url, options, onResponse) : httpRequest(url, options, onResponse);
   }
+}
+
+interface JsonAnswer {
+  readonly header?: EtcdHeader;
+  /** Where the call is one of a stream. */
+  readonly result?: JsonAnswer;
+  readonly code?: number;
+  readonly message?: string;
+  readonly error?: string;
 }
 
 interface TextAnswer {

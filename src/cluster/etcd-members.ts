@@ -46,6 +46,11 @@ export function peerUrlOf({ peerURLs = [] }: EtcdMember): string {
   return peerURLs[0] ?? "";
 }
 
+/** The port of a member's URL. `URL` would leave out 80 and 443. */
+export function portOf(url: string): number {
+  return Number(url.slice(url.lastIndexOf(":") + 1));
+}
+
 /** True if a member has run as part of a majority, and so may have promised something. */
 export function hasRun({ clientURLs }: EtcdMember): boolean {
   return (clientURLs?.length ?? 0) > 0;

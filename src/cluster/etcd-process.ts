@@ -3,6 +3,7 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { promisify } from "node:util";
 import { type Clock, type Logger, WorldError } from "../base/mod.ts";
+import { portOf } from "./etcd-members.ts";
 
 /** How a member that has no data yet begins. One that has some goes on with the members that these name. */
 export type MemberBeginning =
@@ -59,6 +60,9 @@ const troublesMax = 100;
 
 /** Warnings of etcd that tell of a machine which was refused. Others come whenever a node is away or a disk is slow. */
 const refusal = /^rejected connection|cluster ID mismatch/;
+
+/** Of a member that ends because the others have taken it out, etcd only warns. */
+const removal = /permanently removed/;
 
 /** @throws WorldError `config_invalid`: there is no etcd in the PATH, or one that is too old */
 export async function checkEtcdProgram(): Promise<void> {
@@ -129,8 +133,9 @@ export class EtcdProcess {
   #hear(line: string): void {
     const { level, msg, error, "remote-addr": from } = readLine(line);
     const said = [msg, from, error].filter((part) => part !== undefined).join(": ");
-    // Behind a panic comes the stack.
-    if (level !== "other" || this.#lastWords === "" || line.startsWith("panic:")) this.#lastWords = said;
+    // Behind the cause come warnings of what is closed, or the stack.
+    const isGrave = ["error", "fatal", "panic"].includes(level) || line.startsWith("panic:") || removal.test(said);
+    if (isGrave || (level === "other" && this.#lastWords === "")) this.#lastWords = said;
     const isTrouble = level === "error" || refusal.test(msg);
     const now = this.#clock.now();
     if (!isTrouble || this.#isStopping || now - (this.#told.get(msg) ?? -Infinity) < againMilliseconds) {
@@ -170,8 +175,7 @@ function inherited(): Record<string, string | undefined> {
 /** Variables, not options: of one that a version does not know, etcd only warns. */
 function variablesOf({ folder, client, peer, address, tls, beginning }: MemberSettings): Record<string, string> {
   const listening = (url: string): string => {
-    const { protocol, port } = new URL(url);
-    return `${protocol}//${address.includes(":") ? `[${address}]` : address}:${port}`;
+    return `${new URL(url).protocol}//${address.includes(":") ? `[${address}]` : address}:${portOf(url)}`;
   };
   const nameOf = (url: string): string => new URL(url).host;
   const variables: Record<string, string> = {

@@ -40,7 +40,14 @@ test("a node that has data, or only serves clients, begins no cluster", () => {
 test("an empty node says so until its member takes the port", async () => {
   const port = await freePort();
   const ask = (): Promise<PeerAnswer> => askPeer(`http://127.0.0.1:${port}`, { tls: null, clock: systemClock });
-  const saying = await sayEmpty({ host: "127.0.0.1", port, founders, tls: null, logger: silentLogger });
+  const saying = await sayEmpty({
+    host: "127.0.0.1",
+    port,
+    founders,
+    tls: null,
+    logger: silentLogger,
+    onCalled: () => {},
+  });
   assert.deepEqual(await ask(), { kind: "empty", founders });
   await saying[Symbol.asyncDispose]();
   assert.equal((await ask()).kind, "silent");

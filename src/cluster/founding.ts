@@ -78,14 +78,27 @@ export interface EmptyOptions {
   readonly founders: readonly string[];
   readonly tls: NodeTls | null;
   readonly logger: Logger;
+  /** A member of etcd has called, which takes this address for that of another member. With its own address. */
+  readonly onCalled: (peer: string) => void;
 }
 
 /**
  * Says at the address of this node's member that it has nothing, until it is disposed of.
  * @throws WorldError an address that cannot be listened on
  */
-export async function sayEmpty({ host, port, founders, tls, logger }: EmptyOptions): Promise<AsyncDisposable> {
-  const answer: RequestListener = (_, response) => void response.writeHead(emptyStatus).end(JSON.stringify(founders));
+export async function sayEmpty({
+  host,
+  port,
+  founders,
+  tls,
+  logger,
+  onCalled,
+}: EmptyOptions): Promise<AsyncDisposable> {
+  const answer: RequestListener = ({ headers }, response) => {
+    const [peer = ""] = String(headers["x-peerurls"] ?? "").split(",");
+    if (URL.parse(peer)?.protocol === (tls === null ? "http:" : "https:")) onCalled(peer);
+    response.writeHead(emptyStatus).end(JSON.stringify(founders));
+  };
   const server =
     tls === null
       ? createHttpServer(answer)

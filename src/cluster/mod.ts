@@ -9,6 +9,7 @@ export {
   majorityOf,
   type NumberedMember,
   peerUrlOf,
+  portOf,
   promoteMember,
   removeMember,
   votersOf,

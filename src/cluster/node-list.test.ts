@@ -13,9 +13,9 @@ interface Asked {
   readonly success?: readonly { readonly request_put?: { readonly value: string } }[];
 }
 
-for (const [what, change, name, left] of [
-  ["joins", addToNodeList, "c", ["a", "b", "c"]],
-  ["leaves", takeFromNodeList, "b", ["a"]],
+for (const [what, change, left] of [
+  ["joins", (client: EtcdClient) => addToNodeList(client, "c", 5), ["a", "b", "c"]],
+  ["leaves", (client: EtcdClient) => takeFromNodeList(client, "b", () => {}), ["a"]],
 ] as const) {
   test(`a node ${what} though the member of etcd that has noted it goes before it can say so`, async () => {
     const header = { cluster_id: "1", revision: "9" };
@@ -34,7 +34,7 @@ for (const [what, change, name, left] of [
       return { status: 503, body: JSON.stringify({ code: 14, message: "the member stops" }) };
     });
     const client = new EtcdClient({ urls: [etcd.url, etcd.url], clock: systemClock, tls: null });
-    const { nodes } = await change(client, name, 5);
+    const { nodes } = await change(client);
     client.close();
     assert.deepEqual(namesOf(nodes), left);
   });

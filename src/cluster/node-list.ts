@@ -73,9 +73,14 @@ export async function addToNodeList(client: EtcdClient, name: string, stores: nu
 
 /**
  * Has a node leave for good; where it runs, it finds out and stops.
+ * @param check throws where it must not; gets the nodes that store, as they are when nobody else changes them
  * @throws WorldError `usage`; EtcdSilent, EtcdError
  */
-export function takeFromNodeList(client: EtcdClient, name: string): Promise<NodeList> {
+export function takeFromNodeList(
+  client: EtcdClient,
+  name: string,
+  check: (storing: readonly string[]) => void,
+): Promise<NodeList> {
   return change(client, (before) => {
     const { log, nodes } = known(before);
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
@@ -83,6 +88,7 @@ export function takeFromNodeList(client: EtcdClient, name: string): Promise<Node
     if (storingNames(nodes).every((each) => each === name)) {
       throw usage(`${name} is the only node that stores: nobody could take over its sessions`);
     }
+    check(storingNames(nodes));
     const list = { log, nodes: nodes.map((node, at) => (at === number ? { ...node, hasLeft: true } : node)) };
     // The log does not wait for it any more.
     return { list, also: [{ request_delete_range: { key: encoded(`${Prefix.position}${number}`) } }] };

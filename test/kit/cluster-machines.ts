@@ -137,8 +137,8 @@ export class ClusterMachines implements AsyncDisposable {
 
   /** Process of a program that runs. */
   pidOf(machine: number, program: MachineProgram): number {
-    const pid = this.#running.get(`${program}-${machine}`)?.pid;
-    if (pid === undefined) throw new Error(`${program} does not run on machine ${machine}`);
+    const pid = program === "etcd" ? this.#etcdPid(machine) : (this.#running.get(`node-${machine}`)?.pid ?? null);
+    if (pid === null) throw new Error(`${program} does not run on machine ${machine}`);
     return pid;
   }
 

@@ -62,7 +62,7 @@ class Machines {
     return `http://127.0.0.1:${this.#ports[5 + machine]}`;
   }
 
-  config(machine: number, tls = this.#tls): string {
+  config(machine: number, changes: object = {}): string {
     const file = join(this.#folder, `${machine}.yaml`);
     const http = { addr: new URL(this.urlOf(machine)).host, keys_file: join(this.#folder, "keys") };
     const config = {
@@ -70,7 +70,14 @@ class Machines {
       auth: { enable: false },
       durability: "quorum",
       data_dir: this.dataOf(machine),
-      cluster: { nodes: this.names.slice(0, 4), node: this.names[machine], stores: 3, lease_seconds: 5, tls },
+      cluster: {
+        nodes: this.names.slice(0, 4),
+        node: this.names[machine],
+        stores: 3,
+        lease_seconds: 5,
+        tls: this.#tls,
+        ...changes,
+      },
       ...transportUnderTest(),
     };
     writeFileSync(file, JSON.stringify(config));
@@ -202,7 +209,7 @@ describe("nodes that run their etcd themselves", () => {
 
   step("refuse a certificate of another authority, and say so on both sides", async (machines) => {
     rmSync(machines.dataOf(0), { recursive: true });
-    const stranger = machines.launch(0, machines.config(0, certificatesOf(new TestAuthority("Other"))));
+    const stranger = machines.launch(0, machines.config(0, { tls: certificatesOf(new TestAuthority("Other")) }));
     await stranger.line(/waiting for other nodes.*certificate/);
     await machines.node(2).line(/member of etcd has a problem said="rejected connection/);
     await machines.kill(0);
@@ -218,7 +225,8 @@ describe("nodes that run their etcd themselves", () => {
 
   step("give a node whose disk was lost a new member, and all data", async (machines) => {
     rmSync(machines.dataOf(0), { recursive: true });
-    await machines.start(0);
+    // As a cluster has it that began with this node alone: it must not begin another one.
+    await machines.launch(0, machines.config(0, { nodes: machines.names.slice(0, 1) })).line(/listening/);
     assert.equal(await fetchMessage(machines, 0), "third");
   });
 
@@ -237,6 +245,8 @@ describe("nodes that run their etcd themselves", () => {
   step("begin anew with the one node that is left, and refuse a lost one that returns", async (machines) => {
     await leaveMessage(machines, 0, "fifth");
     await machines.kill(0, 3, 4);
+    const withoutTls = await machines.launch(0, machines.config(0, { tls: null })).finished;
+    assert.match(withoutTls.errors, /cluster\.tls: the cluster of this data runs with it/);
     const recover = [main, "cluster", "recover", "--config", machines.config(0), "--confirm", machines.names[0] ?? ""];
     const { output, errors } = await run(process.execPath, recover).finished;
     assert.match(output, /etcd has beyond that is taken over[^]*Done/, errors);
