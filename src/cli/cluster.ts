@@ -132,7 +132,7 @@ async function joinNode(node: string, options: ApiOptions): Promise<void> {
     `  nodes: ${JSON.stringify(nodes)}`,
     ...(etcd.length === 0 ? [] : [`  etcd: ${JSON.stringify(etcd)}`]),
     "",
-    "Then start it. Nothing has to change on the others.",
+    "Then start it. The others keep running; add it to their cluster.nodes when you can.",
   ];
   process.stdout.write(`${lines.map(safeText).join("\n")}\n`);
 }
