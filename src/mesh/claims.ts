@@ -64,6 +64,8 @@ const departureMilliseconds = 3000;
  *    it receives from that shard before this record, and the new shard those that it receives after it.
  * 3. If a session is already on its way to a shard that loses its claim, it still arrives there, and is then passed on
  *    to the winner.
+ * 4. If the new shard crashes first, the session stays on the old one, which has got all its messages as well. Of what
+ *    the new shard has recorded only messages to shared groups count: those go to one shard.
  */
 export class Claims {
   readonly #dependencies: ClaimsDependencies;
@@ -481,6 +483,7 @@ export class Claims {
   #takeBack(departure: Departure): void {
     if (!this.#departures.delete(departure.clientId)) return;
     const { sessions, forwarding, loop } = this.#dependencies;
+    departure.stay();
     const session = sessions.adopt(departure.finish(loop.now()));
     if (session.durable === null) return;
     forwarding?.arrived(session.durable.session, departure.moment);

@@ -13,7 +13,8 @@ export interface DepartureDependencies {
 
 /**
  * Stands in for a session on its way from this shard to another. It accepts messages from each source until that has
- * confirmed that it sends them to the new shard.
+ * confirmed that it sends them to the new shard. Later ones are held in case that shard crashes: it may not have
+ * recorded them, and its successor does not have the session.
  */
 export class Departure implements Receiver {
   readonly clientId: string;
@@ -34,6 +35,7 @@ export class Departure implements Receiver {
   readonly #source: MessageSource;
   readonly #subscriptions: Subscription[] = [];
   readonly #moved = new Set<number>();
+  readonly #held: Parameters<Session["deliver"]>[] = [];
 
   constructor(
     session: Session,
@@ -66,6 +68,13 @@ export class Departure implements Receiver {
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     if (!this.#moved.has(this.#source.shard)) this.#session.deliver(publication, subscription, retain);
+    else if (publication.qos > 0 && this.#held.length < this.#session.room)
+      this.#held.push([publication.keep(), subscription, retain]);
+  }
+
+  /** The new shard has crashed: the session gets here what it was to get there. */
+  stay(): void {
+    for (const message of this.#held.splice(0)) this.#session.deliver(...message);
   }
 
   /** The shard sends the session's messages to its new place from now on. */

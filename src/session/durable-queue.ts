@@ -311,18 +311,23 @@ export class DurableQueue implements Reader {
     return this.#journal.settled().then(() => this.#journal.readPage(request));
   }
 
-  /** Counts messages in the store that have larger sequences than the last one here. */
+  /**
+   * Looks at what a shard that has crashed had recorded, behind the last sequence here, while the session was on its
+   * way there. Messages to shared groups wait from now on; the others have come here as well, and are deleted.
+   */
   async findRecorded(): Promise<void> {
     for (let after = this.lastSequence; ;) {
       const request = { session: this.session, after, messagesMax: pageMessages, bytesMax: 1024 * 1024 };
       const messages = await this.#journal.readQueue(request);
-      if (messages.length === 0) return;
-      for (const { sequence, storedBytes } of messages) {
+      // Whoever reads the queue next must not find what was deleted.
+      if (messages.length === 0) return this.#journal.settled();
+      for (const { sequence, storedBytes, shared, body } of messages) {
         after = sequence;
         // What has come meanwhile is known.
         if (sequence <= this.lastSequence) continue;
         this.lastSequence = sequence;
-        this.waits(storedBytes);
+        if (shared === "") this.log.finished(this.session, sequence, body);
+        else this.waits(storedBytes);
       }
     }
   }

@@ -17,9 +17,10 @@ class Scene implements AsyncDisposable {
     this.#publisher = publisher;
   }
 
-  static async start(folder: string): Promise<Scene> {
+  /** @param home the shard that has the session */
+  static async start(folder: string, home = 0): Promise<Scene> {
     const cluster = await DurableCluster.start({ folder, shards, seed });
-    const client = await cluster.persistent(0, "c");
+    const client = await cluster.persistent(home, "c");
     client.subscribe("a");
     await cluster.settled();
     client.disconnect();
@@ -57,13 +58,13 @@ class Scene implements AsyncDisposable {
   }
 
   async publish(payload: string, { retain = false } = {}): Promise<void> {
-    this.#publisher.publish("a", payload, { qos: 1, retain });
+    const packetId = this.#publisher.publish("a", payload, { qos: 1, retain });
     let words: string[] = [];
     while (words.length === 0) {
       await this.cluster.pass();
       words = this.#publisher.words();
     }
-    assert.deepEqual(words, ["puback #1"]);
+    assert.deepEqual(words, [`puback #${packetId}`]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -212,5 +213,52 @@ describe("a session whose move to another shard was cut short", () => {
     const successor = await scene.cluster.replace();
     await scene.cluster.replace();
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "after qos1"]);
+  });
+});
+
+describe("a session whose new place crashes while it moves there", () => {
+  /** The client comes to the first shard, which subscribes for it. */
+  async function claim({ cluster }: Scene): Promise<void> {
+    cluster.stream(0).connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+    while (cluster.shards[0]?.router.subscriptionCount === 0) await cluster.pass();
+  }
+
+  async function crash(scene: Scene): Promise<string[]> {
+    await scene.crash(0);
+    await scene.publish("after");
+    return comeBack(scene, await scene.cluster.replace(), { count: 3 });
+  }
+
+  it("gets what was on its way there", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path, 1);
+    // As a node that reaches the others, and not the log.
+    scene.cluster.server.detach(0);
+    const commits = (): number => scene.cluster.journals[2]?.statistics.commits ?? 0;
+    const before = commits();
+    await claim(scene);
+    // The third shard records that the session moves.
+    while (commits() === before) await scene.cluster.pass();
+    await scene.publish("before");
+    do await scene.cluster.pass();
+    while (scene.cluster.journals[1]?.isQuiet === false);
+    assert.deepEqual(await crash(scene), ["connack present", "before qos1", "after qos1"]);
+  });
+
+  it("gets what was recorded there once, and in its order", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path, 1);
+    const { cluster } = scene;
+    const publisher = cluster.stream(0);
+    publisher.connect("near");
+    await cluster.settled();
+    await claim(scene);
+    // The third shard does not hear of the move, which therefore does not end.
+    cluster.network.setBusy(2, true);
+    publisher.publish("a", "before", { qos: 1 });
+    await scene.settle();
+    cluster.network.cut(0);
+    cluster.network.setBusy(2, false);
+    assert.deepEqual(await crash(scene), ["connack present", "before qos1", "after qos1"]);
   });
 });
