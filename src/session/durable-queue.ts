@@ -45,6 +45,8 @@ export class DurableQueue implements Reader {
   messages = 0;
   /** Their bytes. */
   bytes = 0;
+  /** Handle of the event with which the session has begun here; 0: the store had it before. */
+  begunAt = 0;
   /** Session Expiry Interval as it is recorded. */
   expirySeconds: number;
   /** True while a will is recorded. */

@@ -10,6 +10,7 @@ export function recordOpen(session: Session, present: boolean, journal: Journal,
   const { clientId, expirySeconds, will, writer } = session;
   if (!present && expirySeconds > 0) {
     session.durable = new DurableQueue(log.nextSession(), journal, log, expirySeconds);
+    session.durable.begunAt = log.nextHandle;
     log.session(session.durable.session, clientId, expirySeconds);
   }
   const { durable } = session;
@@ -27,7 +28,8 @@ export function recordOpen(session: Session, present: boolean, journal: Journal,
   if (isWillRecorded) log.will(durable.session, will.publication, will.delaySeconds);
   else if (durable.hasWill) log.willGone(durable.session);
   durable.hasWill = isWillRecorded;
-  return !present || isLonger || will !== null;
+  // A client may be back before its first CONNACK has left: then the session is as new as it was.
+  return !present || !durable.isSafe(durable.begunAt) || isLonger || will !== null;
 }
 
 /** Milliseconds in which a client without Keep Alive is to be back after a restart. */

@@ -71,3 +71,18 @@ test("a will that waits because its machine is cut off is published also if its 
   await cluster.persistent(0, "lasting");
   assert.deepEqual(watcher.words(), ["gone qos0"]);
 });
+
+test("a client that comes again is not told of a session that the store does not have yet", async () => {
+  using folder = testFolder();
+  await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
+  cluster.server.detach(0);
+  const [first, second] = [cluster.stream(0), cluster.stream(0)];
+  for (const client of [first, second]) {
+    client.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+    for (let passes = 0; passes < 50; passes++) await cluster.pass();
+  }
+  // It could not stop in order without its store.
+  cluster.crash(0);
+  assert.equal(first.closed, true);
+  assert.deepEqual(second.words(), []);
+});
