@@ -395,6 +395,7 @@ export class BatchMesh implements Mesh {
     for (const filter of this.#persistent) link.filter(Record.persistent, filter);
     for (const group of this.#interest.groups()) if (group.local !== null) link.group(group);
     if (this.#ready) link.begin(Record.ready);
+    this.#claims.joined(link);
     this.limitUpdates.receiver?.joined();
     this.#tellRetained(link);
   }

@@ -76,6 +76,8 @@ export class Claims {
   /** Sessions that stay here because the shards that had claimed them have crashed. */
   readonly #takenBack: Session[] = [];
   #finding = false;
+  /** Moves that could not be confirmed to their old shards, because these are not known here. */
+  #untold: (ClaimName & { readonly owner: number })[] = [];
   /**
    * Sessions that were on their way here when their old places crashed, by the moments of their claims: until this
    * shard hears by the store that they stay there, what comes for them belongs here.
@@ -403,15 +405,24 @@ export class Claims {
   ): void {
     const { links, shard, forwarding } = this.#dependencies;
     if (stored > 0) forwarding?.moved(stored, moment, { old: owner, new: to.shard, arrivesBehind: 0 });
-    const places = owner === shard ? [to] : [to, links.get(owner)];
-    for (const shardIndex of places) {
-      const writer = shardIndex?.begin(Record.moved);
-      writer?.text(clientId);
-      writer?.number(moment);
+    tellMoved(to, { clientId, moment });
+    if (owner === shard) {
+      this.#departure(clientId, moment)?.moved(shard);
+      this.#moved(to.shard, clientId, moment);
+      return;
     }
-    if (owner !== shard) return;
-    this.#departure(clientId, moment)?.moved(shard);
-    this.#moved(to.shard, clientId, moment);
+    const link = links.get(owner);
+    if (link === undefined) this.#untold.push({ owner, clientId, moment });
+    else tellMoved(link, { clientId, moment });
+  }
+
+  /** A shard has come. The others may have heard of it sooner, and one of its sessions may be moving already. */
+  joined(link: Link): void {
+    const { forwarding } = this.#dependencies;
+    const placeOf = (shard: number): number => forwarding?.shardIndexOf(shard) ?? shard;
+    for (const claim of this.#untold) if (claim.owner === link.shard) tellMoved(link, claim);
+    // Those before it at its place have crashed, and wait for nothing.
+    this.#untold = this.#untold.filter(({ owner }) => placeOf(owner) !== placeOf(link.shard));
   }
 
   /** Messages from this source, which come through the store, go to the session's new shard from now on. */
@@ -549,4 +560,10 @@ export class Claims {
     const session = this.#dependencies.sessions.get(own.client.clientId);
     if (session !== null) session.claimedAt = own.moment;
   }
+}
+
+function tellMoved(link: Link, { clientId, moment }: ClaimName): void {
+  const writer = link.begin(Record.moved);
+  writer.text(clientId);
+  writer.number(moment);
 }

@@ -262,3 +262,25 @@ describe("a session whose new place crashes while it moves there", () => {
     assert.deepEqual(await crash(scene), ["connack present", "before qos1", "after qos1"]);
   });
 });
+
+test("a session moves from a shard of which a third one hears only later", async () => {
+  using folder = testFolder();
+  await using scene = await Scene.start(folder.path);
+  const { cluster } = scene;
+  await scene.crash(0);
+  // Between machines each hears of a new shard by a connection of its own.
+  const third = cluster.network.carrier(2);
+  const { onJoined } = third;
+  third.onJoined = () => {};
+  const coming = cluster.replace();
+  cluster.clock.advance(1000);
+  const successor = await coming;
+  await scene.settle();
+  const client = cluster.stream(1);
+  client.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+  await scene.settle();
+  assert.deepEqual(client.words(), []);
+  onJoined(successor);
+  await scene.settle();
+  assert.deepEqual(client.words(), ["connack present"]);
+});
