@@ -26,7 +26,7 @@ export interface Wire {
 }
 
 /** A client that keeps its side of the session, whatever becomes of its connections and of the broker. */
-abstract class PersistentClient implements PacketHandler {
+export abstract class PersistentClient implements PacketHandler {
   /** Runs when something has arrived, or the connection is gone. */
   onChange: () => void = () => {};
   /** Connects to a port, or to what else a broker is reached by. */

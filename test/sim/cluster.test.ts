@@ -1,0 +1,26 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { runHistory } from "./cluster/history.ts";
+
+// The same in every run. `node test/sim/cluster/main.ts` tries as many as one likes.
+const seed = 20_260_104;
+
+test(`a simulated cluster keeps its promises while links, log and nodes fail (seeds from ${seed})`, async () => {
+  for (let history = 0; history < 4; history++) assert.ok((await runHistory({ seed: seed + history })) > 0);
+});
+
+test(`the same where nodes reach each other and not the log (seed ${seed})`, async () => {
+  assert.ok((await runHistory({ seed, faults: ["no-log"] })) > 0);
+});
+
+test(`a seed gives the same history again (seed ${seed})`, async () => {
+  const linesOf = async (): Promise<string[]> => {
+    const lines: string[] = [];
+    await runHistory({ seed, faults: ["flaky-log", "broken-link", "kill"], onLine: (line) => void lines.push(line) });
+    return lines;
+  };
+  // At the same time, so that each also has the other's work between its events.
+  const [one, other] = await Promise.all([linesOf(), linesOf()]);
+  assert.ok(one.length > 1000);
+  assert.deepEqual(one, other);
+});

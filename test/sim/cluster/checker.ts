@@ -1,0 +1,72 @@
+import { KeySpace } from "../../../src/store/events/store-keys.ts";
+import { Judge } from "../../system/cluster-history/judge.ts";
+import type { Publisher, Sent, Subscriber } from "./clients.ts";
+import type { Entries } from "./simulated-disk.ts";
+
+/** Of a position's value: the largest numbers that were given, which a node may know before it has their events. */
+const given = { from: 19, to: 31 } as const;
+
+/** Bytes of the checksum behind a value. */
+const sealBytes = 4;
+
+/**
+ * What is wrong with the messages that a subscriber has got. It is owed those that were acknowledged and were sent
+ * after it had subscribed.
+ */
+export function faultsOf(subscriber: Subscriber, publishers: readonly Publisher[]): string[] {
+  const judge = new Judge(subscriber.clientId);
+  const prefix = subscriber.filter.slice(0, -1);
+  const isOwed = ({ state, at, packet }: Sent): boolean =>
+    state === "acknowledged" && at > subscriber.subscribedAt && packet.topic.startsWith(prefix);
+  const missing: string[] = [];
+  for (const { clientId, sent } of publishers) {
+    // The judge wants numbers without gaps, for each publisher and topic.
+    const counts = new Map<string, number>();
+    const ranks = new Map<Sent, number>();
+    for (const each of sent.filter(isOwed)) {
+      ranks.set(each, counts.get(each.packet.topic) ?? 0);
+      counts.set(each.packet.topic, (ranks.get(each) ?? 0) + 1);
+    }
+    const come = new Set<Sent>();
+    for (const { publisher, topic, number, qos, how } of subscriber.received) {
+      if (publisher !== clientId) continue;
+      const message = sent[number];
+      if (message?.packet.topic !== topic) {
+        judge.blame(`nobody has sent "${clientId} ${number}" to ${topic}`);
+        continue;
+      }
+      come.add(message);
+      const rank = ranks.get(message);
+      const told = `: "${clientId} ${number}"${how}`;
+      if (rank !== undefined) judge.take({ topic: `${topic} of ${clientId}, message`, number: rank, qos, how: told });
+      else if (message.state === "refused" && !message.isRepeated) judge.blame(`what was refused has come${told}`);
+    }
+    for (const each of ranks.keys()) if (!come.has(each)) missing.push(`"${clientId} ${sent.indexOf(each)}"`);
+  }
+  const lost = missing.length === 0 ? [] : [`${subscriber.clientId}: ${missing.slice(0, 10).join(" ")} is missing`];
+  return [...lost, ...judge.faults];
+}
+
+/** Where the replicas are not the same. */
+export function differencesOf(replicas: readonly Entries[]): string[] {
+  const keys = new Set(replicas.flatMap((entries) => [...entries.keys()]));
+  return [...keys].flatMap((key) => {
+    const values = replicas.map((entries) => commonPart(key, entries.get(key)));
+    if (new Set(values).size === 1) return [];
+    return [`the replicas differ at ${Buffer.from(key, "latin1").toString("hex")}: ${values.join(" ")}`];
+  });
+}
+
+function commonPart(key: string, value: Buffer | undefined): string {
+  if (value === undefined) return "nothing";
+  const space = key.charCodeAt(0);
+  // Each node has a clock of its own.
+  if (space === KeySpace.time) return "";
+  if (space !== KeySpace.position) return value.toString("hex");
+  return value.toString("hex", 0, given.from) + value.toString("hex", given.to, value.length - sealBytes);
+}
+
+/** How many entries a replica has in a space. */
+export function countOf(entries: Entries, space: KeySpace): number {
+  return [...entries.keys()].filter((key) => key.charCodeAt(0) === space).length;
+}

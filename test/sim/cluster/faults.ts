@@ -1,0 +1,117 @@
+import { leaseMilliseconds } from "./simulated-etcd.ts";
+import type { SimulatedNode, Surroundings } from "./simulated-node.ts";
+
+/** What a fault can strike. */
+export interface World extends Surroundings {
+  readonly nodes: readonly SimulatedNode[];
+}
+
+/** Something that goes wrong. */
+export interface Fault {
+  /** How long it lasts at most. */
+  readonly millisecondsMax: number;
+  /** True if a node may die of it, or be taken for dead. */
+  readonly isDeadly: boolean;
+  /** Answers what puts it right. */
+  strike(world: World, node: SimulatedNode): () => void;
+}
+
+/** Long enough for the others to take a node for dead in some histories, and not in others. */
+const aroundLease = 2 * leaseMilliseconds;
+
+/** Sets a value, and answers what sets it back. */
+function change<Holder, Key extends keyof Holder>(holder: Holder, key: Key, value: Holder[Key]): () => void {
+  const before = holder[key];
+  holder[key] = value;
+  return () => void (holder[key] = before);
+}
+
+function all(undo: readonly (() => void)[]): () => void {
+  return () => {
+    for (const each of undo) each();
+  };
+}
+
+function cablesOf({ network, nodes }: World, node: SimulatedNode) {
+  return nodes.filter((other) => other !== node).map((other) => network.between(node.index, other.index));
+}
+
+function losePower({ timeline }: World, node: SimulatedNode): () => void {
+  node.kill();
+  node.disk.losePower((batches) => timeline.random.below(batches + 1));
+  return () => node.start();
+}
+
+/** All faults, by their names. */
+export const faults = {
+  "slow-link": {
+    millisecondsMax: 2000,
+    isDeadly: false,
+    strike: (world, node) => change(world.timeline.pick(cablesOf(world, node)), "usualMilliseconds", 30),
+  },
+  // No longer than a lease: then one of the two nodes would be made to join again, which is `cut-off`.
+  "broken-link": {
+    millisecondsMax: leaseMilliseconds,
+    isDeadly: false,
+    strike: (world, node) => change(world.timeline.pick(cablesOf(world, node)), "isBroken", true),
+  },
+  "slow-disk": {
+    millisecondsMax: 2000,
+    isDeadly: false,
+    strike: (_, { disk }) => change(disk, "usualMilliseconds", 20),
+  },
+  "slow-replica": {
+    millisecondsMax: 2000,
+    isDeadly: false,
+    strike: (_, { reach }) => change(reach, "lagMilliseconds", 60),
+  },
+  "flaky-log": { millisecondsMax: 4000, isDeadly: true, strike: (_, { reach }) => change(reach, "state", "flaky") },
+  "no-majority": {
+    millisecondsMax: aroundLease,
+    isDeadly: false,
+    strike({ etcd }) {
+      etcd.loseMajority();
+      return () => etcd.elect();
+    },
+  },
+  "no-log": { millisecondsMax: aroundLease, isDeadly: true, strike: (_, { reach }) => change(reach, "state", "cut") },
+  "cut-off": {
+    millisecondsMax: aroundLease,
+    isDeadly: true,
+    strike(world, node) {
+      const cables = cablesOf(world, node).map((cable) => change(cable, "isBroken", true));
+      return all([change(node.reach, "state", "cut"), ...cables]);
+    },
+  },
+  pause: {
+    millisecondsMax: aroundLease,
+    isDeadly: true,
+    strike(_, { run }) {
+      run?.life.pause();
+      return () => run?.life.resume();
+    },
+  },
+  kill: {
+    millisecondsMax: 2000,
+    isDeadly: true,
+    strike({ timeline, etcd }, node) {
+      const name = node.run?.name ?? "";
+      node.kill();
+      // Its machine refuses the others' connections, so they do not wait for its lease.
+      timeline.after(timeline.delay(50), () => etcd.propose(() => etcd.revoke(name)));
+      return () => node.start();
+    },
+  },
+  power: { millisecondsMax: aroundLease, isDeadly: true, strike: losePower },
+  "power-everywhere": {
+    millisecondsMax: aroundLease,
+    isDeadly: true,
+    strike: (world) => all(world.nodes.map((node) => losePower(world, node))),
+  },
+} as const satisfies Readonly<Record<string, Fault>>;
+
+/** The name of a fault. */
+export type FaultName = keyof typeof faults;
+
+/** All of them. */
+export const faultNames = Object.keys(faults) as readonly FaultName[];

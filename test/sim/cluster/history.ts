@@ -1,0 +1,264 @@
+import type { TopicName } from "../../../src/protocol/mod.ts";
+import { KeySpace } from "../../../src/store/events/store-keys.ts";
+import type { PersistentClient } from "../crash/crash-clients.ts";
+import { countOf, differencesOf, faultsOf } from "./checker.ts";
+import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
+import { type FaultName, faultNames, faults, type World } from "./faults.ts";
+import { SimulatedEtcd } from "./simulated-etcd.ts";
+import { places, SimulatedNode } from "./simulated-node.ts";
+import { Network } from "./simulated-relay.ts";
+import { Timeline } from "./timeline.ts";
+
+/** What a history is made of. */
+export interface HistoryOptions {
+  readonly seed: number;
+  /** Default: all. */
+  readonly faults?: readonly FaultName[];
+  /**
+   * True: a node may die before the places of the last one that died have successors. A session that moves between
+   * these two can then lose messages, as docs/guide/shards.md says under "Limitations", and its history fails.
+   */
+  readonly deathsOverlap?: boolean;
+  /** Gets everything that happens, line by line. */
+  readonly onLine?: (line: string) => void;
+}
+
+const faultsPerHistory = 4;
+
+/** Milliseconds that the cluster has for anything, once nothing is wrong. */
+const patienceMilliseconds = 40_000;
+
+/** All publishers retain messages here. */
+const commonTopic = "kept/common";
+
+/**
+ * Three nodes in one thread while things go wrong. Clients with persistent sessions publish, subscribe and go from node
+ * to node; in the end everything is put right, and what was promised has to be so.
+ */
+class History {
+  readonly #world: World;
+  readonly #timeline: Timeline;
+  readonly #faults: readonly FaultName[];
+  readonly #publishers: readonly Publisher[];
+  readonly #subscribers: readonly Subscriber[];
+  /** Those that are to be connected. */
+  readonly #present: PersistentClient[] = [];
+  /** All connections that each client has had. */
+  readonly #wires = new Map<PersistentClient, SimulatedWire[]>();
+  readonly #deathsOverlap: boolean;
+  #isLively = false;
+
+  constructor({ seed, faults: chosen = faultNames, deathsOverlap = false, onLine = () => {} }: HistoryOptions) {
+    const timeline = new Timeline(seed);
+    const note = (text: string): void => onLine(`${timeline.now.toFixed(3)} ${text}`);
+    const surroundings = { timeline, note, etcd: new SimulatedEtcd(timeline), network: new Network() };
+    this.#world = { ...surroundings, nodes: places.map((index) => new SimulatedNode(index, surroundings)) };
+    this.#timeline = timeline;
+    this.#faults = chosen;
+    this.#deathsOverlap = deathsOverlap;
+    const now = (): number => timeline.now;
+    this.#publishers = ["a", "b", "c"].map((name) => new Publisher(name, now));
+    this.#subscribers = [
+      new Subscriber("wide", { filter: "#", window: 100 }, now),
+      new Subscriber("narrow", { filter: "#", window: 2 }, now),
+      new Subscriber("away", { filter: "#", window: 100 }, now),
+      new Subscriber("late", { filter: "plain/#", window: 100 }, now),
+    ];
+  }
+
+  /** Answers how many messages were acknowledged. */
+  async run(): Promise<number> {
+    const timeline = this.#timeline;
+    const [wide, narrow, away, late] = this.#subscribers as [Subscriber, Subscriber, Subscriber, Subscriber];
+    for (const subscriber of [wide, narrow, away]) subscriber.subscribe();
+    for (const node of this.#world.nodes) timeline.after(timeline.delay(100), () => node.start());
+    this.#keepConnected();
+    this.#present.push(...this.#publishers, wide, narrow, away);
+    await this.#until(() => this.#unsettled());
+    this.#present.pop();
+    away.cut();
+
+    this.#isLively = true;
+    for (const publisher of this.#publishers) this.#keepPublishing(publisher);
+    this.#keepMoving();
+    // Its session begins while things go wrong, and so does its subscription, then or later.
+    timeline.after(timeline.random.below(5000), () => this.#present.push(late));
+    timeline.after(timeline.random.below(8000), () => late.subscribe());
+    await this.#strike();
+    this.#isLively = false;
+
+    await this.#until(() => (this.#present.includes(late) ? [] : ["a client has yet to come"]));
+    late.subscribe();
+    this.#present.push(away);
+    await this.#check();
+    const retained = this.#retained()[0];
+    // What the nodes tell has to be what their disks have.
+    faults["power-everywhere"].strike(this.#world)();
+    await this.#check();
+    if (this.#retained()[0] !== retained) throw new Error(`retained was ${retained}, and is ${this.#retained()[0]}`);
+    return this.#publishers.flatMap(({ sent }) => sent).filter(({ state }) => state === "acknowledged").length;
+  }
+
+  /** One fault after the other; the next one may come before the cluster has got over the last. */
+  async #strike(): Promise<void> {
+    const { timeline, nodes, note } = this.#world;
+    for (let count = 0; count < faultsPerHistory; count++) {
+      await timeline.run(timeline.random.below(1500));
+      const [name, node] = [timeline.pick(this.#faults), timeline.pick(nodes)];
+      if (faults[name].isDeadly && !this.#deathsOverlap) await this.#until(() => this.#unserved());
+      // A move takes a few milliseconds, which chance alone would hardly ever hit.
+      if (timeline.oneIn(2)) {
+        for (const client of this.#present) if (timeline.oneIn(2)) this.#move(client);
+        await timeline.run(timeline.delay(10));
+      }
+      note(`fault: ${name} at node ${node.index}`);
+      const putRight = faults[name].strike(this.#world, node);
+      await timeline.run(timeline.random.below(faults[name].millisecondsMax));
+      note(`fault: ${name} is over`);
+      putRight();
+    }
+    await timeline.run(1000);
+  }
+
+  #keepConnected(): void {
+    for (const client of this.#present) if (!client.connected) this.#connect(client);
+    this.#timeline.after(100, () => this.#keepConnected());
+  }
+
+  #connect(client: PersistentClient): void {
+    const { run } = this.#timeline.pick(this.#world.nodes);
+    const peer = run === null || run.life.isPaused ? null : (run.listener?.connect() ?? null);
+    if (run === null || peer === null) return;
+    const note = (text: string): void => this.#world.note(`${client.clientId} at node ${run.name} ${text}`);
+    client.dial = (_, handler) => {
+      const wire = new SimulatedWire(run, peer, handler, note);
+      this.#wires.set(client, [...(this.#wires.get(client) ?? []), wire]);
+      return wire;
+    };
+    client.connect(0);
+  }
+
+  #keepPublishing(publisher: Publisher): void {
+    if (!this.#isLively) return;
+    const timeline = this.#timeline;
+    const { topic, qos, retain } = timeline.pick([
+      { topic: "plain/1", qos: 1, retain: false },
+      { topic: "plain/2", qos: 2, retain: false },
+      { topic: `kept/${publisher.clientId}`, qos: 2, retain: true },
+      { topic: commonTopic, qos: 1, retain: true },
+    ] as const);
+    publisher.publish({ topic, qos, retain });
+    timeline.after(timeline.delay(timeline.oneIn(3) ? 150 : 2), () => this.#keepPublishing(publisher));
+  }
+
+  #keepMoving(): void {
+    if (!this.#isLively) return;
+    const timeline = this.#timeline;
+    this.#move(timeline.pick(this.#present));
+    timeline.after(timeline.delay(timeline.oneIn(2) ? 200 : 10), () => this.#keepMoving());
+  }
+
+  /** A client goes to some node, also while it still waits for another, and may leave its connection open. */
+  #move(client: PersistentClient): void {
+    if (this.#timeline.oneIn(2)) client.cut();
+    else this.#wires.get(client)?.at(-1)?.abandon();
+    this.#connect(client);
+  }
+
+  async #check(): Promise<void> {
+    await this.#until(() => this.#unsettled());
+    await this.#until(() => [...this.#unsettled(), ...this.#broken()]);
+    // Something may still come that should not.
+    await this.#timeline.run(1000);
+    await this.#until(() => [...this.#unsettled(), ...this.#broken()]);
+  }
+
+  /** Waits until nothing is wrong any more. */
+  async #until(wrong: () => readonly string[]): Promise<void> {
+    const end = this.#timeline.now + patienceMilliseconds;
+    while (wrong().length > 0) {
+      if (this.#timeline.now > end) throw new Error(wrong().slice(0, 12).join("\n"));
+      await this.#timeline.run(250);
+    }
+  }
+
+  /** Places that have no shard, or one on a node that may yet be taken for dead. */
+  #unserved(): string[] {
+    const { nodes, etcd } = this.#world;
+    const runs = nodes.flatMap(({ run }) => (run !== null && etcd.isRenewed(run.name) ? [run] : []));
+    const isServed = (place: number): boolean => runs.some(({ shards }) => shards.get(place)?.isStarted === true);
+    return places.filter((place) => !isServed(place)).map((place) => `place ${place} has no shard`);
+  }
+
+  /** What has yet to come to rest. */
+  #unsettled(): string[] {
+    const isHome = ({ run }: SimulatedNode): boolean => run !== null && run.listener !== null && run.shards.size === 1;
+    const subscribers = this.#subscribers.filter((each) => this.#present.includes(each));
+    return [
+      ...this.#world.nodes.filter((node) => !isHome(node)).map(({ index }) => `node ${index} is not at its place`),
+      ...this.#present.filter(({ online }) => !online).map(({ clientId }) => `${clientId} is not let in`),
+      ...subscribers
+        .filter((each) => each.subscribedAt === Infinity)
+        .map((each) => `${each.clientId} cannot subscribe`),
+      ...this.#publishers.filter(({ isQuiet }) => !isQuiet).map(({ clientId }) => `${clientId} waits for an answer`),
+    ];
+  }
+
+  /** The promises that are not kept. */
+  #broken(): string[] {
+    const replicas = this.#world.nodes.map(({ disk }) => disk.entries);
+    const wrong = [
+      ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
+      ...differencesOf(replicas),
+    ];
+    const shards = this.#shards();
+    for (const [{ clientId }, wires] of this.#wires) {
+      const sessions = shards.filter((shard) => shard.sessions.get(clientId) !== null).length;
+      const connections = wires.filter(({ isHeld }) => isHeld).length;
+      if (sessions !== 1 || connections !== 1)
+        wrong.push(`${clientId}: ${sessions} sessions, ${connections} connections`);
+    }
+    const stored = countOf(replicas[0] ?? new Map(), KeySpace.session);
+    if (stored !== this.#wires.size) wrong.push(`the store has ${stored} sessions for ${this.#wires.size} clients`);
+    if (new Set(this.#retained()).size > 1) wrong.push(`the nodes retain ${this.#retained().join(" | ")}`);
+    for (const { clientId, sent } of this.#publishers) {
+      const topic = `kept/${clientId}`;
+      const last = sent.findLastIndex(({ packet, state }) => packet.topic === topic && state === "acknowledged");
+      const kept = this.#retainedAt(topic)[0] ?? "";
+      // A later one that was refused when it was sent again may have been taken the first time.
+      if (Number(kept.split(" ")[1] ?? -1) < last) wrong.push(`${topic} retains "${kept}" instead of ${last}`);
+    }
+    return wrong;
+  }
+
+  #shards() {
+    return this.#world.nodes.flatMap(({ run }) => Array.from(run?.shards.values() ?? [], ({ shard }) => shard));
+  }
+
+  /** All retained messages, as each shard has them. */
+  #retained(): string[] {
+    const topics = [commonTopic, ...this.#publishers.map(({ clientId }) => `kept/${clientId}`)];
+    const byTopic = topics.map((topic) => this.#retainedAt(topic));
+    return this.#shards().map((_, at) => byTopic.map((texts) => `"${texts[at]}"`).join(" "));
+  }
+
+  #retainedAt(topic: string): string[] {
+    return this.#shards().map(({ retained }) =>
+      Buffer.from(retained.get(topic as TopicName)?.payload ?? []).toString(),
+    );
+  }
+}
+
+/**
+ * Runs the history of a seed; answers how many messages were acknowledged.
+ * @throws Error a promise was broken
+ */
+export async function runHistory(options: HistoryOptions): Promise<number> {
+  try {
+    return await new History(options).run();
+  } catch (error) {
+    throw new Error(`seed ${options.seed}: ${error instanceof Error ? error.message : String(error)}`, {
+      cause: error,
+    });
+  }
+}

@@ -1,0 +1,151 @@
+import { pause } from "../../../src/base/mod.ts";
+import { BatchTarget } from "../../../src/store/level/batch-target.ts";
+import type { JournalDatabase } from "../../../src/store/level/level-store.ts";
+import type { Database } from "../../../src/store/level/open-database.ts";
+import type { Life } from "./timeline.ts";
+
+/** Values by their keys, which are bytes as Latin-1 text: that sorts as the bytes do. */
+export type Entries = ReadonlyMap<string, Buffer>;
+
+type Key = Buffer | string;
+
+/** Null: the key is deleted. */
+type Change = readonly [key: string, value: Buffer | null];
+
+interface Range {
+  readonly gt?: Key;
+  readonly gte?: Key;
+  readonly lt?: Key;
+  readonly limit?: number;
+  readonly snapshot?: { readonly entries: Entries };
+}
+
+/**
+ * A node's database, in memory: LevelDB answers from threads of its own, in an order that no seed decides. It knows
+ * what was flushed, so that a loss of power can take the rest.
+ */
+export class SimulatedDisk {
+  entries: Map<string, Buffer> = new Map();
+  /** Milliseconds that reading and writing usually take. */
+  usualMilliseconds = 0.3;
+  readonly #flushed = new Map<string, Buffer>();
+  #unflushed: (readonly Change[])[] = [];
+
+  /** For one run of the node. */
+  open(life: Life): JournalDatabase {
+    const wait = (): Promise<void> => pause(life, life.timeline.delay(this.usualMilliseconds));
+    // As much of LevelDB as the store uses.
+    const database = new MemoryDatabase(this, wait) as unknown as Database;
+    const done = (): Promise<void> => Promise.resolve();
+    return {
+      database,
+      target: (counts, failed) => new BatchTarget(database, counts, failed),
+      size: () => Promise.resolve(0),
+      guarded: (read) => read(),
+      flush: () => Promise.resolve(this.#flush()),
+      reopen: done,
+      compact: done,
+      close: done,
+    };
+  }
+
+  write(changes: readonly Change[], { sync = false }: { readonly sync?: boolean }): void {
+    apply(changes, this.entries);
+    this.#unflushed.push(changes);
+    if (sync) this.#flush();
+  }
+
+  /** Of the batches that were not flushed the first ones may have reached the disk. */
+  losePower(kept: (batches: number) => number): void {
+    this.#unflushed.length = kept(this.#unflushed.length);
+    this.#flush();
+    this.entries = new Map(this.#flushed);
+  }
+
+  #flush(): void {
+    for (const changes of this.#unflushed) apply(changes, this.#flushed);
+    this.#unflushed = [];
+  }
+}
+
+function apply(changes: readonly Change[], entries: Map<string, Buffer>): void {
+  for (const [key, value] of changes) {
+    if (value === null) entries.delete(key);
+    else entries.set(key, value);
+  }
+}
+
+function textOf(key: Key): string {
+  return typeof key === "string" ? key : key.toString("latin1");
+}
+
+class MemoryDatabase {
+  readonly status = "open";
+  readonly #disk: SimulatedDisk;
+  readonly #wait: () => Promise<void>;
+
+  constructor(disk: SimulatedDisk, wait: () => Promise<void>) {
+    this.#disk = disk;
+    this.#wait = wait;
+  }
+
+  async get(key: Key): Promise<Buffer | undefined> {
+    return (await this.getMany([key]))[0];
+  }
+
+  async getMany(keys: readonly Key[]): Promise<(Buffer | undefined)[]> {
+    const values = keys.map((key) => this.#disk.entries.get(textOf(key)));
+    await this.#wait();
+    return values.map((value) => (value === undefined ? undefined : Buffer.from(value)));
+  }
+
+  snapshot(): object {
+    return { entries: new Map(this.#disk.entries), close: () => Promise.resolve() };
+  }
+
+  iterator(range: Range): object {
+    return this.#read(range, (key, value) => [key, value]);
+  }
+
+  keys(range: Range): object {
+    return this.#read(range, (key) => key);
+  }
+
+  values(range: Range): object {
+    return this.#read(range, (_, value) => value);
+  }
+
+  batch(): object {
+    let changes: Change[] = [];
+    const put = (key: Key, value: Buffer | null): object => {
+      changes.push([textOf(key), value === null ? null : Buffer.from(value)]);
+      return batch;
+    };
+    const del = (key: Key): object => put(key, null);
+    const write = async (options: { readonly sync?: boolean } = {}): Promise<void> => {
+      await this.#wait();
+      this.#disk.write(changes, options);
+      // Readers see it before the writer hears of it.
+      await this.#wait();
+    };
+    const clear = (): void => void (changes = []);
+    const batch = { put, del, write, _put: put, _del: del, _write: write, _clear: clear };
+    return batch;
+  }
+
+  #read<Item>({ gt, gte = "", lt, limit = Infinity, snapshot }: Range, itemOf: (key: Buffer, value: Buffer) => Item) {
+    const [from, to] = [gt === undefined ? textOf(gte) : `${textOf(gt)}\0`, lt === undefined ? "\u0100" : textOf(lt)];
+    const found: (readonly [string, Buffer])[] = [];
+    for (const entry of snapshot?.entries ?? this.#disk.entries)
+      if (entry[0] >= from && entry[0] < to) found.push(entry);
+    const all = found.toSorted(([one], [other]) => (one < other ? -1 : 1)).slice(0, limit);
+    let rest = [...all];
+    const nextv = async (size: number): Promise<Item[]> => {
+      const page = rest.splice(0, size);
+      await this.#wait();
+      return page.map(([key, value]) => itemOf(Buffer.from(key, "latin1"), Buffer.from(value)));
+    };
+    const seek = (target: Key): void => void (rest = all.filter(([key]) => key >= textOf(target)));
+    return { nextv, seek, all: () => nextv(Infinity), close: () => Promise.resolve() };
+  }
+}

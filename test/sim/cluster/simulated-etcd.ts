@@ -1,0 +1,236 @@
+import { EtcdClient, EtcdSilent, type Stream, type StreamEvents } from "../../../src/cluster/etcd-client.ts";
+import { Prefix } from "../../../src/cluster/etcd-keys.ts";
+import type { LogEntry } from "../../../src/cluster/log-messages.ts";
+import { markValue } from "../../../src/cluster/node-log.ts";
+import { field, FieldReader, numberField, type Pieces } from "../../../src/cluster/protocol-buffers.ts";
+import { Lane, type Life, type Timeline } from "./timeline.ts";
+
+/** Milliseconds of silence after which a node counts as gone: the default of `cluster.lease_seconds`. */
+export const leaseMilliseconds = 3000;
+
+/** Who runs, and who has which place. Entries are replaced and never changed, so each stands for its revision. */
+export interface Members {
+  readonly nodes: ReadonlyMap<number, { readonly run: string; readonly isReady: boolean }>;
+  readonly places: ReadonlyMap<number, { readonly node: number; readonly run: string; readonly round: number }>;
+  /** Position of the last record of the log. */
+  readonly end: number;
+}
+
+/** How a node and etcd hear each other. */
+export interface EtcdReach {
+  /** `flaky`: questions and answers get lost, or come when they were asked again long ago. */
+  state: "good" | "flaky" | "cut";
+  /** Milliseconds that a record usually takes to the node. */
+  lagMilliseconds: number;
+}
+
+/** What a cluster has in etcd: the log, in etcd's own messages, and its members, as `Membership` keeps them. */
+export class SimulatedEtcd {
+  readonly log: LogEntry[] = [];
+  /** Grows with each election. */
+  term = 1;
+  /** Run for each new record. */
+  readonly watchers: Set<() => void> = new Set();
+  readonly #timeline: Timeline;
+  readonly #nodes = new Map<number, { readonly run: string; readonly isReady: boolean }>();
+  readonly #places = new Map<number, { readonly node: number; readonly run: string; readonly round: number }>();
+  /** When the lease of each run ends. */
+  readonly #leases = new Map<string, number>();
+  /** What was proposed while there is no majority; null: there is one. */
+  #proposed: (() => void)[] | null = null;
+
+  constructor(timeline: Timeline) {
+    this.#timeline = timeline;
+    this.#expire();
+  }
+
+  /** Does something as soon as a majority can, or never. */
+  propose(change: () => void): void {
+    if (this.#proposed === null) change();
+    else if (this.#timeline.oneIn(2)) this.#proposed.push(change);
+  }
+
+  loseMajority(): void {
+    this.#proposed ??= [];
+  }
+
+  /** A new leader gives each lease its whole time. */
+  elect(): void {
+    const proposed = this.#proposed ?? [];
+    this.#proposed = null;
+    this.term++;
+    for (const run of this.#leases.keys()) this.renew(run);
+    for (const change of proposed) change();
+  }
+
+  read(): Members {
+    return { nodes: new Map(this.#nodes), places: new Map(this.#places), end: this.log.length };
+  }
+
+  /** Enters a run in place of the one before; answers where its part of the log begins. */
+  enter(node: number, run: string): number {
+    this.#nodes.set(node, { run, isReady: false });
+    this.#leases.set(run, this.#timeline.now + leaseMilliseconds);
+    return this.#fence(node);
+  }
+
+  /** False: the lease is over. */
+  renew(run: string): boolean {
+    if (this.#leases.has(run)) this.#leases.set(run, this.#timeline.now + leaseMilliseconds);
+    return this.#leases.has(run);
+  }
+
+  /** True if the lease of a run was renewed when that was due last. */
+  isRenewed(run: string): boolean {
+    return (this.#leases.get(run) ?? 0) - this.#timeline.now > leaseMilliseconds * 0.7;
+  }
+
+  ready(node: number, run: string): void {
+    if (this.#nodes.get(node)?.run === run) this.#nodes.set(node, { run, isReady: true });
+  }
+
+  revoke(run: string): void {
+    this.#leases.delete(run);
+    for (const [node, entry] of this.#nodes) if (entry.run === run) this.#nodes.delete(node);
+  }
+
+  /** See `Membership.assign`. */
+  assign(places: readonly number[], node: number, seen: Members): number[] | null {
+    const run = seen.nodes.get(node)?.run;
+    const owners = new Set(places.flatMap((place) => seen.places.get(place)?.node ?? []));
+    const gone = [...owners].filter((owner) => !seen.nodes.has(owner));
+    const hasChanged = places.some((place) => this.#places.get(place) !== seen.places.get(place));
+    if (run === undefined || hasChanged || gone.some((owner) => this.#nodes.has(owner))) return null;
+    for (const owner of gone) this.#fence(owner);
+    return places.map((place) => {
+      const round = (this.#places.get(place)?.round ?? -1) + 1;
+      this.#places.set(place, { node, run, round });
+      return round;
+    });
+  }
+
+  /** Answers a call of `NodeLog`; the numbers are those of the fields in etcd's rpc.proto. */
+  answer(method: string, message: Buffer): Pieces {
+    if (method === "Maintenance/Status") return [...numberField(4, 1), ...numberField(6, this.term)];
+    if (method === "KV/Range") return this.log.slice(-1).flatMap((entry) => field(2, entryBytes(entry)));
+    const key = find(message, 1, 3).bytes.toString();
+    const last = this.log.findLast((entry) => entry.key === key) as LogEntry;
+    const succeeds = last.revision === find(message, 1, 6).value;
+    if (succeeds) this.#put(key, find(message, 2, 2, 2).bytes);
+    const header = field(1, [...numberField(3, this.log.length), ...numberField(4, this.term)]);
+    return [...header, ...(succeeds ? numberField(2, 1) : field(3, field(1, field(2, entryBytes(last)))))];
+  }
+
+  #fence(node: number): number {
+    return this.#put(`${Prefix.log}${node}`, Buffer.from(markValue, "base64"));
+  }
+
+  #put(key: string, value: Buffer): number {
+    this.log.push({ key, value, revision: this.log.length + 1 });
+    for (const tell of this.watchers) tell();
+    return this.log.length;
+  }
+
+  #expire(): void {
+    for (const [run, end] of this.#leases) if (this.#proposed === null && end <= this.#timeline.now) this.revoke(run);
+    this.#timeline.after(250, () => this.#expire());
+  }
+}
+
+/** One run's way to a {@link SimulatedEtcd}. */
+export class SimulatedEtcdClient extends EtcdClient {
+  readonly #etcd: SimulatedEtcd;
+  readonly #life: Life;
+  readonly #reach: EtcdReach;
+
+  constructor(etcd: SimulatedEtcd, life: Life, reach: EtcdReach) {
+    super({ urls: [], clock: life, tls: null });
+    this.#etcd = etcd;
+    this.#life = life;
+    this.#reach = reach;
+  }
+
+  /** Null: no answer has come, and nobody knows whether it was done, or will be. */
+  ask<Answer>(question: () => Answer, timeoutMilliseconds = 1000): Promise<{ readonly answer: Answer } | null> {
+    const { timeline } = this.#life;
+    return new Promise((resolve) => {
+      const deadline = this.#life.after(timeoutMilliseconds, () => resolve(null));
+      const take = (): void => {
+        const answer = question();
+        if (this.#loses()) return;
+        this.#life.after(this.#delay(), () => {
+          deadline.cancel();
+          resolve({ answer });
+        });
+      };
+      // It arrives also where the one who asked has died meanwhile.
+      if (!this.#loses()) timeline.after(this.#delay(), () => this.#etcd.propose(take));
+    });
+  }
+
+  override async callMethod(
+    method: string,
+    message: Pieces,
+    timeoutMilliseconds = 2000,
+    isLost: AbortSignal | null = null,
+  ): Promise<Buffer> {
+    const request = Buffer.concat(message);
+    const lost = new Promise<null>((resolve) => isLost?.addEventListener("abort", () => resolve(null)));
+    const asked = await Promise.race([this.ask(() => this.#etcd.answer(method, request), timeoutMilliseconds), lost]);
+    if (asked === null) throw new EtcdSilent("no member of etcd answers");
+    return Buffer.concat(asked.answer);
+  }
+
+  override passOn(): void {}
+
+  override stream(_: string, message: Pieces, { onAnswer, onEnd }: StreamEvents): Stream {
+    const { log, watchers } = this.#etcd;
+    const lane = new Lane(this.#life);
+    let sent = find(Buffer.concat(message), 1, 3).value - 1;
+    let isOpen = true;
+    const send = (arrive: () => void): void => {
+      lane.send(this.#life.timeline.delay(this.#reach.lagMilliseconds), () => isOpen && arrive());
+    };
+    const tell = (): void => {
+      if (this.#life.isOver || this.#loses()) {
+        watchers.delete(tell);
+        // Otherwise it falls silent, and the node has to find out.
+        if (this.#reach.state === "flaky") send(onEnd);
+        return;
+      }
+      const events = log.slice(sent).flatMap((entry) => field(11, field(2, entryBytes(entry))));
+      sent = log.length;
+      send(() => onAnswer(Buffer.concat(events)));
+    };
+    watchers.add(tell);
+    tell();
+    const close = (): void => {
+      isOpen = false;
+      watchers.delete(tell);
+    };
+    return { member: 0, close, pause: () => {}, resume: () => {} };
+  }
+
+  #loses(): boolean {
+    const { state } = this.#reach;
+    return state === "cut" || (state === "flaky" && this.#life.timeline.oneIn(12));
+  }
+
+  #delay(): number {
+    const { timeline } = this.#life;
+    return timeline.delay(this.#reach.state === "flaky" && timeline.oneIn(12) ? 800 : 2);
+  }
+}
+
+/** `KeyValue` */
+function entryBytes({ key, revision, value }: LogEntry): Pieces {
+  return [...field(1, key), ...numberField(3, revision), ...field(5, [value])];
+}
+
+/** The field that these numbers lead to, each within the one before. */
+function find(message: Buffer, number: number, ...inner: readonly number[]): FieldReader {
+  const fields = new FieldReader(message);
+  while (fields.field !== number) if (!fields.next()) throw new Error(`a message for etcd lacks the field ${number}`);
+  const [next, ...rest] = inner;
+  return next === undefined ? fields : find(fields.bytes, next, ...rest);
+}

@@ -1,0 +1,329 @@
+import { type Logger, pause, SeededRandom } from "../../../src/base/mod.ts";
+import { NodeLog, nodesMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
+import { createConfig } from "../../../src/config/mod.ts";
+import { memoryListenerContext } from "../../../src/shard/fuzz/memory-listener-context.ts";
+import { restoreShard } from "../../../src/shard/restore-shard.ts";
+import { settingsOf } from "../../../src/shard/settings.ts";
+import { Shard } from "../../../src/shard/shard.ts";
+import { PacedPort, PacedWay } from "../../../src/store/fuzz/paced-ports.ts";
+import {
+  type FromStore,
+  Lease,
+  SharedJournal,
+  StoreServer,
+  StoreWriter,
+  type ToStore,
+} from "../../../src/store/mod.ts";
+import { MemoryListener, nodeTransport } from "../../../src/transport/mod.ts";
+import { SimulatedDisk } from "./simulated-disk.ts";
+import {
+  type EtcdReach,
+  leaseMilliseconds,
+  type Members,
+  type SimulatedEtcd,
+  SimulatedEtcdClient,
+} from "./simulated-etcd.ts";
+import { type Network, SimulatedCarrier, SimulatedRelay } from "./simulated-relay.ts";
+import { Life, type Timeline } from "./timeline.ts";
+
+/** The numbers of the nodes, which are also those of their places. */
+export const places: readonly number[] = [0, 1, 2];
+
+const config = createConfig({ shards: nodesMax, durability: "local" });
+
+/** As in `ClusterNode` and `ClusterRun`. */
+const [lookMilliseconds, arrivalMilliseconds, meetMilliseconds] = [250, 5000, 5000];
+
+/** What all nodes of a history have in common. */
+export interface Surroundings {
+  readonly timeline: Timeline;
+  readonly etcd: SimulatedEtcd;
+  readonly network: Network;
+  /** Adds a line to the history. */
+  readonly note: (text: string) => void;
+}
+
+/** A shard, as if in a thread of its own. */
+export interface RunningShard {
+  readonly life: Life;
+  readonly shard: Shard;
+  readonly number: number;
+  /** Resolves when it has taken in what the store has for it. */
+  readonly started: Promise<void>;
+  isStarted: boolean;
+}
+
+/** A machine: its disk and its way to etcd outlast the runs of its node. */
+export class SimulatedNode {
+  readonly index: number;
+  readonly disk: SimulatedDisk = new SimulatedDisk();
+  readonly reach: EtcdReach = { state: "good", lagMilliseconds: 1 };
+  /** Null: its process has ended. */
+  run: NodeRun | null = null;
+  readonly #surroundings: Surroundings;
+  readonly #millisecondsAhead: number;
+  #runs = 0;
+
+  constructor(index: number, surroundings: Surroundings) {
+    this.index = index;
+    this.#surroundings = surroundings;
+    this.#millisecondsAhead = surroundings.timeline.random.below(500);
+  }
+
+  start(): void {
+    if (this.run !== null) return;
+    const life = new Life(this.#surroundings.timeline, this.#millisecondsAhead);
+    this.run = new NodeRun(this, `${this.index}.${++this.#runs}`, life, this.#surroundings);
+  }
+
+  kill(): void {
+    this.run?.end();
+    this.run = null;
+  }
+}
+
+/**
+ * One life of a node. It puts the product's parts together and looks after places in the steps of `ClusterRun`,
+ * `ClusterNode` and `ShardThreads`, which cannot run here: they need sockets and threads.
+ */
+export class NodeRun {
+  readonly name: string;
+  readonly life: Life;
+  /** Its shards, by their places. */
+  readonly shards: Map<number, RunningShard> = new Map();
+  /** Null until clients can come. */
+  listener: MemoryListener | null = null;
+  /** Run when it ends. */
+  readonly onEnd: (() => void)[] = [];
+  readonly #node: SimulatedNode;
+  readonly #surroundings: Surroundings;
+  readonly #etcd: SimulatedEtcd;
+  readonly #client: SimulatedEtcdClient;
+  readonly #relay: SimulatedRelay;
+  readonly #log: NodeLog;
+  readonly #lease: Lease;
+
+  constructor(node: SimulatedNode, name: string, life: Life, surroundings: Surroundings) {
+    this.name = name;
+    this.life = life;
+    this.#node = node;
+    this.#surroundings = surroundings;
+    this.#etcd = surroundings.etcd;
+    this.#client = new SimulatedEtcdClient(surroundings.etcd, life, node.reach);
+    this.#relay = new SimulatedRelay(surroundings.network, life, { node: node.index, run: name });
+    this.#log = new NodeLog({ client: this.#client, node: node.index, clock: life });
+    this.#lease = new Lease(life);
+    life.watch(this.#live());
+  }
+
+  end(): void {
+    this.life.end();
+    for (const run of this.onEnd) run();
+  }
+
+  async #live(): Promise<void> {
+    const { life, name: run } = this;
+    const { index, disk } = this.#node;
+    const logger = this.#loggerOf(`node ${run}`);
+    await this.#enter();
+    const replica = new StoreWriter(disk.open(life), { storeBytesMax: 1e12 }, { pace: life, logger });
+    const parts = { log: this.#log, logId: 1n, replica, run, frames: this.#relay, clock: life, logger };
+    const writer = await ReplicatedWriter.open({ ...parts, onFenced: () => this.#gone("its records are refused") }, "");
+    const store = new StoreServer(writer, nodesMax, this.#lease, () => places.length);
+    writer.given = () => store.lastNumbers;
+    const rounds = await this.#begin(writer, store);
+    const first = Array.from(rounds, ([place, round]) => this.#startShard(store, place, round).started);
+    let startedAt = Infinity;
+    const listen = (): void => {
+      const { shard } = this.shards.get(index) as RunningShard;
+      const context = memoryListenerContext(config, shard);
+      this.listener = new MemoryListener(shard.turn, (channel) => shard.accept(channel, context));
+      startedAt = life.now();
+    };
+    life.watch(Promise.all(first).then(listen));
+    for (;;) {
+      await this.#look(writer, store, startedAt);
+      await pause(life, lookMilliseconds);
+    }
+  }
+
+  async #enter(): Promise<void> {
+    const { index } = this.#node;
+    const asked = this.life.now();
+    let begun = 0;
+    // A question that is late must not bring back a run that is over.
+    const enter = (): number => (begun ||= this.life.isOver ? 0 : this.#etcd.enter(index, this.name));
+    this.#log.begin(await this.#patiently(enter));
+    this.#lease.extend(asked + leaseMilliseconds);
+    this.life.watch(this.#renew());
+    this.life.watch(this.#watchLease());
+  }
+
+  /** Catches up with the log; answers the places with which it begins, each with its round. */
+  async #begin(writer: ReplicatedWriter, store: StoreServer): Promise<ReadonlyMap<number, number>> {
+    const { index } = this.#node;
+    const onLost = (reason: string): void => this.life.timeline.fail(new Error(reason));
+    await this.#meetAll(Infinity);
+    const state = await this.#read();
+    const isFirst = !places.some((place) => isLive(state, place));
+    const rounds = isFirst ? await this.#patiently(() => this.#etcd.assign(places, index, state)) : null;
+    if (rounds !== null) {
+      await writer.follow(onLost);
+      const isMoving = await writer.hasMarks();
+      const first = isMoving ? places : [index];
+      store.beginning = first.length;
+      if (!isMoving) await store.follow();
+      return new Map(first.map((place) => [place, rounds[place] as number]));
+    }
+    await store.follow();
+    await writer.follow(onLost);
+    await this.#patiently(() => this.#etcd.ready(index, this.name));
+    for (;;) {
+      const now = await this.#read();
+      const own = now.places.get(index);
+      if (own?.run === this.name) {
+        await this.#meetAll(meetMilliseconds);
+        return new Map([[index, own.round]]);
+      }
+      if (!isLive(now, index)) await this.#assign(index, index, now);
+      await pause(this.life, 50);
+    }
+  }
+
+  async #meetAll(patience: number): Promise<void> {
+    for (const since = this.life.now(); this.life.now() - since < patience; await pause(this.life, 50)) {
+      const state = await this.#read();
+      if ([...state.places.values()].every(({ node }) => this.#relay.hasMet(node))) return;
+    }
+  }
+
+  /** Takes over places of nodes that are gone, and gives back those of nodes that have returned. */
+  async #look(writer: ReplicatedWriter, store: StoreServer, startedAt: number): Promise<void> {
+    const { index } = this.#node;
+    const state = await this.#read();
+    const isStarting = startedAt === Infinity;
+    if (!isStarting && state.nodes.get(index)?.isReady === false)
+      await this.#client.ask(() => this.#etcd.ready(index, this.name));
+    for (const place of places) {
+      const isOwn = state.places.get(place)?.run === this.name;
+      const isHomeReady = place !== index && state.nodes.get(place)?.isReady === true && this.#relay.reaches(place);
+      const isArriving = state.nodes.has(place) && this.life.now() - startedAt < arrivalMilliseconds;
+      const isEmpty = !this.shards.has(place);
+      if (isOwn && isHomeReady && (isEmpty || !isStarting)) {
+        await this.#stopShard(store, place);
+        store.forget(place);
+        await writer.appended();
+        const now = await this.#read();
+        if (now.places.get(place)?.run === this.name) await this.#assign(place, place, now);
+      } else if (isOwn ? isEmpty && !isArriving : !isHomeReady && !writer.failing && !isLive(state, place)) {
+        const round = isStarting ? null : await this.#assign(place, index, state);
+        if (round !== null) this.#startShard(store, place, round);
+      }
+    }
+  }
+
+  #startShard(store: StoreServer, place: number, round: number): RunningShard {
+    const life = this.life.thread();
+    const { timeline } = life;
+    const number = round * nodesMax + place;
+    const logger = this.#loggerOf(`shard ${number}`);
+    this.#surroundings.note(`node ${this.name} starts shard ${number} at place ${place}`);
+    const ways = [new PacedWay(), new PacedWay()] as const;
+    ways[0].onSent = () => void life.after(timeline.delay(0.1), () => ways[0].step());
+    ways[1].onSent = () => void this.life.after(timeline.delay(0.1), () => ways[1].step());
+    const [storeEnd, port] = PacedPort.pair<FromStore, ToStore>(ways);
+    store.attach(place, storeEnd);
+    const journal = new SharedJournal({ port, shardIndex: place, lease: this.#lease, clock: life });
+    const carrier = new SimulatedCarrier(number, life);
+    this.#relay.add(carrier);
+    const transport = { ...nodeTransport, schedule: (run: () => void) => void life.after(0, run) };
+    const services = { clock: life, random: new SeededRandom(number), logger, memoryUsed: () => 0 };
+    const shard = new Shard(settingsOf(config, 1000), { ...services, journal, carrier, transport });
+    const started = Promise.resolve(shard.mesh?.met()).then(() => restoreShard(shard, journal, logger));
+    const running = { life, shard, number, started, isStarted: false };
+    life.watch(started.then(() => (running.isStarted = true)));
+    this.shards.set(place, running);
+    return running;
+  }
+
+  async #stopShard(store: StoreServer, place: number): Promise<void> {
+    const running = this.shards.get(place);
+    if (running === undefined) return;
+    const { life, shard, number, started } = running;
+    this.#surroundings.note(`node ${this.name} stops shard ${number}`);
+    const timeout = config.shutdown_timeout_seconds * 1000;
+    await Promise.race([started.then(() => shard.stop(timeout)), pause(this.life, timeout + 1000)]);
+    await pause(this.life, life.timeline.delay(2));
+    life.end();
+    this.shards.delete(place);
+    store.detach(place);
+    this.#relay.remove(number);
+    this.#surroundings.note(`shard ${number} has ended`);
+  }
+
+  async #renew(): Promise<void> {
+    for (;;) {
+      await pause(this.life, leaseMilliseconds / 4);
+      const asked = this.life.now();
+      const renewed = await this.#client.ask(() => this.#etcd.renew(this.name));
+      if (renewed?.answer === false) return this.#gone("its lease is over");
+      if (renewed !== null) this.#lease.extend(asked + leaseMilliseconds);
+    }
+  }
+
+  async #watchLease(): Promise<void> {
+    for (;;) {
+      await pause(this.life, 100);
+      this.#lease.isTaken = this.#lease.isOver && this.#relay.audible < places.length - 1;
+    }
+  }
+
+  /** The others have taken this run for dead: the node joins them again, with what its disk has. */
+  #gone(sign: string): void {
+    if (this.life.isOver) return;
+    this.#surroundings.note(`node ${this.name} is taken for dead: ${sign}`);
+    void this.#client.ask(() => this.#etcd.revoke(this.name));
+    this.#node.kill();
+    this.#node.start();
+  }
+
+  async #read(): Promise<Members> {
+    const state = await this.#patiently(() => this.#etcd.read());
+    if (state.nodes.get(this.#node.index)?.run !== this.name) {
+      this.#gone("etcd does not name it");
+      // For ever, since its life is over.
+      await pause(this.life, 0);
+    }
+    this.#log.lookAt(state.end);
+    this.#relay.setPeers(state.nodes);
+    return state;
+  }
+
+  /** Answers the round; null: something has changed meanwhile, or etcd has not answered. */
+  async #assign(place: number, node: number, seen: Members): Promise<number | null> {
+    return (await this.#client.ask(() => this.#etcd.assign([place], node, seen)))?.answer?.[0] ?? null;
+  }
+
+  async #patiently<Answer>(question: () => Answer): Promise<Answer> {
+    for (;;) {
+      const asked = await this.#client.ask(question);
+      if (asked !== null) return asked.answer;
+    }
+  }
+
+  /** What the product takes for a bug of its own ends the history. */
+  #loggerOf(who: string): Logger {
+    const tell = (message: string, fields: object = {}): void => {
+      const line = `${who}: ${message} ${JSON.stringify(fields)}`;
+      this.#surroundings.note(line);
+      if (/\bbug\b|cannot be read|has lost/.test(message)) this.life.timeline.fail(new Error(line));
+    };
+    return { debugEnabled: false, debug: () => {}, info: tell, warn: tell, error: tell };
+  }
+}
+
+/** True if a place has a shard on a node that runs. */
+function isLive({ nodes, places: owners }: Members, place: number): boolean {
+  const entry = owners.get(place);
+  return entry !== undefined && nodes.get(entry.node)?.run === entry.run;
+}

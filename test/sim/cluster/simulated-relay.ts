@@ -1,0 +1,332 @@
+import { EventEmitter } from "node:events";
+import type { Socket } from "node:net";
+import { Frame, frameHead, readFrames } from "../../../src/cluster/frame.ts";
+import { nodesMax } from "../../../src/cluster/mod.ts";
+import { NodeLink } from "../../../src/cluster/node-link.ts";
+import type { NodeRecord, SentFrames } from "../../../src/cluster/record-bytes.ts";
+import type { FrameCounts } from "../../../src/cluster/replicated-writer.ts";
+import type { Carrier } from "../../../src/mesh/mod.ts";
+import type { Members } from "./simulated-etcd.ts";
+import { Lane, type Life } from "./timeline.ts";
+
+type Batch = Uint8Array<ArrayBuffer>;
+
+/** As in `Relay`. */
+const [lateMilliseconds, dialMilliseconds, audibleMilliseconds] = [900, 100, 1000];
+
+/** What lies between two machines. */
+export interface Cable {
+  isBroken: boolean;
+  usualMilliseconds: number;
+}
+
+/** The cables between all machines, and who listens on each. */
+export class Network {
+  /** By the names of their runs. */
+  readonly relays: Map<string, SimulatedRelay> = new Map();
+  readonly #cables = new Map<string, Cable>();
+
+  between(one: number, other: number): Cable {
+    const name = `${Math.min(one, other)} ${Math.max(one, other)}`;
+    const cable = this.#cables.get(name) ?? { isBroken: false, usualMilliseconds: 0.5 };
+    this.#cables.set(name, cable);
+    return cable;
+  }
+}
+
+/** One end of a connection, with as much of a socket as a `NodeLink` uses. */
+class CableEnd extends EventEmitter {
+  destroyed = false;
+  other: CableEnd = this;
+  readonly #life: Life;
+  readonly #cable: Cable;
+  readonly #incoming: Lane;
+  #corked: Uint8Array[] = [];
+
+  constructor(life: Life, cable: Cable) {
+    super();
+    this.#life = life;
+    this.#cable = cable;
+    this.#incoming = new Lane(life);
+  }
+
+  cork(): void {}
+
+  write(bytes: Uint8Array): void {
+    this.#corked.push(bytes);
+  }
+
+  uncork(): void {
+    if (this.#corked.length === 0) return;
+    const bytes = Buffer.concat(this.#corked);
+    this.#corked = [];
+    const { other } = this;
+    other.#incoming.send(this.#life.timeline.delay(this.#cable.usualMilliseconds), () => {
+      if (this.#cable.isBroken) other.destroy();
+      if (!other.destroyed) other.emit("data", bytes);
+    });
+  }
+
+  destroy(): void {
+    if (this.destroyed) return;
+    this.destroyed = true;
+    this.#life.after(0, () => this.emit("close"));
+    this.other.#incoming.send(this.#cable.usualMilliseconds, () => this.other.destroy());
+  }
+}
+
+interface Way {
+  readonly send: (batch: Batch) => void;
+  readonly isFar: boolean;
+  readonly incoming: Lane;
+  held: Batch[] | null;
+}
+
+/** A shard's ways to the others, as `PortCarrier` has them between threads. */
+export class SimulatedCarrier implements Carrier {
+  readonly shard: number;
+  isSpread = false;
+  onBatch: Carrier["onBatch"] = () => {};
+  onJoined: Carrier["onJoined"] = () => {};
+  onGone: Carrier["onGone"] = () => {};
+  readonly #life: Life;
+  readonly #ways = new Map<number, Way>();
+
+  constructor(shard: number, life: Life) {
+    this.shard = shard;
+    this.#life = life;
+  }
+
+  get others(): readonly number[] {
+    return [...this.#ways.keys()].toSorted((one, other) => one - other);
+  }
+
+  join(shard: number, way: Pick<Way, "send" | "isFar">): void {
+    this.isSpread ||= way.isFar;
+    this.#ways.set(shard, { ...way, incoming: new Lane(this.#life), held: null });
+    this.onJoined(shard);
+  }
+
+  leave(shard: number): void {
+    const way = this.#ways.get(shard);
+    if (way === undefined) return;
+    way.incoming.drain();
+    while (way.held !== null) this.release(shard);
+    this.#ways.delete(shard);
+    this.onGone(shard);
+  }
+
+  /** A batch has reached this shard's node. */
+  give(from: number, batch: Batch): void {
+    const way = this.#ways.get(from);
+    way?.incoming.send(this.#life.timeline.delay(0.1), () => this.#take(from, way, batch));
+  }
+
+  isFar(shard: number): boolean {
+    return this.#ways.get(shard)?.isFar === true;
+  }
+
+  send(to: number, batch: Batch): void {
+    this.#ways.get(to)?.send(batch.slice());
+  }
+
+  takeArrived(): void {
+    for (const { incoming } of this.#ways.values()) incoming.drain();
+  }
+
+  hold(from: number): void {
+    const way = this.#ways.get(from);
+    if (way !== undefined) way.held ??= [];
+  }
+
+  release(from: number): void {
+    const way = this.#ways.get(from);
+    if (way === undefined) return;
+    const held = way.held ?? [];
+    way.held = null;
+    for (const batch of held) this.#take(from, way, batch);
+  }
+
+  /** A history sends too little for anybody to have to wait. */
+  waiting(): number {
+    return 0;
+  }
+
+  #take(from: number, way: Way, batch: Batch): void {
+    if (way.held === null) this.onBatch(from, batch);
+    else way.held.push(batch);
+  }
+}
+
+interface Peer {
+  readonly run: string;
+  readonly link: NodeLink;
+  readonly shards: Set<number>;
+  isListed: boolean;
+  isLate: boolean;
+  waiting: (() => void)[];
+}
+
+/**
+ * Does what `Relay` does, without its sockets and message ports. The links are the product's: they send again what was
+ * not taken when a connection broke.
+ */
+export class SimulatedRelay implements FrameCounts {
+  readonly #node: number;
+  readonly #run: string;
+  readonly #life: Life;
+  readonly #network: Network;
+  readonly #own = new Map<number, SimulatedCarrier>();
+  readonly #peers = new Map<number, Peer>();
+
+  constructor(network: Network, life: Life, { node, run }: { readonly node: number; readonly run: string }) {
+    this.#node = node;
+    this.#run = run;
+    this.#life = life;
+    this.#network = network;
+    network.relays.set(run, this);
+  }
+
+  /** How many other nodes have said something just now. */
+  get audible(): number {
+    const since = this.#life.now() - audibleMilliseconds;
+    return [...this.#peers.values()].filter(({ link }) => link.isConnected && link.heardAt > since).length;
+  }
+
+  reaches(node: number): boolean {
+    return this.#peers.get(node)?.link.isConnected === true;
+  }
+
+  /** True if it knows the shards of this node, as far as that runs. */
+  hasMet(node: number): boolean {
+    return this.#peers.get(node)?.isListed ?? true;
+  }
+
+  setPeers(nodes: Members["nodes"]): void {
+    for (const [node, peer] of this.#peers) {
+      if (nodes.get(node)?.run === peer.run) continue;
+      this.#peers.delete(node);
+      peer.link.close();
+      for (const shard of peer.shards) this.#left(peer, shard);
+      for (const look of peer.waiting.splice(0)) look();
+    }
+    for (const [node, { run }] of nodes) if (node !== this.#node && !this.#peers.has(node)) this.#meet(node, run);
+  }
+
+  add(carrier: SimulatedCarrier): void {
+    const { shard } = carrier;
+    this.#endBefore(shard);
+    for (const other of this.#own.values()) {
+      other.join(shard, { isFar: false, send: (batch) => carrier.give(other.shard, batch) });
+      carrier.join(other.shard, { isFar: false, send: (batch) => other.give(shard, batch) });
+    }
+    this.#own.set(shard, carrier);
+    for (const peer of this.#peers.values()) {
+      peer.link.send(shardsFrame(Frame.joined, [shard]));
+      for (const other of peer.shards) open(peer, carrier, other);
+    }
+  }
+
+  remove(shard: number): void {
+    this.#own.delete(shard);
+    for (const other of this.#own.values()) other.leave(shard);
+    for (const { link } of this.#peers.values()) link.send(shardsFrame(Frame.left, [shard]));
+  }
+
+  sent(): readonly SentFrames[] {
+    return Array.from(this.#peers, ([to, { link }]) => ({ to, frames: link.sent }));
+  }
+
+  arrived(node: number, { run, sent }: NodeRecord): Promise<void> | null {
+    const peer = this.#peers.get(node);
+    const frames = sent.find(({ to }) => to === this.#node)?.frames ?? 0;
+    if (peer?.run !== run) return null;
+    if (peer.link.received >= frames) peer.isLate = false;
+    if (peer.link.received >= frames || peer.isLate) return null;
+    return new Promise((resolve) => {
+      const late = this.#life.after(lateMilliseconds, () => {
+        peer.isLate = true;
+        resolve();
+      });
+      const look = (): void => {
+        if (peer.link.received < frames && this.#peers.get(node) === peer) return void peer.waiting.push(look);
+        late.cancel();
+        resolve();
+      };
+      peer.waiting.push(look);
+    });
+  }
+
+  #meet(node: number, run: string): void {
+    const onFrame = (kind: Frame, body: Buffer): void => this.#take(peer, kind, body);
+    const link = new NodeLink({ clock: this.#life, onFrame, hasRoom: () => true });
+    const peer: Peer = { run, link, shards: new Set(), isListed: false, isLate: false, waiting: [] };
+    this.#peers.set(node, peer);
+    for (const shard of this.#own.keys()) link.send(shardsFrame(Frame.joined, [shard]));
+    link.send(shardsFrame(Frame.listed, []));
+    if (this.#node < node) this.#dial(node, peer);
+  }
+
+  #dial(node: number, peer: Peer): void {
+    if (this.#peers.get(node) !== peer) return;
+    this.#life.after(dialMilliseconds, () => this.#dial(node, peer));
+    const cable = this.#network.between(this.#node, node);
+    const other = this.#network.relays.get(peer.run) as SimulatedRelay;
+    const back = other.#peers.get(this.#node);
+    const answers = !cable.isBroken && !other.#life.isOver && !other.#life.isPaused && back?.run === this.#run;
+    if (peer.link.isConnected || !answers) return;
+    const [here, there] = [new CableEnd(this.#life, cable), new CableEnd(other.#life, cable)];
+    [here.other, there.other] = [there, here];
+    attach(here, peer.link, back.link.received);
+    attach(there, back.link, peer.link.received);
+  }
+
+  #take(peer: Peer, kind: Frame, body: Buffer): void {
+    if (kind === Frame.listed) peer.isListed = true;
+    if (kind === Frame.joined) this.#joined(peer, body.readUInt16BE(0));
+    if (kind === Frame.left) this.#left(peer, body.readUInt16BE(0));
+    if (kind === Frame.batch && peer.shards.has(body.readUInt16BE(0)))
+      this.#own.get(body.readUInt16BE(2))?.give(body.readUInt16BE(0), new Uint8Array(body.subarray(4)));
+    for (const look of peer.waiting.splice(0)) look();
+  }
+
+  #joined(peer: Peer, shard: number): void {
+    const known = [...this.#own.keys(), ...[...this.#peers.values()].flatMap(({ shards }) => [...shards])];
+    if (known.some((later) => succeeds(later, shard))) return;
+    this.#endBefore(shard);
+    peer.shards.add(shard);
+    for (const carrier of this.#own.values()) open(peer, carrier, shard);
+  }
+
+  #endBefore(shard: number): void {
+    for (const peer of this.#peers.values()) {
+      for (const earlier of peer.shards) if (succeeds(shard, earlier)) this.#left(peer, earlier);
+    }
+  }
+
+  #left(peer: Peer, shard: number): void {
+    if (peer.shards.delete(shard)) for (const carrier of this.#own.values()) carrier.leave(shard);
+  }
+}
+
+function attach(end: CableEnd, link: NodeLink, taken: number): void {
+  const socket = end as unknown as Socket;
+  readFrames(socket, (kind, body) => link.take(socket, kind, body));
+  link.attach(socket, taken);
+}
+
+function open({ link }: Peer, carrier: SimulatedCarrier, other: number): void {
+  const send = (batch: Batch): void => link.send(shardsFrame(Frame.batch, [carrier.shard, other], batch.length), batch);
+  carrier.join(other, { isFar: true, send });
+}
+
+function succeeds(shard: number, earlier: number): boolean {
+  return shard > earlier && shard % nodesMax === earlier % nodesMax;
+}
+
+/** The head of a frame that begins with numbers of shards. */
+function shardsFrame(kind: Frame, shards: readonly number[], restBytes = 0): Buffer {
+  const head = frameHead(kind, 2 * shards.length, restBytes);
+  for (const [at, shard] of shards.entries()) head.writeUInt16BE(shard, head.length - 2 * (shards.length - at));
+  return head;
+}
