@@ -1,4 +1,5 @@
 /** What the data folder of a stopped broker holds: looked at, written as lines of JSON, and read back. */
+export { copyDataFolder } from "../store/mod.ts";
 export { emptyIfUnused } from "./empty-if-unused.ts";
 export { type ExportReports, exportLines, headLine } from "./export-lines.ts";
 export { exportText } from "./export-text.ts";
