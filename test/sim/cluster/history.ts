@@ -28,9 +28,6 @@ const faultsPerHistory = 4;
 /** Milliseconds that the cluster has for anything, once nothing is wrong. */
 const patienceMilliseconds = 40_000;
 
-/** All publishers retain messages here. */
-const commonTopic = "kept/common";
-
 /**
  * Three nodes in one thread while things go wrong. Clients with persistent sessions publish, subscribe and go from node
  * to node; in the end everything is put right, and what was promised has to be so.
@@ -80,6 +77,7 @@ class History {
 
     this.#isLively = true;
     for (const publisher of this.#publishers) this.#keepPublishing(publisher);
+    this.#keepRacing(0);
     this.#keepMoving();
     // Its session begins while things go wrong, and so does its subscription, then or later.
     timeline.after(timeline.random.below(5000), () => this.#present.push(late));
@@ -91,11 +89,14 @@ class History {
     late.subscribe();
     this.#present.push(away);
     await this.#check();
-    const retained = this.#retained()[0];
+    const retained = this.#retained();
     // What the nodes tell has to be what their disks have.
     faults["power-everywhere"].strike(this.#world)();
     await this.#check();
-    if (this.#retained()[0] !== retained) throw new Error(`retained was ${retained}, and is ${this.#retained()[0]}`);
+    for (const [topic, [now]] of this.#retained()) {
+      const before = retained.get(topic)?.[0];
+      if (now !== before) throw new Error(`${topic} retained "${before}" before a restart, and "${now}" after it`);
+    }
     return this.#publishers.flatMap(({ sent }) => sent).filter(({ state }) => state === "acknowledged").length;
   }
 
@@ -106,11 +107,13 @@ class History {
       await timeline.run(timeline.random.below(1500));
       const [name, node] = [timeline.pick(this.#faults), timeline.pick(nodes)];
       if (faults[name].isDeadly && !this.#deathsOverlap) await this.#until(() => this.#unserved());
-      // A move takes a few milliseconds, which chance alone would hardly ever hit.
+      // A move or a commit takes a few milliseconds, which chance alone would hardly ever hit.
       if (timeline.oneIn(2)) {
         for (const client of this.#present) if (timeline.oneIn(2)) this.#move(client);
         await timeline.run(timeline.delay(10));
       }
+      for (const publisher of this.#publishers) publisher.publish({ topic: "plain/2", qos: 2, retain: false });
+      await timeline.run(timeline.delay(2));
       note(`fault: ${name} at node ${node.index}`);
       const putRight = faults[name].strike(this.#world, node);
       await timeline.run(timeline.random.below(faults[name].millisecondsMax));
@@ -145,10 +148,16 @@ class History {
       { topic: "plain/1", qos: 1, retain: false },
       { topic: "plain/2", qos: 2, retain: false },
       { topic: `kept/${publisher.clientId}`, qos: 2, retain: true },
-      { topic: commonTopic, qos: 1, retain: true },
     ] as const);
     publisher.publish({ topic, qos, retain });
     timeline.after(timeline.delay(timeline.oneIn(3) ? 150 : 2), () => this.#keepPublishing(publisher));
+  }
+
+  /** All publishers retain a message at once, each time for another topic: the outcome of each race stays. */
+  #keepRacing(round: number): void {
+    if (!this.#isLively) return;
+    for (const publisher of this.#publishers) publisher.publish({ topic: `race/${round}`, qos: 1, retain: true });
+    this.#timeline.after(this.#timeline.delay(300), () => this.#keepRacing(round + 1));
   }
 
   #keepMoving(): void {
@@ -220,7 +229,9 @@ class History {
     }
     const stored = countOf(replicas[0] ?? new Map(), KeySpace.session);
     if (stored !== this.#wires.size) wrong.push(`the store has ${stored} sessions for ${this.#wires.size} clients`);
-    if (new Set(this.#retained()).size > 1) wrong.push(`the nodes retain ${this.#retained().join(" | ")}`);
+    for (const [topic, texts] of this.#retained()) {
+      if (new Set(texts).size > 1) wrong.push(`the nodes retain for ${topic}: ${texts.join(", ")}`);
+    }
     for (const { clientId, sent } of this.#publishers) {
       const topic = `kept/${clientId}`;
       const last = sent.findLastIndex(({ packet, state }) => packet.topic === topic && state === "acknowledged");
@@ -235,11 +246,11 @@ class History {
     return this.#world.nodes.flatMap(({ run }) => Array.from(run?.shards.values() ?? [], ({ shard }) => shard));
   }
 
-  /** All retained messages, as each shard has them. */
-  #retained(): string[] {
-    const topics = [commonTopic, ...this.#publishers.map(({ clientId }) => `kept/${clientId}`)];
-    const byTopic = topics.map((topic) => this.#retainedAt(topic));
-    return this.#shards().map((_, at) => byTopic.map((texts) => `"${texts[at]}"`).join(" "));
+  /** What each shard retains, by topics. */
+  #retained(): ReadonlyMap<string, readonly string[]> {
+    const sent = this.#publishers.flatMap((each) => each.sent);
+    const topics = new Set(sent.flatMap(({ packet }) => (packet.retain ? [packet.topic] : [])));
+    return new Map(Array.from(topics, (topic) => [topic, this.#retainedAt(topic)]));
   }
 
   #retainedAt(topic: string): string[] {
