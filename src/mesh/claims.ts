@@ -211,8 +211,9 @@ export class Claims {
   /** A shard is gone: it is no longer waited for, and sessions on their way to it stay here. */
   gone(shard: number): void {
     for (const own of this.#claims.values()) {
-      // The shard that replaces it may have the session.
-      if (own.waiting.delete(shard) && this.#dependencies.forwarding !== null) own.isUnsure = true;
+      own.waiting.delete(shard);
+      // The shard that replaces it may have the session, also if it has answered: one that was leaving it stays there.
+      if (this.#dependencies.forwarding !== null) own.isUnsure = true;
       const isLost = own.owner === shard && own.arrived === null;
       if (isLost && this.#dependencies.forwarding !== null) own.tell(ClaimOutcome.unavailable);
       own.arrival?.moved(shard);

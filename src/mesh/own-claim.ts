@@ -12,7 +12,7 @@ export class OwnClaim {
   /** The shard that hands over the session; -1 if none has offered it, or if it has arrived. */
   owner = -1;
   arrival: Arrival | null = null;
-  /** True if a shard was gone before it had answered, or could not say whether one with the session is missing. */
+  /** True if a shard has gone since all were asked, or could not say whether one with the session is missing. */
   isUnsure = false;
   /** True until the shards are asked once more. */
   isPausing = false;

@@ -284,3 +284,26 @@ test("a session moves from a shard of which a third one hears only later", async
   await scene.settle();
   assert.deepEqual(client.words(), ["connack present"]);
 });
+
+test("a session is found whose old place has called it gone, and has crashed before handing it over", async () => {
+  using folder = testFolder();
+  await using scene = await Scene.start(folder.path);
+  const { cluster } = scene;
+  // As a node that does not reach the log: it cannot hand the session over.
+  cluster.server.detach(0);
+  await scene.beginMove();
+  // The new place answers when the old one is replaced, and has the session back.
+  cluster.network.carrier(1).hold(2);
+  cluster.clock.advance(1);
+  const client = cluster.stream(2);
+  client.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+  for (let quiet = 0; quiet < 30; quiet = cluster.network.waiting === 0 ? quiet + 1 : 0) await cluster.pass();
+  await scene.crash(0);
+  await cluster.replace();
+  await scene.settle();
+  cluster.network.carrier(1).release(2);
+  await scene.settle();
+  cluster.clock.advance(50);
+  await scene.settle();
+  assert.deepEqual(client.words(), ["connack present"]);
+});
