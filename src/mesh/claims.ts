@@ -545,7 +545,17 @@ export class Claims {
     if (own.waiting.size > 0 || own.owner >= 0 || own.isPausing) return;
     const isFound = this.#dependencies.sessions.get(own.client.clientId) !== null;
     if (own.isUnsure && own.isOpen && !isFound) this.#askAgain(own);
+    else if (own.isOpen && (this.#finding || this.#takenBack.length > 0)) this.#endWhenFound(own);
     else this.#end(own);
+  }
+
+  /** The session may have come back from a crashed shard: its client must not get what that one has recorded too. */
+  #endWhenFound(own: OwnClaim): void {
+    own.isPausing = true;
+    this.#postponed.add(() => {
+      own.isPausing = false;
+      if (this.#claims.get(own.client.clientId) === own) this.#endIfComplete(own);
+    });
   }
 
   #end(own: OwnClaim): void {

@@ -14,7 +14,7 @@ export class OwnClaim {
   arrival: Arrival | null = null;
   /** True if a shard has gone since all were asked, or could not say whether one with the session is missing. */
   isUnsure = false;
-  /** True until the shards are asked once more. */
+  /** True until the shards are asked once more, or a crashed one is replaced. */
   isPausing = false;
   deadline: Timer | null = null;
   /** Later claims to the same session, which continue when this one is finished. */

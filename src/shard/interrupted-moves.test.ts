@@ -245,6 +245,26 @@ describe("a session whose new place crashes while it moves there", () => {
     assert.deepEqual(await crash(scene), ["connack present", "before qos1", "after qos1"]);
   });
 
+  it("is not resumed before it is known what was recorded there", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path, 1);
+    const { cluster } = scene;
+    await claim(scene);
+    cluster.network.setBusy(2, true);
+    await scene.settle();
+    // The client is back at the old place, which waits for the third shard's answer until after the crash.
+    cluster.clock.advance(1);
+    const client = cluster.stream(1);
+    client.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+    await scene.settle();
+    cluster.network.setBusy(2, false);
+    await scene.crash(0);
+    assert.deepEqual(client.words(), []);
+    await cluster.replace();
+    while (client.inbox.length === 0) await cluster.pass();
+    assert.deepEqual(client.words(), ["connack present"]);
+  });
+
   it("gets what was recorded there once, and in its order", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path, 1);
