@@ -1,4 +1,4 @@
-import { noProperties, type Packet, type PublishPacket } from "../../../src/protocol/mod.ts";
+import { noProperties, type Packet, type PublishPacket, ReasonCode } from "../../../src/protocol/mod.ts";
 import { inWords, MemoryClient } from "../../../src/shard/fuzz/memory-client.ts";
 import type { MemoryPeer } from "../../../src/transport/mod.ts";
 import type { NumberedMessage } from "../../system/cluster-history/judge.ts";
@@ -20,6 +20,7 @@ export class SimulatedWire extends MemoryClient implements Wire {
   readonly #note: (text: string) => void;
   /** Null: the client does not listen any more. */
   #handler: PacketHandler | null;
+  #isTakenOver = false;
 
   constructor(run: NodeRun, peer: MemoryPeer, handler: PacketHandler, note: (text: string) => void) {
     super(peer);
@@ -40,8 +41,12 @@ export class SimulatedWire extends MemoryClient implements Wire {
   override onFrame(first: number, bytes: Buffer, start: number, end: number): boolean {
     super.onFrame(first, bytes, start, end);
     for (const packet of this.take()) {
+      this.#isTakenOver ||= packet.type === "disconnect" && packet.reasonCode === ReasonCode.sessionTakenOver;
       this.#toClient.send(this.#life.timeline.delay(0.5), () => {
         if (this.#handler !== null) this.#note(`gets ${described(packet)}`);
+        // A node that lets a client in only to say that it has connected elsewhere since does not know of its session.
+        // It says "present" so that the client keeps its own side, which promises nothing to one that never had any.
+        if (packet.type === "connack" && packet.sessionPresent && this.#isTakenOver) return;
         this.#handler?.onPacket(packet);
       });
     }
