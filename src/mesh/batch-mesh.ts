@@ -133,6 +133,7 @@ export class BatchMesh implements Mesh {
       journal: dependencies.journal,
       forwarding: this.forwarding,
       isWhole: () => this.#isWhole,
+      isRestored: () => this.#ready || this.forwarding === null,
       sessions: dependencies.sessions,
       router,
       source: this.#source,

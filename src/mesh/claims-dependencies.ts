@@ -23,6 +23,8 @@ export interface ClaimsDependencies {
   readonly forwarding: DurableForwarding | null;
   /** False while a crashed shard, whose sessions are in the store, has not been replaced. */
   readonly isWhole: () => boolean;
+  /** False until this shard has taken in what the store has for its place. */
+  readonly isRestored: () => boolean;
   readonly statistics: Statistics;
   readonly hooks: HookRunner;
   readonly loop: Loop;

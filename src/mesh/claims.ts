@@ -287,6 +287,11 @@ export class Claims {
   #claimed(from: number, clientId: string, moment: number, cleanStart: boolean): void {
     // It may have crashed while its claim waited here behind another one.
     if (!this.#dependencies.links.has(from)) return;
+    // The session may be among what this shard has yet to read, or has read in part.
+    if (!this.#dependencies.isRestored()) {
+      this.#answer(from, { clientId, moment }, ClaimAnswer.missing);
+      return;
+    }
     // Another shard can have heard sooner that the crashed one is replaced.
     if (this.#finding || this.#takenBack.length > 0) {
       this.#postponed.add(() => this.#claimed(from, clientId, moment, cleanStart));

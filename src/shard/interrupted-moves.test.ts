@@ -327,3 +327,40 @@ test("a session is found whose old place has called it gone, and has crashed bef
   await scene.settle();
   assert.deepEqual(client.words(), ["connack present"]);
 });
+
+test("a session is found at a shard that is asked for it before it has read the store", async () => {
+  using folder = testFolder();
+  await using scene = await Scene.start(folder.path);
+  const { cluster } = scene;
+  const pass = async (): Promise<void> => {
+    for (let quiet = 0; quiet < 30; quiet = cluster.network.waiting === 0 ? quiet + 1 : 0) await cluster.pass();
+  };
+  // The session's shard is giving it away, and says so. The second one hears of the crash first, and says that a shard
+  // is missing. So the third one asks again after a pause, in which it hears of the crash too.
+  cluster.server.detach(0);
+  await scene.beginMove();
+  const third = cluster.network.carrier(2);
+  const { onGone } = third;
+  third.onGone = () => {};
+  cluster.clock.advance(1);
+  const client = cluster.stream(2);
+  client.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+  await pass();
+  await scene.crash(0);
+  onGone(0);
+  const mayRead = Promise.withResolvers<void>();
+  const coming = cluster.replace(mayRead.promise);
+  await pass();
+  // The second shard answers only when the successor is ready.
+  cluster.network.carrier(1).hold(2);
+  cluster.clock.advance(50);
+  await pass();
+  mayRead.resolve();
+  await coming;
+  await scene.settle();
+  cluster.network.carrier(1).release(2);
+  await scene.settle();
+  cluster.clock.advance(50);
+  await scene.settle();
+  assert.deepEqual(client.words(), ["connack present"]);
+});

@@ -124,9 +124,10 @@ test("what changes while a shard reads the store stands over what the store has"
     new SharedJournal({ port: agreeablePort(), shardIndex, clock });
   await using cluster = new MemoryCluster({ shards: 2, seed, clock, journalAt });
   const restorer = cluster.shards[1]?.restorer();
-  const [publisher] = await publishers(cluster);
-  publisher?.publish("t/1", "new", { retain: true });
-  publisher?.publish("t/2", "", { retain: true });
+  // No client is let in while a shard reads the store: the program publishes.
+  cluster.shards[0]?.mesh?.ready([]);
+  void cluster.actions[0]?.publish({ topic: "t/1", payload: "new", retain: true });
+  void cluster.actions[0]?.publish({ topic: "t/2", payload: "", retain: true });
   await cluster.settled();
   for (const topic of topics) restorer?.retained(publicationOf(topic, "old", 1));
   assert.deepEqual(held(cluster), ["new - -", "new - old"]);

@@ -81,8 +81,11 @@ export class DurableCluster extends MemoryCluster {
     return this.#crashed.has(this.shards[shard] as Shard);
   }
 
-  /** Another shard takes the place of a crashed one; answers its number, which decides about the place. */
-  async replace(): Promise<number> {
+  /**
+   * Another shard takes the place of a crashed one; answers its number, which decides about the place.
+   * @param mayRead it reads the store when this resolves
+   */
+  async replace(mayRead: Promise<void> = Promise.resolve()): Promise<number> {
     const number = this.shards.length;
     const journal = journalOf(this.server, number % this.#shardCount, this.clock);
     this.journals.push(journal);
@@ -90,7 +93,7 @@ export class DurableCluster extends MemoryCluster {
     let isOver = false;
     const shard = this.shards[number] as Shard;
     const met = shard.mesh?.met() ?? Promise.resolve();
-    const restored = met.then(() => restoreShard(shard, journal, silentLogger));
+    const restored = Promise.all([met, mayRead]).then(() => restoreShard(shard, journal, silentLogger));
     void restored.finally(() => (isOver = true));
     while (!isOver) await this.pass();
     await restored;
