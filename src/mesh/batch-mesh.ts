@@ -365,9 +365,22 @@ export class BatchMesh implements Mesh {
     if (this.#carrier.isSpread) this.#tellTime();
     this.#ticks = (this.#ticks + 1) % ticksPerAsk;
     if (this.#ticks > 0) return;
-    this.#stored?.look();
+    if (this.#hearsAll()) this.#stored?.look();
     if (this.#order.remembered === 0) return;
     this.#announcements.ask();
+  }
+
+  /**
+   * False if a shard has said nothing since the last call. Between machines each tells its time all the while, so the
+   * connection hangs, and what it has retained meanwhile is yet to come.
+   */
+  #hearsAll(): boolean {
+    let hearsAll = true;
+    for (const link of this.#links.values()) {
+      if (link.isSilent) hearsAll = false;
+      link.isSilent = this.#carrier.isSpread;
+    }
+    return hearsAll;
   }
 
   #tellTime(): void {
@@ -477,6 +490,7 @@ export class BatchMesh implements Mesh {
     if (link === undefined) return;
     const reader = new BatchReader(batch);
     link.heard = reader.number();
+    link.isSilent = false;
     this.#clock.saw(link.heard);
     while (!reader.done) this.#record(link, reader);
     // Messages that still have to be restored from the store are older than all deletions, so remember those.

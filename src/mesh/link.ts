@@ -14,6 +14,8 @@ export class Link {
   readonly writer: BatchWriter = new BatchWriter();
   /** The latest time on the mesh clock that the other shard has sent. */
   heard = 0;
+  /** True if nothing has come from it since the mesh has last looked. */
+  isSilent = false;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;
   /** Null where the other shard is on this machine: what is for it never waits. */

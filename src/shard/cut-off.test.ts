@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { topicName } from "../protocol/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 
@@ -85,4 +86,33 @@ test("a client that comes again is not told of a session that the store does not
   cluster.crash(0);
   assert.equal(first.closed, true);
   assert.deepEqual(second.words(), []);
+});
+
+test("the store keeps the retained message that stands, also where machines hear of each other's late", async () => {
+  using folder = testFolder();
+  const retainedAt = ({ shards }: DurableCluster): string[] =>
+    shards.map(({ retained }) => Buffer.from(retained.get(topicName("t"))?.payload ?? []).toString());
+  const race = async (): Promise<string[]> => {
+    await using cluster = await DurableCluster.start({ shards: 2, seed: 3, folder: folder.path });
+    const clients = [1, 0].map((shard) => {
+      Object.assign(cluster.network.carrier(shard), { isSpread: true });
+      const client = cluster.stream(shard);
+      client.connect(`at ${shard}`);
+      return client;
+    });
+    await cluster.settled();
+    for (const shard of [0, 1]) cluster.network.setBusy(shard, true);
+    // The later of two changes on the clock of the mesh is the one that the store gets first.
+    for (let count = 0; count < 10; count++) clients[0]?.publish("t", "first", { qos: 1, retain: true });
+    await cluster.settled();
+    clients[1]?.publish("t", "second", { qos: 1, retain: true });
+    await cluster.settled();
+    for (let seconds = 0; seconds < 5; seconds++) await cluster.advance(1);
+    for (const shard of [0, 1]) cluster.network.setBusy(shard, false);
+    await cluster.settled();
+    return retainedAt(cluster);
+  };
+  assert.deepEqual(await race(), ["first", "first"]);
+  await using again = await DurableCluster.start({ shards: 2, seed: 3, folder: folder.path });
+  assert.deepEqual(retainedAt(again), ["first", "first"]);
 });
