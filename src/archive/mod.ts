@@ -1,5 +1,6 @@
 /** What the data folder of a stopped broker holds: looked at, written as lines of JSON, and read back. */
 export { copyDataFolder } from "../store/mod.ts";
+export type { ArchiveLine } from "./archive-line.ts";
 export { emptyIfUnused } from "./empty-if-unused.ts";
 export { type ExportReports, exportLines, headLine } from "./export-lines.ts";
 export { exportText } from "./export-text.ts";

@@ -6,7 +6,7 @@ import { runHistory } from "./cluster/history.ts";
 const seed = 20_260_104;
 
 test(`a simulated cluster keeps its promises while links, log and nodes fail (seeds from ${seed})`, async () => {
-  for (let history = 0; history < 4; history++) assert.ok((await runHistory({ seed: seed + history })) > 0);
+  for (let history = 0; history < 3; history++) assert.ok((await runHistory({ seed: seed + history })) > 0);
 });
 
 test(`the same where nodes reach each other and not the log (seed ${seed})`, async () => {

@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
-import type { ArchiveLine } from "../../src/archive/archive-line.ts";
+import type { ArchiveLine } from "../../src/archive/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
 import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, oneMachine, TestCluster } from "./cluster-processes.ts";

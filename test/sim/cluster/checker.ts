@@ -1,13 +1,5 @@
-import { KeySpace } from "../../../src/store/events/store-keys.ts";
 import { Judge } from "../../system/cluster-history/judge.ts";
 import type { Publisher, Sent, Subscriber } from "./clients.ts";
-import type { Entries } from "./simulated-disk.ts";
-
-/** Of a position's value: the largest numbers that were given, which a node may know before it has their events. */
-const given = { from: 19, to: 31 } as const;
-
-/** Bytes of the checksum behind a value. */
-const sealBytes = 4;
 
 /**
  * What is wrong with the messages that a subscriber has got. It is owed those that were acknowledged and were sent
@@ -45,28 +37,4 @@ export function faultsOf(subscriber: Subscriber, publishers: readonly Publisher[
   }
   const lost = missing.length === 0 ? [] : [`${subscriber.clientId}: ${missing.slice(0, 10).join(" ")} is missing`];
   return [...lost, ...judge.faults];
-}
-
-/** Where the replicas are not the same. */
-export function differencesOf(replicas: readonly Entries[]): string[] {
-  const keys = new Set(replicas.flatMap((entries) => [...entries.keys()]));
-  return [...keys].flatMap((key) => {
-    const values = replicas.map((entries) => commonPart(key, entries.get(key)));
-    if (new Set(values).size === 1) return [];
-    return [`the replicas differ at ${Buffer.from(key, "latin1").toString("hex")}: ${values.join(" ")}`];
-  });
-}
-
-function commonPart(key: string, value: Buffer | undefined): string {
-  if (value === undefined) return "nothing";
-  const space = key.charCodeAt(0);
-  // Each node has a clock of its own.
-  if (space === KeySpace.time) return "";
-  if (space !== KeySpace.position) return value.toString("hex");
-  return value.toString("hex", 0, given.from) + value.toString("hex", given.to, value.length - sealBytes);
-}
-
-/** How many entries a replica has in a space. */
-export function countOf(entries: Entries, space: KeySpace): number {
-  return [...entries.keys()].filter((key) => key.charCodeAt(0) === space).length;
 }

@@ -5,7 +5,7 @@ import type { NumberedMessage } from "../../system/cluster-history/judge.ts";
 import { PersistentClient, type Wire } from "../crash/crash-clients.ts";
 import type { PacketHandler } from "../crash/wire-client.ts";
 import type { NodeRun } from "./simulated-node.ts";
-import { Lane, Life } from "./timeline.ts";
+import { Lane, Life } from "../../../src/base/fuzz/timeline.ts";
 
 /** Messages that a publisher has under way at most. */
 const window = 6;
@@ -147,7 +147,7 @@ export interface Received extends NumberedMessage {
 export class Subscriber extends PersistentClient {
   readonly received: Received[] = [];
   /** When a node has confirmed the subscription. */
-  subscribedAt = Infinity;
+  subscribedAt: number = Infinity;
   readonly filter: string;
   /** QoS 2 identifiers that were received and not released. */
   readonly #held = new Set<number>();

@@ -1,4 +1,4 @@
-import { leaseMilliseconds } from "./simulated-etcd.ts";
+import { leaseMilliseconds } from "../../../src/cluster/fuzz/simulated-etcd.ts";
 import type { SimulatedNode, Surroundings } from "./simulated-node.ts";
 
 /** What a fault can strike. */
@@ -42,8 +42,23 @@ function losePower({ timeline }: World, node: SimulatedNode): () => void {
   return () => node.start();
 }
 
+/** The name of a fault. */
+export type FaultName =
+  | "slow-link"
+  | "broken-link"
+  | "slow-disk"
+  | "slow-replica"
+  | "flaky-log"
+  | "no-majority"
+  | "no-log"
+  | "cut-off"
+  | "pause"
+  | "kill"
+  | "power"
+  | "power-everywhere";
+
 /** All faults, by their names. */
-export const faults = {
+export const faults: Readonly<Record<FaultName, Fault>> = {
   "slow-link": {
     millisecondsMax: 2000,
     isDeadly: false,
@@ -108,10 +123,7 @@ export const faults = {
     isDeadly: true,
     strike: (world) => all(world.nodes.map((node) => losePower(world, node))),
   },
-} as const satisfies Readonly<Record<string, Fault>>;
-
-/** The name of a fault. */
-export type FaultName = keyof typeof faults;
+};
 
 /** All of them. */
-export const faultNames = Object.keys(faults) as readonly FaultName[];
+export const faultNames: readonly FaultName[] = Object.keys(faults) as FaultName[];

@@ -1,13 +1,13 @@
 import type { TopicName } from "../../../src/protocol/mod.ts";
-import { KeySpace } from "../../../src/store/events/store-keys.ts";
 import type { PersistentClient } from "../crash/crash-clients.ts";
-import { countOf, differencesOf, faultsOf } from "./checker.ts";
+import { differencesOf, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
+import { faultsOf } from "./checker.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
-import { SimulatedEtcd } from "./simulated-etcd.ts";
+import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
 import { places, SimulatedNode } from "./simulated-node.ts";
-import { Network } from "./simulated-relay.ts";
-import { Timeline } from "./timeline.ts";
+import { Network } from "../../../src/cluster/fuzz/simulated-relay.ts";
+import { Timeline } from "../../../src/base/fuzz/timeline.ts";
 
 /** What a history is made of. */
 export interface HistoryOptions {
@@ -91,7 +91,7 @@ class History {
     await this.#check();
     const retained = this.#retained();
     // What the nodes tell has to be what their disks have.
-    faults["power-everywhere"].strike(this.#world)();
+    faults["power-everywhere"].strike(this.#world, timeline.pick(this.#world.nodes))();
     await this.#check();
     for (const [topic, [now]] of this.#retained()) {
       const before = retained.get(topic)?.[0];
@@ -227,7 +227,7 @@ class History {
       if (sessions !== 1 || connections !== 1)
         wrong.push(`${clientId}: ${sessions} sessions, ${connections} connections`);
     }
-    const stored = countOf(replicas[0] ?? new Map(), KeySpace.session);
+    const stored = sessionsIn(replicas[0] ?? new Map());
     if (stored !== this.#wires.size) wrong.push(`the store has ${stored} sessions for ${this.#wires.size} clients`);
     for (const [topic, texts] of this.#retained()) {
       if (new Set(texts).size > 1) wrong.push(`the nodes retain for ${topic}: ${texts.join(", ")}`);

@@ -1,10 +1,7 @@
 import { type Logger, pause, SeededRandom } from "../../../src/base/mod.ts";
 import { NodeLog, nodesMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
 import { createConfig } from "../../../src/config/mod.ts";
-import { memoryListenerContext } from "../../../src/shard/fuzz/memory-listener-context.ts";
-import { restoreShard } from "../../../src/shard/restore-shard.ts";
-import { settingsOf } from "../../../src/shard/settings.ts";
-import { Shard } from "../../../src/shard/shard.ts";
+import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedWay } from "../../../src/store/fuzz/paced-ports.ts";
 import {
   type FromStore,
@@ -14,17 +11,17 @@ import {
   StoreWriter,
   type ToStore,
 } from "../../../src/store/mod.ts";
-import { MemoryListener, nodeTransport } from "../../../src/transport/mod.ts";
-import { SimulatedDisk } from "./simulated-disk.ts";
+import { type MemoryListener, nodeTransport } from "../../../src/transport/mod.ts";
+import { SimulatedDisk } from "../../../src/store/fuzz/simulated-disk.ts";
 import {
   type EtcdReach,
   leaseMilliseconds,
   type Members,
   type SimulatedEtcd,
   SimulatedEtcdClient,
-} from "./simulated-etcd.ts";
-import { type Network, SimulatedCarrier, SimulatedRelay } from "./simulated-relay.ts";
-import { Life, type Timeline } from "./timeline.ts";
+} from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { type Network, SimulatedCarrier, SimulatedRelay } from "../../../src/cluster/fuzz/simulated-relay.ts";
+import { Life, type Timeline } from "../../../src/base/fuzz/timeline.ts";
 
 /** The numbers of the nodes, which are also those of their places. */
 export const places: readonly number[] = [0, 1, 2];
@@ -44,14 +41,7 @@ export interface Surroundings {
 }
 
 /** A shard, as if in a thread of its own. */
-export interface RunningShard {
-  readonly life: Life;
-  readonly shard: Shard;
-  readonly number: number;
-  /** Resolves when it has taken in what the store has for it. */
-  readonly started: Promise<void>;
-  isStarted: boolean;
-}
+export type RunningShard = JoiningShard & { readonly life: Life; readonly number: number };
 
 /** A machine: its disk and its way to etcd outlast the runs of its node. */
 export class SimulatedNode {
@@ -135,9 +125,7 @@ export class NodeRun {
     const first = Array.from(rounds, ([place, round]) => this.#startShard(store, place, round).started);
     let startedAt = Infinity;
     const listen = (): void => {
-      const { shard } = this.shards.get(index) as RunningShard;
-      const context = memoryListenerContext(config, shard);
-      this.listener = new MemoryListener(shard.turn, (channel) => shard.accept(channel, context));
+      this.listener = (this.shards.get(index) as RunningShard).listen();
       startedAt = life.now();
     };
     life.watch(Promise.all(first).then(listen));
@@ -238,10 +226,9 @@ export class NodeRun {
     this.#relay.add(carrier);
     const transport = { ...nodeTransport, schedule: (run: () => void) => void life.after(0, run) };
     const services = { clock: life, random: new SeededRandom(number), logger, memoryUsed: () => 0 };
-    const shard = new Shard(settingsOf(config, 1000), { ...services, journal, carrier, transport });
-    const started = Promise.resolve(shard.mesh?.met()).then(() => restoreShard(shard, journal, logger));
-    const running = { life, shard, number, started, isStarted: false };
-    life.watch(started.then(() => (running.isStarted = true)));
+    const shard = new JoiningShard(config, { ...services, journal, carrier, transport });
+    const running = Object.assign(shard, { life, number });
+    life.watch(running.started);
     this.shards.set(place, running);
     return running;
   }

@@ -1,13 +1,13 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
-import { Frame, frameHead, readFrames } from "../../../src/cluster/frame.ts";
-import { nodesMax } from "../../../src/cluster/mod.ts";
-import { NodeLink } from "../../../src/cluster/node-link.ts";
-import type { NodeRecord, SentFrames } from "../../../src/cluster/record-bytes.ts";
-import type { FrameCounts } from "../../../src/cluster/replicated-writer.ts";
-import type { Carrier } from "../../../src/mesh/mod.ts";
+import { Frame, frameHead, readFrames } from "../frame.ts";
+import { nodesMax } from "../mod.ts";
+import { NodeLink } from "../node-link.ts";
+import type { NodeRecord, SentFrames } from "../record-bytes.ts";
+import type { FrameCounts } from "../own-records.ts";
+import type { Carrier } from "../../mesh/mod.ts";
 import type { Members } from "./simulated-etcd.ts";
-import { Lane, type Life } from "./timeline.ts";
+import { Lane, type Life } from "../../base/fuzz/timeline.ts";
 
 type Batch = Uint8Array<ArrayBuffer>;
 

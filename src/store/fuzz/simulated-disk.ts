@@ -1,8 +1,8 @@
-import { pause } from "../../../src/base/mod.ts";
-import { BatchTarget } from "../../../src/store/level/batch-target.ts";
-import type { JournalDatabase } from "../../../src/store/level/level-store.ts";
-import type { Database } from "../../../src/store/level/open-database.ts";
-import type { Life } from "./timeline.ts";
+import { pause } from "../../base/mod.ts";
+import { BatchTarget } from "../level/batch-target.ts";
+import type { JournalDatabase } from "../level/level-store.ts";
+import type { Database } from "../level/open-database.ts";
+import type { Life } from "../../base/fuzz/timeline.ts";
 
 /** Values by their keys, which are bytes as Latin-1 text: that sorts as the bytes do. */
 export type Entries = ReadonlyMap<string, Buffer>;

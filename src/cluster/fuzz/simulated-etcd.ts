@@ -1,9 +1,9 @@
-import { EtcdClient, EtcdSilent, type Stream, type StreamEvents } from "../../../src/cluster/etcd-client.ts";
-import { Prefix } from "../../../src/cluster/etcd-keys.ts";
-import type { LogEntry } from "../../../src/cluster/log-messages.ts";
-import { markValue } from "../../../src/cluster/node-log.ts";
-import { field, FieldReader, numberField, type Pieces } from "../../../src/cluster/protocol-buffers.ts";
-import { Lane, type Life, type Timeline } from "./timeline.ts";
+import { EtcdClient, EtcdSilent, type Stream, type StreamEvents } from "../etcd-client.ts";
+import { Prefix } from "../etcd-keys.ts";
+import type { LogEntry } from "../log-messages.ts";
+import { markValue } from "../node-log.ts";
+import { field, FieldReader, numberField, type Pieces } from "../protocol-buffers.ts";
+import { Lane, type Life, type Timeline } from "../../base/fuzz/timeline.ts";
 
 /** Milliseconds of silence after which a node counts as gone: the default of `cluster.lease_seconds`. */
 export const leaseMilliseconds = 3000;

@@ -1,4 +1,4 @@
-import { type Clock, nextTurn, type Random, SeededRandom, type Timer } from "../../../src/base/mod.ts";
+import { type Clock, nextTurn, type Random, SeededRandom, type Timer } from "../mod.ts";
 
 interface Event {
   readonly due: number;
@@ -85,7 +85,8 @@ export class Life implements Clock {
   }
 
   get isOver(): boolean {
-    return this.#isOver || this.#process.#isOver;
+    const process = this.#process;
+    return this.#isOver || process.#isOver;
   }
 
   get isPaused(): boolean {

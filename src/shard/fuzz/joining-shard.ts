@@ -1,0 +1,33 @@
+import type { Config } from "../../config/mod.ts";
+import { MemoryListener } from "../../transport/mod.ts";
+import { restoreShard } from "../restore-shard.ts";
+import { settingsOf } from "../settings.ts";
+import { Shard, type ShardDependencies } from "../shard.ts";
+import { memoryListenerContext } from "./memory-listener-context.ts";
+
+/** A shard that comes to others which run, in the steps of `startShard` and without its sockets and files. */
+export class JoiningShard {
+  readonly shard: Shard;
+  /** Resolves when it has taken in what the store has for it. */
+  readonly started: Promise<void>;
+  isStarted = false;
+  readonly #config: Config;
+
+  constructor(config: Config, services: ShardDependencies) {
+    this.#config = config;
+    this.shard = new Shard(settingsOf(config, 1000), services);
+    this.started = this.#start(services);
+  }
+
+  listen(): MemoryListener {
+    const { shard } = this;
+    const context = memoryListenerContext(this.#config, shard);
+    return new MemoryListener(shard.turn, (channel) => shard.accept(channel, context));
+  }
+
+  async #start({ logger }: ShardDependencies): Promise<void> {
+    await this.shard.mesh?.met();
+    await restoreShard(this.shard, this.shard.journal, logger);
+    this.isStarted = true;
+  }
+}

@@ -1,0 +1,32 @@
+import { KeySpace } from "../events/store-keys.ts";
+import type { Entries } from "./simulated-disk.ts";
+
+/** Of a position's value: the largest numbers that were given, which a node may know before it has their events. */
+const given = { from: 19, to: 31 } as const;
+
+/** Bytes of the checksum behind a value. */
+const sealBytes = 4;
+
+/** Where the replicas are not the same. */
+export function differencesOf(replicas: readonly Entries[]): string[] {
+  const keys = new Set(replicas.flatMap((entries) => [...entries.keys()]));
+  return [...keys].flatMap((key) => {
+    const values = replicas.map((entries) => commonPart(key, entries.get(key)));
+    if (new Set(values).size === 1) return [];
+    return [`the replicas differ at ${Buffer.from(key, "latin1").toString("hex")}: ${values.join(" ")}`];
+  });
+}
+
+function commonPart(key: string, value: Buffer | undefined): string {
+  if (value === undefined) return "nothing";
+  const space = key.charCodeAt(0);
+  // Each node has a clock of its own.
+  if (space === KeySpace.time) return "";
+  if (space !== KeySpace.position) return value.toString("hex");
+  return value.toString("hex", 0, given.from) + value.toString("hex", given.to, value.length - sealBytes);
+}
+
+/** How many sessions a replica has. */
+export function sessionsIn(entries: Entries): number {
+  return [...entries.keys()].filter((key) => key.charCodeAt(0) === KeySpace.session).length;
+}
