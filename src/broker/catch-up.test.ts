@@ -32,6 +32,7 @@ test("a copy that a full disk has cut short is made again in a database that was
     progress: new Map(),
     end: 1,
     log: 1n,
+    bansRevision: 0,
     refusals: [],
   };
   const relay: CatchUpDependencies["relay"] = { connected: [0], fetchCopy: (_, take) => take([]) };

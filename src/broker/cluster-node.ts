@@ -17,6 +17,7 @@ import {
 import { etcdUrls, isLocal, memberPortsProblem, nodeName, parseNodeAddress } from "../config/mod.ts";
 import type { SharedStore } from "../store/mod.ts";
 import type { BrokerReading, ClusterAddresses, ClusterChange, ClusterReading, ObstacleCause } from "../shard/mod.ts";
+import { ClusterBans } from "./cluster-bans.ts";
 import { listedAs, ownName, readClusterTls } from "./cluster-place.ts";
 import {
   canTakeOver,
@@ -106,6 +107,7 @@ export class ClusterNode implements Neighbours {
     },
     known: (before, opened) => sharedPorts.known(before, opened),
   };
+  readonly bans: ClusterBans;
   /** For the shard that takes over from another node. */
   readonly #spare = new SpareThread();
   /** Makes the threads of this node's shards. */
@@ -158,6 +160,7 @@ export class ClusterNode implements Neighbours {
 
   private constructor(options: Omit<ClusterRunOptions, "onGone" | "onExpelled">, etcd: OwnEtcd | null) {
     this.#etcd = etcd;
+    this.bans = new ClusterBans(options.client, options.clock);
     const onGone = (sign: string): void => {
       if (!this.#isGone) this.#end = "dead";
       this.#sign = sign;
@@ -222,6 +225,7 @@ export class ClusterNode implements Neighbours {
   /** Looks after the cluster from now on, with these shards. */
   tend(threads: ShardThreads): void {
     this.#started();
+    this.bans.onChange = (text) => threads.setClusterBans(text);
     this.#tending = this.#tend(threads);
   }
 
@@ -458,6 +462,7 @@ export class ClusterNode implements Neighbours {
     // Its shards run: the others may count on this node.
     if (!own.isReady) await run.membership.tell({ isReady: true, unreached: [] });
     run.log.lookAt(state.end);
+    await this.bans.lookAt(state.bansRevision);
     run.meet(state);
     run.relay.onQuestion = async () => serialize(await threads.readCounters());
     this.speaksForAll =
@@ -641,6 +646,8 @@ export class ClusterNode implements Neighbours {
     for (;;) {
       this.#isGone = false;
       try {
+        // Nobody who is banned is to get in before the first look at the cluster.
+        await patiently(this.#options, this.bans.read);
         return await ClusterRun.enter({ ...this.#options, restsUntil: this.#restsUntil });
       } catch (error) {
         if (!(error instanceof RunOver) || this.#stopping) throw error;

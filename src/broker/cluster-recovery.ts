@@ -2,10 +2,12 @@ import { readdir, stat, utimes } from "node:fs/promises";
 import { join, sep } from "node:path";
 import { type Clock, type Logger, pause, WorldError } from "../base/mod.ts";
 import {
+  changeSharedBans,
   type ClusterState,
   EtcdClient,
   newLogId,
   NodeLog,
+  readSharedBans,
   readWhole,
   replaceNodeList,
   ReplicatedWriter,
@@ -127,7 +129,9 @@ export class ClusterRecovery {
   async begin(): Promise<void> {
     const { data_dir: path } = this.#config;
     if (this.report.hasLog) await awake(() => this.#takeLog(path));
+    const bans = this.report.hasLog ? (await readSharedBans(this.#client)).text : "";
     await this.#etcd?.beginAnew();
+    if (bans !== "") await changeSharedBans(this.#client, () => bans);
     const log = newLogId();
     const known = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);
     // Each place that the data knows of has a number, whose sessions this node gets.

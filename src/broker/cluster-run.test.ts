@@ -129,6 +129,7 @@ test("a node whose disk fails leaves the sessions of one that is gone to the oth
     progress: new Map(),
     end: 1,
     log: 1n,
+    bansRevision: 0,
     refusals: [],
   };
   const outcomes = [true, false].map((hasRoomForOthers) => canTakeOver({ hasRoomForOthers }, state, 0));

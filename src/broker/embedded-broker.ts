@@ -10,6 +10,7 @@ import type {
 } from "../hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import {
+  type BanChange,
   type Broker,
   type BrokerListener,
   type BrokerServices,
@@ -77,6 +78,10 @@ class StartedOnce extends ClientMethods implements EmbeddedBroker {
 
   changeCluster(change: ClusterChange): Promise<ClusterAddresses> {
     return this.#running.changeCluster(change);
+  }
+
+  changeClusterBans(change: BanChange): Promise<boolean> {
+    return this.#running.changeClusterBans(change);
   }
 
   get transport(): Broker["transport"] {

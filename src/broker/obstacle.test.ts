@@ -19,6 +19,7 @@ function clusterWith(other: Partial<NodeEntry>): ClusterState {
     progress: new Map(),
     end: 1,
     log: 1n,
+    bansRevision: 0,
     refusals: [],
   };
 }

@@ -188,14 +188,14 @@ export class OwnEtcd {
     void running.ended.then(async (reason) => {
       // Once it has had data it never begins again: if they are gone, it would be back under its number without them.
       const hasBegun = this.#hasAnswered || (await hasMemberData(settings.folder));
-      const next: MemberSettings = hasBegun ? { ...settings, beginning: { kind: "again" } } : settings;
+      const again: MemberSettings = hasBegun ? { ...settings, beginning: { kind: "again" } } : settings;
       if (this.#stopping || this.#process !== running) return;
       this.restarts++;
       const wait = this.#pauses.next();
       const advice = `if its data is damaged, stop this node and delete ${settings.folder}`;
       const fields = wait === 0 ? { reason } : { reason, nextTrySeconds: wait / 1000, advice };
       logger.error("this node's member of etcd has ended, and is started again", fields);
-      this.#again = clock.after(wait, () => this.#run(next));
+      this.#again = clock.after(wait, () => this.#run(again));
     });
   }
 }

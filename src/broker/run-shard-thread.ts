@@ -47,7 +47,7 @@ export async function runShardThread(
     const stopped = stopping.promise.then(() => null);
     const beginning = await Promise.race([preparing.promise, stopped]);
     if (beginning !== null) {
-      const { config, ticketSecret } = beginning;
+      const { config, ticketSecret, clusterBans } = beginning;
       const beforeListeners = (): Promise<Config | null> => {
         tell({ kind: "prepared" });
         return Promise.race([starting.promise, stopped]);
@@ -58,6 +58,7 @@ export async function runShardThread(
         logger,
         carrier,
         ticketSecret,
+        clusterBans,
         beforeListeners,
       });
       const way = { tell, eventBytesWaiting: data.eventBytesWaiting, eventBytesMax: config.max_shard_waiting_bytes };

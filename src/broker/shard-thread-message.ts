@@ -30,6 +30,7 @@ export interface ThreadCalls {
   /** The same without what waits in sessions; costs no look at each. */
   readCounters(): Promise<BrokerReading>;
   reload(): Promise<void>;
+  setClusterBans(text: string): Promise<void>;
   applyConfig(config: Config): Promise<readonly BrokerListener[]>;
   reloadHooks(modules?: readonly HookReference[]): Promise<void>;
   subscribe(subscription: number, filter: string, options?: SubscribeOptions): Promise<void>;
@@ -47,7 +48,7 @@ export type ToThread =
   /** The way to the store that the shards share. */
   | ({ readonly kind: "store" } & StoreConnection)
   /** It is to take in everything that was there before. */
-  | { readonly kind: "prepare"; readonly config: Config; readonly ticketSecret: string }
+  | { readonly kind: "prepare"; readonly config: Config; readonly ticketSecret: string; readonly clusterBans: string }
   /** It is to listen. */
   | { readonly kind: "start"; readonly config: Config }
   | { readonly kind: "call"; readonly id: number; readonly name: keyof ThreadCalls; readonly words: readonly unknown[] }

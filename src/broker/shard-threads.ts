@@ -12,6 +12,7 @@ import {
   renewedConfig,
 } from "../shard/mod.ts";
 import { type FromStore, type SharedStore, ThreadPort, type ToStore } from "../store/mod.ts";
+import type { ClusterBans } from "./cluster-bans.ts";
 import { CrashPauses } from "./crash-pauses.ts";
 import { SilenceWatch } from "./silence-watch.ts";
 import { countersOf, noReading, sumReadings } from "./sum-readings.ts";
@@ -37,6 +38,8 @@ export interface Neighbours {
   readonly cluster: ClusterReading;
   /** Takes a machine in, or has one leave for good. @throws WorldError `usage`, `broker_unreachable` */
   change(change: ClusterChange): Promise<ClusterAddresses>;
+  /** The bans that hold on all of them. */
+  readonly bans: Pick<ClusterBans, "text" | "change">;
   /** The counters of the other machines. */
   readCounters(): Promise<readonly BrokerReading[]>;
   /** Lets go of the others, when no shard runs here any more. */
@@ -277,6 +280,17 @@ export class ShardThreads {
     return open;
   }
 
+  /** Gives all shards the bans of the cluster; resolves when those have them that have clients. */
+  async setClusterBans(text: string): Promise<void> {
+    const telling = this.running.flatMap((thread) => {
+      const told = thread.call("setClusterBans", text).catch(() => {
+        // It has ended, and the next one begins with them.
+      });
+      return thread.isStarted ? [told] : [];
+    });
+    await Promise.all(telling);
+  }
+
   /** Stops all shards in order. */
   async stop(): Promise<void> {
     this.#stopping = true;
@@ -339,8 +353,14 @@ export class ShardThreads {
 
   /** Lets a thread take in everything that was there before. */
   #prepare(thread: ShardThread): Promise<void> {
-    const { count } = this.#options;
-    thread.send({ kind: "prepare", config: { ...this.#config, shards: count }, ticketSecret: this.#ticketSecret });
+    const { count, neighbours } = this.#options;
+    const config = { ...this.#config, shards: count };
+    thread.send({
+      kind: "prepare",
+      config,
+      ticketSecret: this.#ticketSecret,
+      clusterBans: neighbours?.bans.text ?? "",
+    });
     return thread.prepared;
   }
 

@@ -40,6 +40,7 @@ export class ShardCalls implements ThreadCalls {
   readonly read: ThreadCalls["read"] = async () => this.#withDropped(await this.#broker.read());
   readonly readCounters: ThreadCalls["readCounters"] = async () => this.#withDropped(await this.#broker.readCounters());
   readonly reload: ThreadCalls["reload"] = () => this.#broker.reload();
+  readonly setClusterBans: ThreadCalls["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
   readonly applyConfig: ThreadCalls["applyConfig"] = (config) => {
     this.#onConfig(config);
     return this.#broker.applyConfig(config);

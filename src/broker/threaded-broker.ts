@@ -12,6 +12,7 @@ import { assert } from "../base/mod.ts";
 import { type CallOperation, operationOf } from "../operations/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../protocol/mod.ts";
 import {
+  type BanChange,
   type Broker,
   type BrokerListener,
   type BrokerState,
@@ -83,6 +84,10 @@ export class ThreadedBroker extends ClientMethods implements Broker {
 
   changeCluster(change: ClusterChange): Promise<ClusterAddresses> {
     return this.#neighbours === null ? noCluster() : this.#neighbours.change(change);
+  }
+
+  changeClusterBans(change: BanChange): Promise<boolean> {
+    return this.#neighbours === null ? noCluster() : this.#neighbours.bans.change(change);
   }
 
   get transport(): Broker["transport"] {

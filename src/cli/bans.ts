@@ -15,7 +15,7 @@ Examples:
   akasa bans add address 192.0.2.0/24                 for good
   akasa bans remove logins 192.0.2.7                  let an address in again that had failed logins
 
-The broker keeps them in the file that bans_file names.
+The broker keeps them in the file that bans_file names, a cluster in etcd for all its nodes.
 `;
 
 const kinds = ["address", "client", "user"];

@@ -1,6 +1,9 @@
 /** The key of the cluster as a whole, see `NodeList`. */
 export const listKey = "akasa/list";
 
+/** The key of the bans, see `SharedBans`. */
+export const bansKey = "akasa/bans";
+
 /** The prefixes of Akasa's other keys in etcd. */
 export const Prefix = {
   /** `node/<node>`: a node that runs, see `NodeEntry`; bound to its lease. */

@@ -3,6 +3,7 @@ import type { Lease } from "../store/mod.ts";
 import { callMilliseconds, type EtcdClient, EtcdError } from "./etcd-client.ts";
 import {
   allWith,
+  bansKey,
   encoded,
   type EtcdHeader,
   type EtcdRange,
@@ -74,6 +75,8 @@ export interface ClusterState {
   readonly end: number;
   /** Identifies the log. */
   readonly log: bigint;
+  /** Revision at which the bans were changed last; 0: never. */
+  readonly bansRevision: number;
   /** Machines that could not join just now, each with the revision at which it said so. */
   readonly refusals: readonly (Refusal & { readonly revision: number })[];
 }
@@ -361,11 +364,16 @@ export function replicasIn({ nodes, list }: Pick<ClusterState, "nodes" | "list">
 export async function readWhole(client: EtcdClient): Promise<ClusterState | null> {
   const newest = { sort_target: "MOD", sort_order: "DESCEND", limit: "1", keys_only: true };
   const entries = [Prefix.node, Prefix.place, Prefix.position, Prefix.refused].map(allWith);
-  const ranges = [{ key: encoded(listKey) }, ...entries, { ...allWith(Prefix.log), ...newest }];
+  const ranges = [
+    { key: encoded(listKey) },
+    ...entries,
+    { ...allWith(Prefix.log), ...newest },
+    { key: encoded(bansKey), keys_only: true },
+  ];
   const success = ranges.map((range) => ({ request_range: range }));
   const answer = (await client.call("/v3/kv/txn", { success })) as EtcdTransaction;
   const { header, responses = [] } = answer;
-  const [list = [], nodes = [], places = [], progress = [], refusals = [], log = []] = responses.map(
+  const [list = [], nodes = [], places = [], progress = [], refusals = [], log = [], bans = []] = responses.map(
     ({ response_range }) => response_range?.kvs ?? [],
   );
   if (list[0] === undefined) return null;
@@ -388,6 +396,7 @@ export async function readWhole(client: EtcdClient): Promise<ClusterState | null
     progress: new Map(progress.map((entry) => [numberOf(entry, Prefix.position), valueOf(entry) as Progress])),
     end: Number(log[0]?.mod_revision ?? 0),
     log: BigInt(whole.log),
+    bansRevision: Number(bans[0]?.mod_revision ?? 0),
     refusals: refusals.map((entry) => ({ ...(valueOf(entry) as Refusal), revision: Number(entry.mod_revision) })),
   };
 }

@@ -46,3 +46,4 @@ export { type NodeTls, type OwnShard, type Peer, Relay } from "./relay.ts";
 export { ReplicaService } from "./replica-service.ts";
 export { foreignData, ReplicatedWriter } from "./replicated-writer.ts";
 export { ServingStore } from "./serving-store.ts";
+export { changeSharedBans, readSharedBans, type SharedBans } from "./shared-bans.ts";

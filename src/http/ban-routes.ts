@@ -67,16 +67,24 @@ export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void
       bodyLimit: bodyBytesMax,
       schema: {
         summary: "Shut somebody out, for a time or for good",
-        description: "Who is connected is disconnected. The ban stands in bans_file, and outlives the broker.",
+        description: [
+          "Who is connected is disconnected. The ban stands in bans_file, and outlives the broker. In a cluster it",
+          "stands in etcd instead, and holds on all nodes.",
+        ].join(" "),
         body: newBan,
         response: { 204: Type.Null({ description: "The ban holds." }) },
       },
     },
     async ({ body: { name: given, cause: kind, endsInSeconds = null } }, reply) => {
-      const path = banFileOf(files);
       const until = endsInSeconds === null ? null : clock.wallTime() + endsInSeconds * 1000;
-      await thread.call("putBan", { path, ban: { kind, name: checkedName(kind, given, "body.name"), until } });
-      await broker.reload();
+      const path = broker.cluster === null ? banFileOf(files) : null;
+      const ban = { kind, name: checkedName(kind, given, "body.name"), until };
+      if (path === null) {
+        await broker.changeClusterBans({ kind: "begin", ban });
+      } else {
+        await thread.call("putBan", { path, ban });
+        await broker.reload();
+      }
       return reply.code(204).send();
     },
   );
@@ -102,7 +110,11 @@ async function endBan(files: ConfiguredFiles, kind: Static<typeof cause>, given:
   const { broker, thread } = files;
   if (kind === "logins" || kind === "flapping") return broker.call("endBan", { name: given, cause: kind });
   const ban = { kind, name: checkedName(kind, given, "query.name") };
-  if (!(await thread.call("removeBan", { path: banFileOf(files), ban }))) return false;
+  const isInCluster = broker.cluster !== null;
+  const wasOfCluster = isInCluster && (await broker.changeClusterBans({ kind: "end", ban }));
+  // A node may have a file of its own as well.
+  const path = isInCluster ? (files.control?.current.bans_file ?? null) : banFileOf(files);
+  if (path === null || !(await thread.call("removeBan", { path, ban }))) return wasOfCluster;
   await broker.reload();
   return true;
 }

@@ -1,4 +1,5 @@
 /** One event loop of a broker, wired up: its start, settings, store, listeners, and what it tells of itself. */
+export { type BanChange, changedBans } from "./ban-change.ts";
 export {
   type BrokerAuthentication,
   type BrokerGauges,

@@ -8,6 +8,7 @@ import { withOlderNames } from "./broker-reading.ts";
 import { ClientMethods } from "./client-methods.ts";
 import { noCluster } from "./cluster-reading.ts";
 import type { HookSet } from "./hook-set.ts";
+import type { KeptBans } from "./kept-bans.ts";
 import type { BrokerState, Lifetime } from "./lifetime.ts";
 import type { OpenListener } from "./open-listeners.ts";
 import { countQueued, noneQueued } from "./queued-totals.ts";
@@ -23,6 +24,7 @@ export interface RunningShardDependencies {
   readonly choice: TransportChoice;
   readonly hooks: HookRunner;
   readonly hookSet: HookSet;
+  readonly bans: KeptBans | null;
   /** Reads what has changed of users, keys and rules. */
   readonly reloadFiles: () => Promise<unknown>;
 }
@@ -34,6 +36,7 @@ export class RunningShard extends ClientMethods implements OneShard {
   readonly transport: Broker["transport"];
   readonly cluster = null;
   readonly changeCluster: Broker["changeCluster"] = noCluster;
+  readonly changeClusterBans: Broker["changeClusterBans"] = noCluster;
   readonly #dependencies: RunningShardDependencies;
 
   constructor(dependencies: RunningShardDependencies) {
@@ -52,6 +55,10 @@ export class RunningShard extends ClientMethods implements OneShard {
   get listeners(): readonly BrokerListener[] {
     const { listeners } = this.#dependencies;
     return listeners.map(({ name, listener }) => ({ name, address: listener.address, port: listener.port }));
+  }
+
+  async setClusterBans(text: string): Promise<void> {
+    await this.#dependencies.bans?.setOfCluster(text);
   }
 
   readonly applyConfig: Broker["applyConfig"] = async (config) => {

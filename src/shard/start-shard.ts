@@ -8,7 +8,8 @@ import { type EventOf, type HookBroker, HookRunner, type Hooks, type ObservingPo
 import type { CallOperation } from "../operations/mod.ts";
 import { chooseTransport, makeRoomForDescriptors, type TransportChoice } from "../transport/mod.ts";
 import { Authenticators } from "./authenticators.ts";
-import type { BanFile } from "./ban-file.ts";
+import type { BanChange } from "./ban-change.ts";
+import type { KeptBans } from "./kept-bans.ts";
 import type { BrokerActions } from "./broker-actions.ts";
 import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
 import type { BrokerReading, EmbeddedReading } from "./broker-reading.ts";
@@ -52,6 +53,8 @@ export interface OneShardDependencies extends BrokerServices {
   readonly carrier?: Carrier;
   /** With it a TLS session that one shard has begun goes on at another one. Default: none, this is the only one. */
   readonly ticketSecret?: string;
+  /** The bans of its cluster, as a ban file would have them. Default: there are none. */
+  readonly clusterBans?: string;
   /** Opens what makes a shard's promises safe. Default: what the configuration asks for, for this shard alone. */
   readonly openJournal?: typeof openJournal;
   /**
@@ -81,6 +84,11 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws WorldError `usage`: it cannot; `broker_unreachable`: etcd does not answer
    */
   changeCluster(change: ClusterChange): Promise<ClusterAddresses>;
+  /**
+   * Shuts somebody out on all nodes of the cluster, or ends that; false: there was no such ban to end.
+   * @throws WorldError `usage`: it cannot; `broker_unreachable`: etcd does not answer
+   */
+  changeClusterBans(change: BanChange): Promise<boolean>;
   /** What carries the bytes of plain listeners, and why. */
   readonly transport: Pick<TransportChoice, "name" | "wanted" | "reason">;
   /** All its counters and gauges as they are now. The broker goes on meanwhile. */
@@ -121,6 +129,8 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
 export interface OneShard extends Broker {
   /** What {@link Broker.read} tells, but for what waits in sessions, which takes a look at each: that is zero. */
   readCounters(): Promise<BrokerReading>;
+  /** These are the bans of its cluster now: see {@link OneShardDependencies.clusterBans}. */
+  setClusterBans(text: string): Promise<void>;
 }
 
 /**
@@ -157,7 +167,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const listenerSet = new ListenerSet({ shard, authenticators, transport, ticketSecret, clock, logger });
   const listeners = listenerSet.open;
   let flows: Flows | null = null;
-  let bans: BanFile | null = null;
+  let bans: KeptBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
     await listenerSet.close();
     await flows?.stop();
@@ -170,10 +180,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
     bans?.close();
   };
   try {
-    if (config.bans_file !== null) {
-      const { openBanFile } = await import("./ban-file.ts");
-      bans = await openBanFile(config.bans_file, shard, { clock, logger });
-    }
+    bans = await openBans(config, shard, { clock, logger });
+    await bans?.setOfCluster(services.clusterBans ?? "");
     await shard.mesh?.met();
     await restoreShard(shard, journal, logger);
     flows = await openFlows(config, shard, actions, { clock, logger });
@@ -207,7 +215,20 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const reloadFiles = (): Promise<unknown> => {
     return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload()]);
   };
-  return new RunningShard({ applyConfig, actions, lifetime, sources, listeners, choice, hooks, hookSet, reloadFiles });
+  const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans };
+  return new RunningShard({ ...parts, applyConfig, reloadFiles });
+}
+
+/** Null where people can make none. */
+async function openBans(
+  { bans_file: path, cluster }: Config,
+  shard: Shard,
+  services: { clock: Clock; logger: Logger },
+): Promise<KeptBans | null> {
+  if (path === null && cluster === null) return null;
+  const bans = (await import("./kept-bans.ts")).KeptBans.of(shard, services.clock);
+  if (path !== null) await bans.watch(path, services);
+  return bans;
 }
 
 /** Nobody would get in, and nothing else would say why. */

@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import type { ArchiveLine } from "../../src/archive/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
 import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { type ClusterSite, oneMachine, TestCluster } from "./cluster-processes.ts";
+import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 
 const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
@@ -98,6 +98,15 @@ describe("three nodes as a whole", () => {
     for (const node of [1, 2]) await assert.rejects(connect(node), /Banned/);
   });
 
+  test("shut out on all nodes whom people have banned at one, until that ends", async (nodes) => {
+    await using unwanted = await nodes.client(0, { ...passing, clientId: "unwanted" });
+    await Promise.all([unwanted.closed(), api("PUT", "/bans", { cause: "client", name: "unwanted" })]);
+    await api("PUT", "/bans", { cause: "client", name: "for-good" });
+    await assert.rejects(MqttJs.connected(nodes.node(0), 5, { clientId: "unwanted" }), /Banned/);
+    await api("DELETE", "/bans?cause=client&name=unwanted");
+    await using _ = await eventually(() => MqttJs.connected(nodes.node(0), 5, { clientId: "unwanted" }));
+  });
+
   test("publish the wills of a killed node's clients, each once", async (nodes) => {
     await using watcher = await nodes.client(1);
     await watcher.client.subscribeAsync("wills/#", { qos: 2 });
@@ -111,6 +120,7 @@ describe("three nodes as a whole", () => {
     assert.deepEqual(wills.map(({ text }) => text).toSorted(), ["lasting", "passing"]);
     // The node has its sessions back, and would publish again a will that it finds.
     await nodes.startNode(0);
+    await assert.rejects(MqttJs.connected(nodes.node(0), 5, { clientId: "for-good" }), /Banned/);
     await using publisher = await nodes.client(0);
     await publisher.client.publishAsync("wills/end", "end", { qos: 2 });
     assert.equal((await watcher.next()).text, "end");
