@@ -28,6 +28,7 @@ import { Record } from "./record.ts";
 import { RetainedRecord } from "./retained-record.ts";
 import { RetainedOrder } from "./retained-order.ts";
 import { DurableForwarding, type DurableForwardingDependencies } from "./durable-forwarding.ts";
+import { SpareBatches } from "./spare-batches.ts";
 import { tellRetained } from "./tell-retained.ts";
 import { readGroupProgress, writeGroupProgress } from "./group-progress-record.ts";
 
@@ -58,6 +59,7 @@ const ticksPerAsk = 10;
  */
 export class BatchMesh implements Mesh {
   readonly #carrier: Carrier;
+  readonly #spare = new SpareBatches();
   readonly #dependencies: MeshDependencies;
   readonly #clock: MeshClock;
   readonly #claimClock: ClaimClock;
@@ -401,7 +403,7 @@ export class BatchMesh implements Mesh {
 
   #joined(shard: number): void {
     const isFar = this.#carrier.isFar(shard);
-    const link = new Link(shard, { isFar, onBegun: () => this.#dependencies.loop.wake() });
+    const link = new Link(shard, { isFar, spare: this.#spare, onBegun: () => this.#dependencies.loop.wake() });
     this.#links.set(shard, link);
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
@@ -485,14 +487,21 @@ export class BatchMesh implements Mesh {
     await this.#dependencies.journal.settled();
   }
 
-  #receive(from: number, batch: Uint8Array): void {
+  #receive(from: number, batch: Uint8Array<ArrayBuffer>): void {
     const link = this.#links.get(from);
     if (link === undefined) return;
     const reader = new BatchReader(batch);
     link.heard = reader.number();
     link.isSilent = false;
     this.#clock.saw(link.heard);
-    while (!reader.done) this.#record(link, reader);
+    let hasOnlyMessages = true;
+    while (!reader.done) {
+      const record = reader.byte() as Record;
+      hasOnlyMessages &&= record === Record.forward;
+      this.#record(record, link, reader);
+    }
+    // What is kept of a message is copied, as if a client had sent it. Other records may leave views of the batch.
+    if (hasOnlyMessages && !this.#carrier.isSpread) this.#spare.giveBack(batch.buffer);
     // Messages that still have to be restored from the store are older than all deletions, so remember those.
     const isRestored = this.#ready || this.forwarding === null;
     if (this.#order.remembered > 0 && isRestored) this.#order.forgetBefore(this.#earliestHeard());
@@ -500,8 +509,7 @@ export class BatchMesh implements Mesh {
   }
 
   /** Handles the next record of a batch. */
-  #record(link: Link, reader: BatchReader): void {
-    const record = reader.byte() as Record;
+  #record(record: Record, link: Link, reader: BatchReader): void {
     switch (record) {
       case Record.announce:
         return this.#interest.announced(link.shard, reader.text() as TopicFilter);

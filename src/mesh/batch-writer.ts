@@ -1,4 +1,5 @@
 import { copyBytes, writeShortText } from "../base/mod.ts";
+import { SpareBatches } from "./spare-batches.ts";
 
 /** Bytes that a batch has room for when it begins: about as many as the last one had, between these. */
 const initialBytes = 4096;
@@ -12,12 +13,18 @@ export class BatchWriter {
   /** Topic and publisher of the last message in the batch, to which the next one may refer; null: it may not. */
   topic: Buffer | null = null;
   publisherId = "";
+  readonly #spare: SpareBatches;
+
+  /** @param spare where it gets its memory */
+  constructor(spare: SpareBatches = new SpareBatches()) {
+    this.#spare = spare;
+  }
 
   /** Makes room for `size` more bytes. */
   reserve(size: number): void {
     const wanted = this.at + size;
     if (wanted <= this.bytes.length) return;
-    const grown = Buffer.allocUnsafeSlow(Math.max(wanted, this.bytes.length * 2));
+    const grown = this.#spare.take(Math.max(wanted, this.bytes.length * 2));
     this.bytes.copy(grown, 0, 0, this.at);
     this.bytes = grown;
   }
@@ -70,7 +77,7 @@ export class BatchWriter {
   /** The batch, given away; the writer begins a new one. */
   take(): Uint8Array<ArrayBuffer> {
     const batch = this.bytes.subarray(0, this.at);
-    this.bytes = Buffer.allocUnsafeSlow(Math.min(initialBytesMax, Math.max(initialBytes, this.at + (this.at >> 2))));
+    this.bytes = this.#spare.take(Math.min(initialBytesMax, Math.max(initialBytes, this.at + (this.at >> 2))));
     this.at = 0;
     this.topic = null;
     return batch;

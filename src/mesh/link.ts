@@ -4,14 +4,23 @@ import type { Publication } from "../store/mod.ts";
 import { BatchWriter } from "./batch-writer.ts";
 import { Gathering } from "./gathering.ts";
 import { Record } from "./record.ts";
+import type { SpareBatches } from "./spare-batches.ts";
 
 /** Bytes of a batch before its records: the sender's clock. */
 const headBytes = 8;
 
+/** What a {@link Link} is made with. */
+export interface LinkOptions {
+  /** True where the other shard is on another machine. */
+  readonly isFar: boolean;
+  readonly spare: SpareBatches;
+  readonly onBegun: () => void;
+}
+
 /** Collects the records for one other shard in a batch, until that is sent. */
 export class Link {
   readonly shard: number;
-  readonly writer: BatchWriter = new BatchWriter();
+  readonly writer: BatchWriter;
   /** The latest time on the mesh clock that the other shard has sent. */
   heard = 0;
   /** True if nothing has come from it since the mesh has last looked. */
@@ -24,9 +33,9 @@ export class Link {
   /** True if the batch has something that must not wait for more. */
   #isUrgent = false;
 
-  /** @param isFar true where the other shard is on another machine */
-  constructor(shard: number, { isFar, onBegun }: { readonly isFar: boolean; readonly onBegun: () => void }) {
+  constructor(shard: number, { isFar, spare, onBegun }: LinkOptions) {
     this.shard = shard;
+    this.writer = new BatchWriter(spare);
     this.#onBegun = onBegun;
     this.#gathering = isFar ? new Gathering() : null;
   }

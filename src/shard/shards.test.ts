@@ -40,6 +40,32 @@ test("a message reaches subscribers on other shards, in the order of its publish
   }
 });
 
+test("messages from another shard stay whole in a queue while others go back and forth", async () => {
+  await using cluster = new MemoryCluster({ shards: 2, seed });
+  const [a, b] = (await clients(cluster, 2)) as [MemoryClient, MemoryClient];
+  const session = { cleanStart: false, properties: { sessionExpiryInterval: 100 } };
+  const away = cluster.stream(1);
+  away.connect("away", session);
+  away.subscribe("there");
+  a.subscribe("back");
+  await cluster.settled();
+  away.disconnect();
+  const wanted = Array.from({ length: 40 }, (_, number) => `${number} `.repeat(number % 4 === 0 ? 30_000 : 20));
+  for (const payload of wanted) {
+    a.publish("there", payload, { qos: 1 });
+    await cluster.settled();
+    b.publish("back", "x".repeat(payload.length));
+    await cluster.settled();
+  }
+  const back = cluster.stream(1);
+  back.connect("away", session);
+  await cluster.settled();
+  assert.deepEqual(
+    publications(back).map(({ payload }) => Buffer.from(payload).toString()),
+    wanted,
+  );
+});
+
 test("properties, QoS and what is left of the expiry come over with a message", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed });
   const [a, b] = (await clients(cluster, 2)) as [MemoryClient, MemoryClient];
