@@ -42,6 +42,21 @@ async function live(path: string, random: Random): Promise<void> {
   }
 }
 
+/** Makes a level of several tables, and above it changes and deletions of their keys. */
+async function fillManyTables(path: string, random: Random): Promise<void> {
+  const database = await openDatabase(path, true);
+  const noise = Buffer.from(Array.from({ length: 1 << 20 }, () => random.below(256)));
+  const keys = Array.from({ length: 2400 }, () => keyOf(random));
+  for (const key of keys) await database.put(key, noise.subarray(random.below(1_000_000)).subarray(0, 3500));
+  for (let round = 0; round < 2; round++) {
+    // The first time this makes one table of the log; the second time a merge cuts that into several.
+    await database.compactRange(Buffer.of(0), Buffer.of(0xff));
+    for (const key of keys.splice(0, 100)) await database.put(key, valueOf(random));
+    for (const key of keys.splice(0, 100)) await database.del(key);
+  }
+  await database.close();
+}
+
 function entryIn({ key, keyEnd, block, valueStart, valueEnd }: TableEntry): Entry {
   return [Buffer.from(key.subarray(0, keyEnd)), block.subarray(valueStart, valueEnd)];
 }
@@ -83,10 +98,29 @@ describe("the tables of a database", () => {
     }
   });
 
-  it("are left for the database where this merges them meanwhile, without a gap", async () => {
+  for (const pages of [1, 4, 8]) {
+    it(`are followed where the database merges them after ${pages * 100} entries`, async () => {
+      using folder = testFolder();
+      const path = join(folder.path, "database");
+      await fillManyTables(path, new SeededRandom(seed));
+      const database = await openDatabase(path, false);
+      const expected = await database.iterator().all();
+      const tables = await TableEntries.open(path);
+      assert.ok(tables !== null);
+      let read = 0;
+      const merge = async (): Promise<void> => {
+        if (++read === pages) await database.compactRange(Buffer.of(0), Buffer.of(0xff));
+      };
+      assert.deepEqual(await readAll(database, tables, merge), expected, `seed ${seed}`);
+      assert.equal(tables.isBroken, false);
+      await database.close();
+    });
+  }
+
+  it("are left for the database where this merges them with what was written meanwhile, without a gap", async () => {
     using folder = testFolder();
     const path = join(folder.path, "database");
-    await live(path, new SeededRandom(seed));
+    await fillManyTables(path, new SeededRandom(seed));
     const database = await openDatabase(path, false);
     const expected = await database.iterator().all();
     const tables = await TableEntries.open(path);

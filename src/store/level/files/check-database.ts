@@ -12,6 +12,7 @@ import {
 } from "./live-files.ts";
 import { readLog } from "./log-records.ts";
 import type { Manifest } from "./manifest.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import { checkTable } from "./table-blocks.ts";
 
 /** A file whose last record is not whole: the process or the machine ended while it was written. */
@@ -40,9 +41,10 @@ export async function checkDatabase(folder: string): Promise<readonly Interrupte
     const records = await readIfThere(file);
     if (records !== null) noteReading(file, records, readLog(records), interrupted);
   }
-  for (const table of files.filter((file) => manifest.tables.has(tableNumber(file)))) {
-    const file = join(folder, table);
-    const content = await readIfThere(file);
+  const paths = files.filter((file) => manifest.tables.has(tableNumber(file))).map((file) => join(folder, file));
+  const tables = new ReadAhead(paths, readIfThere);
+  for (let table = await tables.next(); table !== null; table = await tables.next()) {
+    const { path: file, content } = table;
     if (content !== null) checkFile(file, () => checkTable(content));
   }
   await checkLogIsThere(folder, files, { path, bytes, manifest });

@@ -19,6 +19,8 @@ export interface Manifest {
   readonly log: number;
   /** One log more, or 0. */
   readonly logBefore: number;
+  /** Number of the last change of an entry. Merging tables leaves it as it is. */
+  readonly lastSequence: number;
 }
 
 /** What a record of a manifest tells, by the number in front of it. */
@@ -38,7 +40,7 @@ const Field = {
  * @throws WorldError `store_damaged`
  */
 export function readManifest(bytes: Buffer): Manifest {
-  const files = { tables: new Map<number, TableRange>(), log: 0, logBefore: 0 };
+  const files = { tables: new Map<number, TableRange>(), log: 0, logBefore: 0, lastSequence: 0 };
   let pieces: Buffer[] = [];
   const reading = readLog(bytes, (piece, endsRecord) => {
     pieces.push(piece);
@@ -51,7 +53,7 @@ export function readManifest(bytes: Buffer): Manifest {
 
 function readChanges(
   cursor: ByteCursor,
-  files: { readonly tables: Map<number, TableRange>; log: number; logBefore: number },
+  files: { readonly tables: Map<number, TableRange>; log: number; logBefore: number; lastSequence: number },
 ): void {
   const skipText = (): unknown => cursor.take(cursor.number());
   while (!cursor.done) {
@@ -66,8 +68,10 @@ function readChanges(
       case Field.logBefore:
         files.logBefore = cursor.number();
         break;
-      case Field.nextFile:
       case Field.lastSequence:
+        files.lastSequence = cursor.number();
+        break;
+      case Field.nextFile:
         cursor.number();
         break;
       case Field.compactPointer:

@@ -3,6 +3,8 @@ import { join } from "node:path";
 import { copyBytes } from "../../../base/mod.ts";
 import { damaged } from "../../events/damaged.ts";
 import { findManifest, logsOf, tableNumber } from "./live-files.ts";
+import type { Manifest } from "./manifest.ts";
+import { ReadAhead } from "./read-ahead.ts";
 import { type Block, dataBlocks } from "./table-blocks.ts";
 import { unpackSnappy } from "./snappy.ts";
 
@@ -33,11 +35,10 @@ class Run implements TableEntry {
   #file: Buffer = noBytes;
   #blocks: readonly Block[] = [];
   #nextBlock = 0;
-  readonly #paths: readonly string[];
-  #nextPath = 0;
+  readonly #tables: ReadAhead<Buffer>;
 
   constructor(paths: readonly string[]) {
-    this.#paths = paths;
+    this.#tables = new ReadAhead(paths, (path) => readFile(path));
   }
 
   /** Goes on to the next entry; false where {@link open} has to be called first. */
@@ -65,9 +66,9 @@ class Run implements TableEntry {
 
   /** Reads the next table, and goes on to its first entry; false: there are no more. */
   async open(): Promise<boolean> {
-    const path = this.#paths[this.#nextPath++];
-    if (path === undefined) return false;
-    this.#file = await readFile(path);
+    const table = await this.#tables.next();
+    if (table === null) return false;
+    this.#file = table.content;
     this.#blocks = dataBlocks(this.#file);
     this.#nextBlock = 0;
     return this.next() || this.open();
@@ -105,9 +106,12 @@ const noBytes = Buffer.alloc(0);
  * seconds, because each becomes objects on its way to JavaScript; a start needs all of them.
  *
  * A key may stand in several tables: those of level 0 overlap, and those of each other level are older than all above.
- * What was written last counts. The tables never change, but the database may merge them meanwhile and delete them.
+ * What was written last counts. The tables never change, but the database may merge them meanwhile and delete them:
+ * it mostly does after it was opened. Then the tables that it has made of them are read.
  */
 export class TableEntries {
+  readonly #folder: string;
+  #manifest: Manifest;
   #runs: readonly Run[];
   /** Where the smallest key is, and where the one behind it; null: that is to be looked up. */
   #first: Run | null = null;
@@ -118,37 +122,25 @@ export class TableEntries {
   /** True once a table could not be read: the rest is to be read from the database. */
   isBroken = false;
 
-  private constructor(runs: readonly Run[]) {
+  private constructor(folder: string, manifest: Manifest, runs: readonly Run[]) {
+    this.#folder = folder;
+    this.#manifest = manifest;
     this.#runs = runs;
   }
 
   /** Null where the tables do not hold everything: something was written since the database was opened. */
   static async open(folder: string): Promise<TableEntries | null> {
     try {
-      return await this.#open(folder);
+      const found = await findManifest(folder);
+      if (found === null) return null;
+      const { manifest } = found;
+      const logs = logsOf(await readdir(folder), manifest);
+      for (const log of logs) if ((await stat(join(folder, log))).size > 0) return null;
+      return new TableEntries(folder, manifest, await openRuns(folder, manifest, null));
     } catch {
-      // As in take().
+      // The database reads them instead, and says so if they are damaged.
       return null;
     }
-  }
-
-  static async #open(folder: string): Promise<TableEntries | null> {
-    const found = await findManifest(folder);
-    if (found === null) return null;
-    const files = await readdir(folder);
-    for (const log of logsOf(files, found.manifest)) if ((await stat(join(folder, log))).size > 0) return null;
-    const paths = new Map(files.map((file) => [tableNumber(file), join(folder, file)]));
-    const levels = new Map<number, string[]>();
-    const tables = [...found.manifest.tables].toSorted(([, one], [, other]) => compareKeys(one.first, other.first));
-    for (const [number, { level }] of tables) {
-      // Those of level 0 overlap: each is a run of its own.
-      const run = level === 0 ? -number : level;
-      levels.set(run, [...(levels.get(run) ?? []), paths.get(number) ?? ""]);
-    }
-    const runs: Run[] = [];
-    for (const run of levels.values()) runs.push(new Run(run));
-    for (const run of runs) await run.open();
-    return new TableEntries(runs);
   }
 
   /** The last key that was looked at; null: none was. */
@@ -176,13 +168,29 @@ export class TableEntries {
         if (run.next() || (await run.open())) continue;
       } catch {
         // Mostly the database has merged the table with others, and deleted it. If it is damaged the database says so.
-        this.isBroken = true;
-        return count;
+        this.isBroken = !(await this.#follow());
+        continue;
       }
       this.#runs = this.#runs.filter((other) => other !== run);
       this.#first = null;
     }
     return count;
+  }
+
+  /** Goes on behind the last key in new tables; false if there are none, or if entries have changed. */
+  async #follow(): Promise<boolean> {
+    try {
+      const manifest = (await findManifest(this.#folder))?.manifest;
+      if (manifest?.lastSequence !== this.#manifest.lastSequence) return false;
+      if ([...this.#manifest.tables.keys()].every((number) => manifest.tables.has(number))) return false;
+      this.#manifest = manifest;
+      this.#runs = await openRuns(this.#folder, manifest, this.lastKey);
+      this.#first = null;
+      return true;
+    } catch {
+      // As in open().
+      return false;
+    }
   }
 
   #smallest(): Run | null {
@@ -212,6 +220,28 @@ export class TableEntries {
     if (keyEnd > this.#last.length) this.#last = Buffer.allocUnsafeSlow(keyEnd * 2);
     this.#lastEnd = copyBytes(this.#last, 0, key, 0, keyEnd);
   }
+}
+
+/** The runs of a database that have keys behind `last`, each at the first of these; null: all keys. */
+async function openRuns(folder: string, manifest: Manifest, last: Buffer | null): Promise<readonly Run[]> {
+  const paths = new Map((await readdir(folder)).map((file) => [tableNumber(file), join(folder, file)]));
+  const isRead = (key: Buffer, keyEnd: number): boolean => last !== null && last.compare(key, 0, keyEnd) >= 0;
+  const levels = new Map<number, string[]>();
+  const tables = [...manifest.tables].toSorted(([, one], [, other]) => compareKeys(one.first, other.first));
+  for (const [number, { level, first }] of tables) {
+    // Those of level 0 overlap: each is a run of its own.
+    const run = level === 0 ? -number : level;
+    const before = isRead(first, first.length - trailerBytes) ? [] : (levels.get(run) ?? []);
+    levels.set(run, [...before, paths.get(number) ?? ""]);
+  }
+  const runs: Run[] = [];
+  for (const level of levels.values()) {
+    const run = new Run(level);
+    let hasMore = await run.open();
+    while (hasMore && isRead(run.key, run.keyEnd)) hasMore = run.next() || (await run.open());
+    if (hasMore) runs.push(run);
+  }
+  return runs;
 }
 
 /** The same order as {@link isBefore}, of keys with what stands behind them. */
