@@ -1,3 +1,4 @@
+import { execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -6,7 +7,7 @@ import { type BrokerProcess, startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { describeMachine } from "./machine.ts";
 import { medianOf } from "./median.ts";
-import { type Peer, peers } from "./peers.ts";
+import { asInstalled, type Peer, peers } from "./peers.ts";
 import { shortNumber } from "./report.ts";
 import { appendResult } from "./results.ts";
 
@@ -21,7 +22,7 @@ const usage = `node bench/durable.ts [options]
                     other, and (from a copy of the backlog) all at once
   --only NAME       one of the two
   --messages N      length of the backlog (default 1,000,000)
-  --repeat N        runs of write, the median counts (default 3)
+  --repeat N        runs of write, and starts with the backlog; the median counts (default 3)
   --seconds N       measured time of one run of write (default 5)
   --folder PATH     where data folders are made (default ${tmpdir()})
   --no-record       do not append to bench/results.ndjson
@@ -128,7 +129,7 @@ function tell(name: string, measured: Measurement, options: DurableOptions): voi
 /** Runs `body` with a broker on the folder. */
 async function withBroker<T>(dataFolder: string, body: (broker: BrokerProcess) => Promise<T>): Promise<T> {
   // On all cores: flushes and merging of files are work for the others.
-  const broker = await startBroker(akasa(), { dataFolder, onAllCores: true });
+  const broker = await startBroker(asInstalled(akasa()), { dataFolder, onAllCores: true });
   try {
     return await body(broker);
   } finally {
@@ -157,19 +158,35 @@ async function fill(options: DurableOptions): Promise<string> {
   return folder;
 }
 
+/** Runs `body` with a broker on a copy of the folder, and tells it the seconds until that listened. */
+async function withCopy(
+  full: string,
+  options: DurableOptions,
+  body: (broker: BrokerProcess, seconds: number) => Promise<Measurement> | Measurement,
+): Promise<Measurement> {
+  const folder = mkdtempSync(join(options.folder, "akasa-durable-"));
+  cpSync(full, folder, { recursive: true });
+  // Else the broker's first flush would wait for the copy.
+  execFileSync("sync", ["--file-system", folder]);
+  const before = performance.now();
+  try {
+    return await withBroker(folder, async (broker) => body(broker, (performance.now() - before) / 1000));
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}
+
 async function backlog(options: DurableOptions): Promise<void> {
   const full = await fill(options);
+  const starts: Measurement[] = [];
+  while (starts.length < options.repeat) {
+    starts.push(await withCopy(full, options, ({ pid }, seconds) => ({ start_seconds: seconds, ...memoryOf(pid) })));
+  }
+  tell("durable-backlog-start", medianOf(starts), options);
   for (const window of [1, sessions]) {
-    const folder = mkdtempSync(join(options.folder, "akasa-durable-"));
-    cpSync(full, folder, { recursive: true });
-    const before = performance.now();
-    await withBroker(folder, async (broker) => {
-      const started = { start_seconds: (performance.now() - before) / 1000 };
-      tell("durable-backlog-start", { ...started, ...memoryOf(broker.pid) }, options);
-      const measured = await generate(broker, "durable-read", { count: options.messages, window });
-      tell(`durable-backlog-drain-${window}`, withRates(measured), options);
-    });
-    rmSync(folder, { recursive: true, force: true });
+    const load = { count: options.messages, window };
+    const measured = await withCopy(full, options, (broker) => generate(broker, "durable-read", load));
+    tell(`durable-backlog-drain-${window}`, withRates(measured), options);
   }
   rmSync(full, { recursive: true, force: true });
 }

@@ -40,14 +40,15 @@ function referenceCpu(outcomes: readonly Outcome[]): number | undefined {
   return outcomes.find((outcome) => outcome.peer === referencePeer)?.median?.["cpu_us"];
 }
 
-/** How our broker compares with others that took turns with it, above all with another checkout of itself. */
+/** How our broker, or else the first one, compares with others that took turns with it: above all another checkout. */
 function comparisons(outcomes: readonly Outcome[]): string {
-  const own = outcomes.find(({ peer }) => peer === ours);
+  const own = outcomes.find(({ peer }) => peer === ours) ?? outcomes[0];
+  if (own === undefined) return "";
   const lines = outcomes.flatMap(({ peer, cpu }) => {
-    const comparison = own === undefined || peer === ours ? null : compare(own.cpu, cpu);
+    const comparison = peer === own.peer ? null : compare(own.cpu, cpu);
     if (comparison === null || !Number.isFinite(comparison.ratio)) return [];
     const [ratio, low, high] = [comparison.ratio, comparison.low, comparison.high].map((value) => value.toFixed(2));
-    return `  ${ours} takes ${ratio} times the CPU time of ${peer} (95 % interval: ${low} to ${high})\n`;
+    return `  ${own.peer} takes ${ratio} times the CPU time of ${peer} (95 % interval: ${low} to ${high})\n`;
   });
   return lines.join("");
 }

@@ -21,7 +21,7 @@ const usage = `npm run bench -- [options]
 
   --workloads LIST  names, * patterns or groups (default, all), comma separated; --list shows them
   --peers LIST      ${[...peers.keys()].join(", ")} (default: ${defaultPeers}),
-                    akasa@FOLDER: another checkout, with its packages installed
+                    akasa@FOLDER, akasa-epoll@FOLDER, ...: another checkout, with its packages installed
   --peer 'NAME=COMMAND'  one more broker, by its command line; may be given several times (bench/README.md)
   --repeat N        runs of each, the median counts (default 3)
   --seconds N       measured time of one run (default 3)

@@ -3,12 +3,20 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
-import { namedPeer } from "./peers.ts";
+import { findPeer, namedPeer } from "./peers.ts";
 
 test("a broker is named by its command line", () => {
   const { name, command, config } = namedPeer("nano=nanomq start  --url nmq-tcp://127.0.0.1:{port}");
   assert.deepEqual([name, config], ["nano", ""]);
   assert.deepEqual(command, ["nanomq", "start", "--url", "nmq-tcp://127.0.0.1:{port}"]);
+});
+
+test("a variant of Akasa runs from another checkout with its own configuration", () => {
+  const peer = findPeer("akasa-shards-2@/elsewhere");
+  assert.ok(peer !== undefined);
+  assert.ok(peer.command.includes("/elsewhere/src/cli/main.ts"));
+  assert.match(peer.config, /shards: 2/);
+  assert.equal(findPeer("mosquitto@/elsewhere"), undefined);
 });
 
 test("the configuration of a named broker comes from a file", () => {

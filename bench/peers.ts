@@ -16,7 +16,7 @@ export interface Peer {
   /** What is different where it listens for something else than TCP. */
   readonly carriers?: Readonly<Partial<Record<Carrier, Partial<Pick<Peer, "command" | "config">>>>>;
   readonly version: () => string;
-  /** A way to run another peer, measured only when asked for by name. */
+  /** Measured only when asked for by name: a way to run another peer, or one that few machines have. */
   readonly variant?: boolean;
   /** It uses all cores, and not the first one alone. */
   readonly onAllCores?: boolean;
@@ -29,6 +29,11 @@ function packageVersion(path: string): string {
   const manifest: unknown = JSON.parse(readFileSync(new URL(path, import.meta.url), "utf8"));
   if (typeof manifest !== "object" || manifest === null || !("version" in manifest)) return "unknown";
   return String(manifest.version);
+}
+
+function natsVersion(): string {
+  const text = execFileSync("nats-server", ["--version"], { encoding: "utf8", env: brokerEnvironment });
+  return /v(\d\S+)/.exec(text)?.[1] ?? "unknown";
 }
 
 function mosquittoVersion(): string {
@@ -44,20 +49,22 @@ function mosquittoVersion(): string {
 /** What bin/akasa.js and `npm start` give Node.js. */
 export const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8", "--v8-pool-size=1"] as const;
 
-/** Akasa with one more line in its configuration; `folder` is that of the checkout that runs. */
-function akasa(name: string, line = "", folder = "."): Peer {
+const mainFile = "src/cli/main.ts";
+
+/** Akasa with one more line in its configuration. */
+function akasa(name: string, line = ""): Peer {
   const config = (kind: string, more = ""): string =>
     `listeners: { ${kind}: { addr: '127.0.0.1:{port}'${more} } }\ndata_dir: {data}\n${line}\n`;
   return {
     name,
-    command: ["{node}", ...nodeOptions, join(folder, "src/cli/main.ts"), "start", "--config", "{config}"],
+    command: ["{node}", ...nodeOptions, mainFile, "start", "--config", "{config}"],
     config: config("mqtt"),
     protocols: [4, 5],
     carriers: {
       tls: { config: config("mqtts", ", cert_file: '{certificate}', key_file: '{key}'") },
       ws: { config: config("ws", ", path: /mqtt") },
     },
-    version: () => packageVersion(folder === "." ? "../package.json" : resolve(folder, "package.json")),
+    version: () => packageVersion("../package.json"),
     variant: name !== "akasa",
   };
 }
@@ -69,6 +76,13 @@ max_queued_messages 0
 max_inflight_messages 100
 set_tcp_nodelay true
 log_dest none
+`;
+
+/** MQTT needs JetStream, which stores messages of QoS 1 without a flush. The port for NATS's own clients is any. */
+const natsConfig = `server_name: bench
+listen: "127.0.0.1:-1"
+jetstream { store_dir: "{data}" }
+mqtt { listen: "127.0.0.1:{port}" }
 `;
 
 /** Akasa with so many shards, on all cores: what a message costs that crosses between them. */
@@ -97,6 +111,14 @@ const table: readonly Peer[] = [
     version: mosquittoVersion,
   },
   {
+    name: "nats",
+    command: ["nats-server", "--config", "{config}"],
+    config: natsConfig,
+    protocols: [4],
+    version: natsVersion,
+    variant: true,
+  },
+  {
     name: "aedes",
     command: ["{node}", "bench/peers/aedes.ts", "{port}"],
     config: "",
@@ -119,10 +141,21 @@ export function peerOver(peer: Peer, carrier: Carrier | undefined): Peer | undef
 /** Every broker the benchmark knows, by name. A new one is one more entry. */
 export const peers: ReadonlyMap<string, Peer> = new Map(table.map((peer) => [peer.name, peer]));
 
-/** The peer of this name. `akasa@FOLDER` is another checkout of Akasa, to run in turns with this one. */
+/** The peer of this name. `akasa@FOLDER`, or a variant with `@FOLDER`, is another checkout of Akasa. */
 export function findPeer(name: string): Peer | undefined {
-  const [, folder] = /^akasa@(.+)$/.exec(name) ?? [];
-  return folder === undefined ? peers.get(name) : akasa(name, "", folder);
+  const [, own = name, folder] = /^(akasa[^@]*)@(.+)$/.exec(name) ?? [];
+  const peer = peers.get(own);
+  if (peer === undefined || folder === undefined) return peer;
+  const command = peer.command.map((word) => (word === mainFile ? join(folder, word) : word));
+  return { ...peer, name, command, version: () => packageVersion(resolve(folder, "package.json")), variant: true };
+}
+
+/** Akasa as people start it, for the time of a start: it runs what `npm ci` has built, and finds compiled code. */
+export function asInstalled(peer: Peer): Peer {
+  return {
+    ...peer,
+    command: ["{node}", join(import.meta.dirname, "../bin/akasa.js"), "start", "--config", "{config}"],
+  };
 }
 
 /**

@@ -7,7 +7,7 @@ import { parseArgs } from "node:util";
 import { startBroker } from "./broker-process.ts";
 import { buildGenerator, runGenerator } from "./generator.ts";
 import { median } from "./median.ts";
-import { peers } from "./peers.ts";
+import { asInstalled, peers } from "./peers.ts";
 
 const usage = `node bench/restart.ts [options]
 
@@ -45,8 +45,7 @@ function tell(name: string, seconds: number, remark = ""): void {
 async function measure(sessions: number, repeat: number): Promise<void> {
   const peer = peers.get("akasa");
   if (peer === undefined) throw new Error("akasa is not among the peers");
-  // As people start it, which finds compiled code.
-  const akasa = { ...peer, command: [...command, "start", "--config", "{config}"] };
+  const akasa = asInstalled(peer);
   const folder = mkdtempSync(join(tmpdir(), "akasa-restart-"));
   const [dataFolder, archive] = [join(folder, "data"), join(folder, "export.ndjson")];
   const start = () => startBroker(akasa, { dataFolder, onAllCores: true });

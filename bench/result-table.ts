@@ -17,6 +17,7 @@ function cells(result: Result): string[] {
     shortNumber((median["rss_bytes"] ?? Number.NaN) / 2 ** 20),
     shortNumber(memory),
     shortNumber(median["generator_us"]),
+    result.date.slice(0, 10),
   ];
 }
 
@@ -33,26 +34,35 @@ const titles = [
   "RSS MB",
   "B each",
   "generator us",
+  "date",
 ];
 
 function row(words: readonly string[]): string {
   return `| ${words.join(" | ")} |`;
 }
 
-/** The newest results as Markdown. */
-export function writeTable(results: readonly Result[]): string {
+function tableOf(results: readonly Result[]): string[] {
   const newest = results.toSorted((a, b) => a.date.localeCompare(b.date)).at(-1);
-  const where =
-    newest === undefined
-      ? "Nothing measured yet."
-      : `${newest.cpu}, Linux ${newest.kernel}, Node ${newest.node}, one core.`;
-  const lines = [
-    `Written by \`node bench/plot.ts\` from results.ndjson. ${where}`,
-    "CPU and generator time per message, connection or subscription; ratio of CPU to mosquitto's in the same run.",
+  if (newest === undefined) return [];
+  return [
+    "",
+    `## ${newest.cpu}`,
+    "",
+    `Linux ${newest.kernel}, Node ${newest.node}.`,
     "",
     row(titles),
     row(titles.map((_, index) => (index < 2 ? "---" : "---:"))),
     ...results.map((result) => row(cells(result))),
+  ];
+}
+
+/** The newest results as Markdown, in a table for each processor. */
+export function writeTable(results: readonly Result[]): string {
+  const lines = [
+    "Written by `node bench/plot.ts` from results.ndjson: the newest result of each workload and broker. Compare only",
+    "those of one day, since the speed of a virtual machine changes.",
+    "CPU and generator time per message, connection or subscription; ratio of CPU to mosquitto's in the same run.",
+    ...[...Map.groupBy(results, ({ cpu }) => cpu).values()].flatMap(tableOf),
   ];
   return `${lines.join("\n")}\n`;
 }

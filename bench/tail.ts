@@ -22,6 +22,7 @@ const usage = `node bench/tail.ts [options]
   --rate N          messages per second (default 5000)
   --sessions N      default 100,000
   --seconds N       measured time of each (default 10)
+  --no-pauses       leave out the second broker
   --no-record       do not append to bench/results.ndjson
 
   Exit code 1 where Akasa itself, and not the machine, paused for more than 5 ms. The machine should have nothing else
@@ -40,6 +41,7 @@ interface TailOptions {
   readonly rate: number;
   readonly sessions: number;
   readonly seconds: number;
+  readonly pauses: boolean;
   readonly record: boolean;
 }
 
@@ -51,6 +53,7 @@ function readWords(): TailOptions | null {
       rate: { type: "string", default: "5000" },
       sessions: { type: "string", default: "100000" },
       seconds: { type: "string", default: "10" },
+      pauses: { type: "boolean", default: true },
       record: { type: "boolean", default: true },
       help: { type: "boolean", default: false },
     },
@@ -66,7 +69,7 @@ function readWords(): TailOptions | null {
     number,
     number,
   ];
-  return { peers: found, rate, sessions, seconds, record: values.record };
+  return { peers: found, rate, sessions, seconds, pauses: values.pauses, record: values.record };
 }
 
 /** Puts one workload of the generator on the broker. */
@@ -171,7 +174,7 @@ async function measurePeer(peer: Peer, options: TailOptions): Promise<void> {
   const traced = tracingPauses(peer);
   // On a broker of their own: to look for them takes time itself, and the slowest messages would take several times as
   // long.
-  if (peer.command.includes("{node}")) {
+  if (options.pauses && peer.command.includes("{node}")) {
     await runPhases(traced, options, (phase, _measured, pauses) => {
       tellPauses(phase.name, pauses);
       longest.set(phase, pauses[0]?.worked ?? 0);
@@ -181,6 +184,7 @@ async function measurePeer(peer: Peer, options: TailOptions): Promise<void> {
   if (!options.record) return;
   for (const [phase, measured] of latencies) {
     const what = { workload: phase.name, peer: peer.name, version: peer.version(), unit: "message" };
+    const pause = longest.get(phase);
     appendResult({
       date: new Date().toISOString(),
       ...describeMachine(),
@@ -188,7 +192,7 @@ async function measurePeer(peer: Peer, options: TailOptions): Promise<void> {
       repeat: 1,
       seconds: options.seconds,
       ratio: null,
-      median: { ...measured, own_pause_max_us: (longest.get(phase) ?? 0) * 1000 },
+      median: pause === undefined ? measured : { ...measured, own_pause_max_us: pause * 1000 },
     });
   }
 }
