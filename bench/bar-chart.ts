@@ -14,6 +14,7 @@ const colours: ReadonlyMap<string, string> = new Map([
   ["akasa", "#1f6feb"],
   ["akasa-node", "#79a9ee"],
   ["mosquitto", "#8c959f"],
+  ["nats", "#2da44e"],
   ["aedes", "#d29922"],
 ]);
 

@@ -78,11 +78,11 @@ set_tcp_nodelay true
 log_dest none
 `;
 
-/** MQTT needs JetStream, which stores messages of QoS 1 without a flush. The port for NATS's own clients is any. */
-const natsConfig = `server_name: bench
+/** MQTT needs JetStream, which writes messages of QoS 1 to files. The port for NATS's own clients is any. */
+const natsConfig = (more = ""): string => `server_name: bench
 listen: "127.0.0.1:-1"
 jetstream { store_dir: "{data}" }
-mqtt { listen: "127.0.0.1:{port}" }
+mqtt { listen: "127.0.0.1:{port}"${more} }
 `;
 
 /** Akasa with so many shards, on all cores: what a message costs that crosses between them. */
@@ -113,8 +113,9 @@ const table: readonly Peer[] = [
   {
     name: "nats",
     command: ["nats-server", "--config", "{config}"],
-    config: natsConfig,
+    config: natsConfig(),
     protocols: [4],
+    carriers: { tls: { config: natsConfig(', tls { cert_file: "{certificate}", key_file: "{key}" }') } },
     version: natsVersion,
     variant: true,
   },

@@ -1,7 +1,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { drawBars } from "./bar-chart.ts";
 import { drawLatencies } from "./latency-chart.ts";
-import { renewSummary } from "./readme-table.ts";
+import { renewSummary, summarized } from "./readme-table.ts";
 import { latestResults } from "./results.ts";
 import { writeTable } from "./result-table.ts";
 
@@ -10,7 +10,7 @@ import { writeTable } from "./result-table.ts";
 const results = latestResults();
 const images = new URL("../docs/images/", import.meta.url);
 mkdirSync(images, { recursive: true });
-writeFileSync(new URL("benchmark.svg", images), drawBars(results));
+writeFileSync(new URL("benchmark.svg", images), drawBars(summarized(results)));
 const latencies = drawLatencies(results);
 if (latencies !== null) writeFileSync(new URL("latency.svg", images), latencies);
 writeFileSync(new URL("results.md", import.meta.url), writeTable(results));

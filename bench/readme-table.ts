@@ -3,8 +3,15 @@ import type { Result } from "./results.ts";
 
 const shapes = ["pair", "window", "fan-out"];
 const workloads = [...shapes.flatMap((shape) => [`${shape}-qos0`, `${shape}-qos1`]), "pair-tls"];
-const peers = ["akasa", "akasa-node", "mosquitto", "aedes"];
+const peers = ["akasa", "akasa-node", "mosquitto", "nats", "aedes"];
 const [begin, end] = ["<!-- written by bench/plot.ts -->\n", "<!-- end -->"];
+
+/** The results that the READMEs show. They are measured together, so that they can be compared. */
+export function summarized(results: readonly Result[]): Result[] {
+  return workloads.flatMap((workload) =>
+    peers.flatMap((peer) => results.filter((result) => result.workload === workload && result.peer === peer)),
+  );
+}
 
 /** CPU microseconds per message of a few workloads, in words of no language. */
 function writeSummary(results: readonly Result[]): string {
