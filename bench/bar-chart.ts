@@ -9,13 +9,11 @@ const barHeight = 15;
 const groupGap = 14;
 const headHeight = 64;
 
-/** The brokers in the picture; variants of Akasa beside these stand in the table alone. */
+/** The brokers in the picture; others stand in results.md alone. */
 const colours: ReadonlyMap<string, string> = new Map([
   ["akasa", "#1f6feb"],
-  ["akasa-node", "#79a9ee"],
   ["mosquitto", "#8c959f"],
   ["nats", "#2da44e"],
-  ["aedes", "#d29922"],
 ]);
 
 interface Group {

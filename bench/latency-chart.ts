@@ -87,6 +87,7 @@ export function drawLatencies(results: readonly Result[]): string | null {
     title: `Latency of ${rate} messages per second: what part of them takes no longer`,
     body: [
       ...legend,
+      drawText(panelWidth + margin.left, 48, first.cpu, ' fill-opacity="0.7"'),
       ...panels.flatMap(([name, title], index) =>
         drawPanel(
           title,

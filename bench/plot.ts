@@ -2,19 +2,20 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { drawBars } from "./bar-chart.ts";
 import { drawLatencies } from "./latency-chart.ts";
 import { renewSummary, summarized } from "./readme-table.ts";
-import { latestResults } from "./results.ts";
+import { latestResults, ofNewestProcessor } from "./results.ts";
 import { writeTable } from "./result-table.ts";
 
 // Draws the newest results: docs/images/benchmark.svg and latency.svg, the table bench/results.md, and a few of them in
 // the READMEs.
 const results = latestResults();
+const summary = ofNewestProcessor(summarized(results));
 const images = new URL("../docs/images/", import.meta.url);
 mkdirSync(images, { recursive: true });
-writeFileSync(new URL("benchmark.svg", images), drawBars(summarized(results)));
-const latencies = drawLatencies(results);
+writeFileSync(new URL("benchmark.svg", images), drawBars(summary));
+const latencies = drawLatencies(ofNewestProcessor(results.filter(({ workload }) => workload.startsWith("tail-"))));
 if (latencies !== null) writeFileSync(new URL("latency.svg", images), latencies);
 writeFileSync(new URL("results.md", import.meta.url), writeTable(results));
 for (const name of ["../README.md", "../README-CN.md"]) {
   const readme = new URL(name, import.meta.url);
-  writeFileSync(readme, renewSummary(readFileSync(readme, "utf8"), results));
+  writeFileSync(readme, renewSummary(readFileSync(readme, "utf8"), summary));
 }

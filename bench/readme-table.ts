@@ -2,8 +2,8 @@ import { shortNumber } from "./report.ts";
 import type { Result } from "./results.ts";
 
 const shapes = ["pair", "window", "fan-out"];
-const workloads = [...shapes.flatMap((shape) => [`${shape}-qos0`, `${shape}-qos1`]), "pair-tls"];
-const peers = ["akasa", "akasa-node", "mosquitto", "nats", "aedes"];
+const workloads = shapes.flatMap((shape) => [`${shape}-qos0`, `${shape}-qos1`]);
+const peers = ["akasa", "mosquitto", "nats"];
 const [begin, end] = ["<!-- written by bench/plot.ts -->\n", "<!-- end -->"];
 
 /** The results that the READMEs show. They are measured together, so that they can be compared. */

@@ -22,7 +22,7 @@ export function appendResult(result: Result): void {
   appendFileSync(file, `${JSON.stringify(result)}\n`);
 }
 
-/** The newest result of every workload and peer. */
+/** The newest result of every workload and peer, on each processor. */
 export function latestResults(): Result[] {
   const latest = new Map<string, Result>();
   if (!existsSync(file)) return [];
@@ -30,7 +30,13 @@ export function latestResults(): Result[] {
     if (line === "") continue;
     // The file is written by this module alone.
     const result = JSON.parse(line) as Result;
-    latest.set(`${result.workload} ${result.peer}`, result);
+    latest.set(`${result.workload} ${result.peer} ${result.cpu}`, result);
   }
   return [...latest.values()];
+}
+
+/** Those from the processor on which the newest was measured: figures of two cannot be compared. */
+export function ofNewestProcessor(results: readonly Result[]): Result[] {
+  const newest = results.toSorted((a, b) => a.date.localeCompare(b.date)).at(-1);
+  return results.filter(({ cpu }) => cpu === newest?.cpu);
 }
