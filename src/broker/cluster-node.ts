@@ -462,7 +462,6 @@ export class ClusterNode implements Neighbours {
     // Its shards run: the others may count on this node.
     if (!own.isReady) await run.membership.tell({ isReady: true, unreached: [] });
     run.log.lookAt(state.end);
-    await this.bans.lookAt(state.bansRevision);
     run.meet(state);
     run.relay.onQuestion = async () => serialize(await threads.readCounters());
     this.speaksForAll =
@@ -488,6 +487,7 @@ export class ClusterNode implements Neighbours {
     const isBeginning = [...state.places.keys()].some((place) => threads.stateOf(place) === "begins");
     if (!isBeginning && this.#options.clock.now() - this.#startedAt > spareMilliseconds) this.#spare.prepare();
     this.#compareClocks(run, state);
+    await this.bans.lookAt(state.bansRevision);
     await this.#tellRefusals(state);
     await this.#judgeReach(run, state);
     await this.#trim(run, state, threads);
