@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { freePort } from "../../test/kit/free-ports.ts";
+import { TestAuthority } from "../../test/kit/test-certificates.ts";
 import { silentLogger, systemClock } from "../base/mod.ts";
 import { askPeer, firstStep, type PeerAnswer, sayEmpty } from "./founding.ts";
 
@@ -51,4 +55,19 @@ test("an empty node says so until its member takes the port", async () => {
   assert.deepEqual(await ask(), { kind: "empty", founders });
   await saying[Symbol.asyncDispose]();
   assert.equal((await ask()).kind, "silent");
+});
+
+test("an empty node does not wait for a caller that is in its TLS handshake", { timeout: 10_000 }, async () => {
+  const authority = new TestAuthority();
+  const { certFile, keyFile } = authority.server();
+  const [ca = "", cert = "", key = ""] = [authority.caFile, certFile, keyFile].map((file) =>
+    readFileSync(file, "utf8"),
+  );
+  const place = { host: "127.0.0.1", port: await freePort(), tls: { ca, cert, key } };
+  const saying = await sayEmpty({ ...place, founders, logger: silentLogger, onCalled: () => {} });
+  const caller = connect(place).resume();
+  await once(caller, "connect");
+  // Callers are taken in their order.
+  assert.equal((await askPeer(`https://127.0.0.1:${place.port}`, { ...place, clock: systemClock })).kind, "empty");
+  await Promise.all([saying[Symbol.asyncDispose](), once(caller, "close")]);
 });

@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { createServer as createHttpServer, get as httpGet, type RequestListener } from "node:http";
 import { createServer as createHttpsServer, get as httpsGet } from "node:https";
+import type { Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { cannotListen, type Clock, type Logger } from "../base/mod.ts";
 import { type EtcdMember, hasRun, majorityOf, peerUrlOf } from "./etcd-members.ts";
@@ -103,9 +104,15 @@ export async function sayEmpty({
     tls === null
       ? createHttpServer(answer)
       : createHttpsServer({ ...tls, requestCert: true, rejectUnauthorized: true }, answer);
+  // The server itself does not know those that are in their TLS handshake, and a member of etcd would keep its one open.
+  const sockets = new Set<Socket>();
+  server.on("connection", (socket: Socket) => {
+    sockets.add(socket);
+    socket.on("close", () => sockets.delete(socket));
+  });
   let isTold = false;
   server.on("tlsClientError", ({ message: reason }: Error) => {
-    if (!isTold) logger.warn("no connection with another node", { reason });
+    if (!isTold && server.listening) logger.warn("no connection with another node", { reason });
     isTold = true;
   });
   await once(server.listen({ host, port }), "listening").catch((error: NodeJS.ErrnoException) => {
@@ -114,7 +121,7 @@ export async function sayEmpty({
   return {
     async [Symbol.asyncDispose](): Promise<void> {
       const closed = once(server.close(), "close");
-      server.closeAllConnections();
+      for (const socket of sockets) socket.destroy();
       await closed;
     },
   };
