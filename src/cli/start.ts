@@ -145,6 +145,9 @@ async function startAll(
   loaded: LoadedConfig,
   { logger, hasListeners, reloadOf, onLeft }: StartDependencies,
 ): Promise<Started> {
+  const { cluster, listeners, otlp_url: metricsUrl, otlp_traces_url: tracesUrl } = loaded.config;
+  // Loading holds up the thread that renews a node's lease: on a slow machine for longer than that lasts.
+  if (cluster !== null && (listeners.http ?? metricsUrl ?? tracesUrl) !== null) await import("../http/mod.ts");
   const broker = await startBroker(loaded, { logger, onLeft });
   let admin: Admin | null = null;
   const reload = reloadOf(broker, async () => admin?.reload());
