@@ -54,14 +54,26 @@ export class Announcements {
 
   /** Asks all other shards for an echo. */
   ask(): void {
-    const { links, clock, after, tellGroups } = this.#dependencies;
+    const request = this.#request();
+    this.#dependencies.after(echoMilliseconds, () => this.#end(request));
+  }
+
+  /** The same; resolves when each of them has answered or is gone, however long that takes. */
+  askPatiently(): Promise<void> {
+    const request = this.#request();
+    this.#endIfComplete(request);
+    return request.promise;
+  }
+
+  #request(): EchoRequest {
+    const { links, clock, tellGroups } = this.#dependencies;
     tellGroups();
     this.#changed = false;
     const { promise, resolve } = Promise.withResolvers<void>();
     const request = { moment: clock.tick(), waiting: new Set(links.keys()), promise, resolve };
     this.#open.push(request);
     for (const link of links.values()) link.begin(Record.ask).number(request.moment);
-    after(echoMilliseconds, () => this.#end(request));
+    return request;
   }
 
   /** A shard has answered the request of `moment`. */

@@ -205,6 +205,8 @@ export class BatchMesh implements Mesh {
   }
 
   async met(): Promise<void> {
+    // What a slow one records late would give this place a session of which its shard has not read.
+    if (this.forwarding !== null) return this.#announcements.askPatiently();
     this.#announcements.ask();
     await this.#announcements.told();
   }

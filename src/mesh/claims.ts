@@ -74,7 +74,7 @@ export class Claims {
   /** Continues the claims that wait until a crashed shard is replaced. */
   #postponed = new Set<() => void>();
   /** Sessions that stay here because the shards that had claimed them have crashed. */
-  readonly #takenBack: Session[] = [];
+  readonly #takenBack: { readonly session: Session; readonly moment: number }[] = [];
   #finding = false;
   /** Moves that could not be confirmed to their old shards, because these are not known here. */
   #untold: (ClaimName & { readonly owner: number })[] = [];
@@ -239,8 +239,10 @@ export class Claims {
     const source = storeSource(forwarding.shardIndexOf(shard));
     for (const own of this.#claims.values()) {
       if (own.arrival === null) continue;
-      if (own.arrival.waiting.has(source)) own.arrival.waiting.add(shard);
-      this.#tellMoving(link, own, own.arrival.stored);
+      const isAwaited = own.arrival.waiting.has(source);
+      if (isAwaited) own.arrival.waiting.add(shard);
+      // A second mark would take the place of the first one, from which on the messages have come here.
+      this.#tellMoving(link, own, isAwaited ? own.arrival.stored : 0);
     }
     for (const { waiting } of this.#departures.values()) if (waiting.has(source)) waiting.add(shard);
   }
@@ -504,15 +506,19 @@ export class Claims {
     const session = sessions.adopt(departure.finish(loop.now()));
     if (session.durable === null) return;
     forwarding?.arrived(session.durable.session, departure.moment);
-    this.#takenBack.push(session);
+    this.#takenBack.push({ session, moment: departure.moment });
   }
 
   /** Looks for what crashed shards have recorded in the queues of sessions that were on their way to them. */
   async #findRecorded(): Promise<void> {
-    const { sessions } = this.#dependencies;
+    const { sessions, forwarding } = this.#dependencies;
     this.#finding = true;
     // If a shard crashes meanwhile, sessions that come back from it have to wait for its successor.
-    for (const session of this.#takenBack.splice(0)) await sessions.findRecorded(session);
+    for (const { session, moment } of this.#takenBack.splice(0)) {
+      // Once more: the crashed one's own mark may have been made safe after the session was taken back.
+      if (session.durable !== null) forwarding?.arrived(session.durable.session, moment);
+      await sessions.findRecorded(session);
+    }
     this.#finding = false;
     this.goOn();
   }

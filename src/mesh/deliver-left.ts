@@ -9,7 +9,7 @@ export interface LeftDependencies {
   readonly router: Router;
   readonly dispatcher: Dispatcher;
   readonly log: EventLog;
-  readonly restorer: Pick<SessionRestorer, "isFor" | "takeFor">;
+  readonly restorer: Pick<SessionRestorer, "findMoves" | "isFor" | "takeFor">;
   /** False where there is one shard, which has all members of all groups. */
   readonly hasOthers: boolean;
 }
@@ -27,6 +27,7 @@ export function deliverLeft(
   const isLater = ({ what }: ForwardedMessage): boolean => what === ForwardedKind.handOn && hasOthers;
   // In the order in which it was made safe, whatever place it was for.
   const now = left.filter((forwarded) => !isLater(forwarded)).toSorted((one, other) => one.number - other.number);
+  restorer.findMoves();
   for (const shardIndex of ["old", "new"] as const) {
     restorer.takeFor(shardIndex);
     for (const forwarded of now) deliver(forwarded, shardIndex, dependencies);

@@ -66,6 +66,8 @@ export class SessionRestorer implements StoreVisitor {
   readonly #sessions = new Map<number, RestoredSession>();
   /** By session; those of one moment behind those of an earlier one. */
   readonly #marks = new Map<number, SessionMark[]>();
+  /** The same without those of moves that were over: see {@link findMoves}. */
+  readonly #moves = new Map<number, SessionMark[]>();
   /** What waited for sessions in the store. */
   readonly #queues = new Map<number, StoredQueue>();
 
@@ -117,11 +119,28 @@ export class SessionRestorer implements StoreVisitor {
   }
 
   /**
+   * Finds out which sessions were moving; to be called when everything is read. Marks alone do not tell: a third shard
+   * can write its one after the move is over and the others are deleted. A move was under way if the new shard's own
+   * mark is there, or if that was still to be made safe: then the new shard has not taken the others' marks either.
+   */
+  findMoves(): void {
+    const untaken = new Set(this.left.flatMap(({ isMark, number }) => (isMark ? [number] : [])));
+    for (const [session, marks] of this.#marks) {
+      const shardIndex = this.#sessions.get(session)?.shardIndex;
+      // A mark has the number with which it set out for the new shard.
+      const isUntaken = (mark: SessionMark): boolean => mark.oldShardIndex === shardIndex && untaken.has(mark.number);
+      const moments = marks.filter((mark) => mark.arrivesBehind > 0 || isUntaken(mark)).map(({ moment }) => moment);
+      const counted = marks.filter(({ moment }) => moments.includes(moment));
+      if (counted.length > 0) this.#moves.set(session, counted);
+    }
+  }
+
+  /**
    * What a session that was moving is to have of what was on its way when the process ended comes in two parts: first
    * what was for its old shard, which stands in front of all that its new shard has recorded, then the rest.
    */
   takeFor(shardIndex: OldOrNewShard): void {
-    for (const [session, marks] of this.#marks) {
+    for (const [session, marks] of this.#moves) {
       const durable = this.#sessions.get(session)?.session.durable;
       const moment = marks.at(-1)?.moment;
       const arrival = marks.find((mark) => mark.moment === moment && mark.arrivesBehind > 0);
@@ -140,7 +159,7 @@ export class SessionRestorer implements StoreVisitor {
   readonly isFor = (subscriber: Subscriber, { shardIndex, from, number }: ForwardedMessage): OldOrNewShard | null => {
     if (!(subscriber instanceof Session) || subscriber.durable === null) return null;
     const { session } = subscriber.durable;
-    const marks = this.#marks.get(session);
+    const marks = this.#moves.get(session);
     if (marks === undefined) return this.#sessions.get(session)?.shardIndex === shardIndex ? "old" : null;
     const last = marks.at(-1) as SessionMark;
     // It did not move after all: what was sent since was for its old shard alone.

@@ -42,6 +42,16 @@ class Scene implements AsyncDisposable {
     while (cluster.network.waiting > 0) await cluster.pass();
   }
 
+  /** The old place records that it has handed the session over; the new one hears nothing of it any more. */
+  async letGo(): Promise<void> {
+    const { network, shards: all } = this.cluster;
+    const second = network.carrier(1);
+    const { onBatch } = second;
+    second.onBatch = (from, batch) => void (from !== 0 && onBatch(from, batch));
+    network.setBusy(1, false);
+    while (all[0]?.router.subscriptionCount !== 0) await this.cluster.pass();
+  }
+
   /** Resolves when the shards that are there have done what they can. */
   async settle(): Promise<void> {
     const { cluster } = this;
@@ -94,10 +104,7 @@ test("a retained message comes once to a session of a shard of which the publish
   await using scene = await Scene.start(folder.path);
   await scene.crash(0);
   scene.cluster.network.setBusy(2, true);
-  const coming = scene.cluster.replace();
-  // Nobody waits for a shard that hangs longer than that.
-  scene.cluster.clock.advance(1000);
-  const successor = await coming;
+  const successor = await scene.cluster.replace({ meets: false });
   await scene.publish("after", { retain: true });
   await scene.settle();
   scene.cluster.network.setBusy(2, false);
@@ -148,6 +155,23 @@ test("what a program publishes, and wills, wait for a shard that had crashed bef
   ]);
 });
 
+for (const [whence, from, move] of [
+  ["to its place, by a shard that publishes nothing", 1, { old: 1, new: 0 }],
+  ["from its place, by the publisher's shard", 2, { old: 0, new: 1 }],
+] as const) {
+  test(`a session loses nothing over a late mark of an earlier move ${whence}`, async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path);
+    const { cluster } = scene;
+    const session = cluster.shards[0]?.sessions.get("c")?.durable?.session ?? 0;
+    cluster.journals[from]?.log.mark(session, 1, { ...move, arrivesBehind: 0 });
+    await cluster.settled();
+    await scene.crash(0);
+    await scene.publish("after");
+    assert.deepEqual(await comeBack(scene, await cluster.replace()), ["connack present", "after qos1"]);
+  });
+}
+
 describe("a session whose move to another shard was cut short", () => {
   it("gets what is published after its old place has crashed", async () => {
     using folder = testFolder();
@@ -194,12 +218,33 @@ describe("a session whose move to another shard was cut short", () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     await scene.beginMove();
-    // It says nothing any more, and goes on with what it was doing in the store.
-    scene.cluster.network.cut(0);
-    await scene.settle();
+    await scene.letGo();
     await scene.crash(0);
     await scene.publish("after");
     const successor = await scene.cluster.replace();
+    assert.deepEqual(await comeBack(scene, successor), ["connack present", "after qos1"]);
+  });
+
+  it("is still there where the new place hears late that the old one has crashed", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path);
+    const { cluster } = scene;
+    await scene.beginMove();
+    await scene.letGo();
+    const second = cluster.network.carrier(1);
+    const { onGone, onJoined } = second;
+    [second.onGone, second.onJoined] = [() => {}, () => {}];
+    await scene.crash(0);
+    cluster.network.setBusy(1, true);
+    const coming = cluster.replace();
+    cluster.clock.advance(2000);
+    // Enough for a shard that does not wait to read the store.
+    for (let passes = 0; passes < 2000; passes++) await cluster.pass();
+    onGone(0);
+    onJoined(shards);
+    cluster.network.setBusy(1, false);
+    const successor = await coming;
+    await scene.publish("after");
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "after qos1"]);
   });
 
@@ -292,9 +337,7 @@ test("a session moves from a shard of which a third one hears only later", async
   const third = cluster.network.carrier(2);
   const { onJoined } = third;
   third.onJoined = () => {};
-  const coming = cluster.replace();
-  cluster.clock.advance(1000);
-  const successor = await coming;
+  const successor = await cluster.replace({ meets: false });
   await scene.settle();
   const client = cluster.stream(1);
   client.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
@@ -349,7 +392,7 @@ test("a session is found at a shard that is asked for it before it has read the 
   await scene.crash(0);
   onGone(0);
   const mayRead = Promise.withResolvers<void>();
-  const coming = cluster.replace(mayRead.promise);
+  const coming = cluster.replace({ mayRead: mayRead.promise });
   await pass();
   // The second shard answers only when the successor is ready.
   cluster.network.carrier(1).hold(2);

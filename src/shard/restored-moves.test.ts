@@ -60,6 +60,15 @@ describe("a session that was moving when the process ended", () => {
       },
       ["1"],
     ],
+    [
+      "gets what a third shard sent to its new place before the mark of that was safe",
+      (log: EventLog): void => {
+        log.shardIndex = 2;
+        log.mark(session, 1, { old: 1, new: 0, arrivesBehind: 0 });
+        forwarded(log, 0, "1");
+      },
+      ["1"],
+    ],
   ] as const) {
     it(name, async () => {
       using folder = testFolder();

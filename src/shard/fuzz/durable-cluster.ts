@@ -84,15 +84,16 @@ export class DurableCluster extends MemoryCluster {
   /**
    * Another shard takes the place of a crashed one; answers its number, which decides about the place.
    * @param mayRead it reads the store when this resolves
+   * @param meets false: it waits for no other shard, as one whose node has no connection with them yet
    */
-  async replace(mayRead: Promise<void> = Promise.resolve()): Promise<number> {
+  async replace({ mayRead = Promise.resolve(), meets = true } = {}): Promise<number> {
     const number = this.shards.length;
     const journal = journalOf(this.server, number % this.#shardCount, this.clock);
     this.journals.push(journal);
     this.add();
     let isOver = false;
     const shard = this.shards[number] as Shard;
-    const met = shard.mesh?.met() ?? Promise.resolve();
+    const met = meets ? shard.mesh?.met() : null;
     const restored = Promise.all([met, mayRead]).then(() => restoreShard(shard, journal, silentLogger));
     void restored.finally(() => (isOver = true));
     while (!isOver) await this.pass();
