@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { after, before, describe, it, test, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { IClientOptions } from "mqtt";
+import { readPemFile, systemClock } from "../../src/base/mod.ts";
+import { EtcdClient, readWhole } from "../../src/cluster/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
 import { LevelStore } from "../../src/store/mod.ts";
 import { needEtcd } from "../kit/etcd.ts";
@@ -33,6 +35,8 @@ delete process.env["AKASA_DURABILITY"];
 class Machines {
   readonly names: readonly string[];
   readonly nodes = new Map<number, RealClient>();
+  /** Also those that have ended. */
+  readonly #launched: (readonly [machine: number, node: RealClient])[] = [];
   readonly #folder = temporaryFolder("own-etcd");
   /** For clients, and behind those for the HTTP API. */
   readonly #ports: readonly number[];
@@ -74,7 +78,7 @@ class Machines {
         nodes: this.names.slice(0, 4),
         node: this.names[machine],
         stores: 3,
-        lease_seconds: 5,
+        lease_seconds: 10,
         tls: this.#tls,
         ...changes,
       },
@@ -87,6 +91,7 @@ class Machines {
   launch(machine: number, file: string = this.config(machine)): RealClient {
     const node = run(process.execPath, [main, "start", "--config", file], { within });
     this.nodes.set(machine, node);
+    this.#launched.push([machine, node]);
     return node;
   }
 
@@ -100,6 +105,23 @@ class Machines {
 
   async kill(...machines: readonly number[]): Promise<void> {
     await Promise.all(machines.map((machine) => this.node(machine).stop("SIGKILL")));
+  }
+
+  /** Ends all nodes, and answers what they have said. */
+  async end(): Promise<string> {
+    await this.kill(...this.nodes.keys());
+    const told = this.#launched.map(async ([machine, { finished }]) => {
+      return `--- node ${machine}\n${await finished.then(({ output, errors }) => output + errors, String)}`;
+    });
+    return (await Promise.all(told)).join("");
+  }
+
+  /** True if the member of etcd of a machine takes calls, which it does once it is part of a majority. */
+  async hasMember(machine: number): Promise<boolean> {
+    const [ca = "", cert = "", key = ""] = Object.values(this.#tls).map((file) => readPemFile(file));
+    const port = Number(this.names[machine]?.split(":")[1]) + 1;
+    const client = new EtcdClient({ urls: [`https://127.0.0.1:${port}`], clock: systemClock, tls: { ca, cert, key } });
+    return (await readWhole(client).finally(() => client.close())) !== null;
   }
 
   /** `akasa cluster`, asked of the node that only serves clients. */
@@ -149,6 +171,8 @@ async function fetchMessage(machines: Machines, machine: number): Promise<string
 describe("nodes that run their etcd themselves", () => {
   let made: Machines | null = null;
   let reason = "";
+  /** True from the beginning of a step until it has passed: each one stands on those before. */
+  let isAmiss = false;
 
   before(async () => {
     try {
@@ -158,12 +182,17 @@ describe("nodes that run their etcd themselves", () => {
       reason = error.message;
     }
   });
-  after(() => made?.kill(...made.nodes.keys()));
+  after(async () => {
+    const said = await made?.end();
+    if (isAmiss) assert.fail(said);
+  });
 
   const step = (name: string, body: (machines: Machines) => Promise<void>): void =>
     void it(name, { timeout: 120_000 }, async (context: TestContext) => {
-      if (made === null) context.skip(reason);
-      else await body(made);
+      if (made === null || isAmiss) return context.skip(isAmiss ? "an earlier step has failed" : reason);
+      isAmiss = true;
+      await body(made);
+      isAmiss = context.signal.aborted;
     });
 
   step("need nothing but their start to be one broker", async (machines) => {
@@ -186,6 +215,8 @@ describe("nodes that run their etcd themselves", () => {
     process.kill(pid, "SIGKILL");
     await node.line(/member of etcd has ended, and is started again reason=SIGKILL/);
     await node.line(new RegExp(`runs a member of etcd .* pid=(?!${pid}$)`));
+    // The next step takes another member away: until this one is back there would be no majority.
+    await eventually(async () => assert.ok(await machines.hasMember(1)));
     await leaveMessage(machines, 1, "second");
     assert.equal(await fetchMessage(machines, 3), "second");
   });

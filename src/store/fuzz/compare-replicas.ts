@@ -1,3 +1,4 @@
+import { numberBytes } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { Entries } from "./simulated-disk.ts";
 
@@ -29,4 +30,15 @@ function commonPart(key: string, value: Buffer | undefined): string {
 /** How many sessions a replica has. */
 export function sessionsIn(entries: Entries): number {
   return [...entries.keys()].filter((key) => key.charCodeAt(0) === KeySpace.session).length;
+}
+
+/**
+ * Sessions that count as moving in a replica: the mark of their new shard is there. If none does move, the shard that
+ * reads them after the next crash takes the wrong messages for theirs.
+ */
+export function movesIn(entries: Entries): string[] {
+  return [...entries].flatMap(([key, value]) => {
+    const isMove = key.charCodeAt(0) === KeySpace.mark && value.readUIntBE(numberBytes + 4, numberBytes) > 0;
+    return isMove ? [`session ${Buffer.from(key, "latin1").readUIntBE(1, numberBytes)} counts as moving`] : [];
+  });
 }

@@ -1,6 +1,6 @@
 import type { TopicName } from "../../../src/protocol/mod.ts";
 import type { PersistentClient } from "../crash/crash-clients.ts";
-import { differencesOf, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
+import { differencesOf, movesIn, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
@@ -219,6 +219,7 @@ class History {
     const wrong = [
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
       ...differencesOf(replicas),
+      ...movesIn(replicas[0] ?? new Map()),
     ];
     const shards = this.#shards();
     for (const [{ clientId }, wires] of this.#wires) {

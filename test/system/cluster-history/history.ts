@@ -4,11 +4,14 @@ import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
 import type { Fault, World } from "./faults.ts";
 import { Judge } from "./judge.ts";
-import { differencesOf } from "./replicas.ts";
+import { faultsOnDisks } from "./replicas.ts";
 
 /** Different messages that every subscriber gets while something is wrong, before a client moves: and so often. */
 const messagesPerMove = 30;
 const movesPerFault = 3;
+
+/** Milliseconds between two moves while nodes come back. */
+const restlessMilliseconds = 50;
 
 /** The topic of which the last message is retained. */
 const retainedTopic = "history/c";
@@ -36,6 +39,8 @@ export class History {
   readonly #awayStore = new Store({ clean: false });
   /** Rounds, each of which has a will. */
   #rounds = 0;
+  /** How often a client was made to move. */
+  #turns = 0;
 
   private constructor(world: World) {
     this.#world = world;
@@ -92,7 +97,9 @@ export class History {
       await this.#visit({ clientId: "twin" }, others);
     }
     await putRight();
-    await Promise.all(machines.numbers.map((each) => machines.listens(each)));
+    // Also while places go back to their nodes: a shard that ends for that may be amid a move.
+    const restless = setInterval(() => this.#moveOne(), restlessMilliseconds);
+    await Promise.all(machines.numbers.map((each) => machines.listens(each))).finally(() => clearInterval(restless));
     if (mourned.state !== "closed") mourned.cut();
     this.#rounds++;
     await this.#changes.until(
@@ -115,16 +122,20 @@ export class History {
 
   /** Messages arrive although something is wrong, and clients move meanwhile. */
   async #goOn(): Promise<void> {
-    const { random } = this.#world;
-    const moving = [...this.#receivers, ...this.#publishers].map(({ client }) => client).concat(this.#members);
     for (let move = 0; move < movesPerFault; move++) {
       const goals = this.#receivers.map(({ judge }) => judge.count + messagesPerMove);
       await this.#changes.until(
         () => this.#receivers.every(({ judge }, index) => judge.count >= (goals[index] as number)),
         () => `subscribers get messages (${this.#receivers.map(({ judge }) => judge.count)} of ${goals})`,
       );
-      moving[random.below(moving.length)]?.stream.destroy();
+      this.#moveOne();
     }
+  }
+
+  /** One of the clients goes on at its next node. */
+  #moveOne(): void {
+    const moving = [...this.#receivers, ...this.#publishers].map(({ client }) => client).concat(this.#members);
+    moving[this.#turns++ % moving.length]?.stream.destroy();
   }
 
   /** Everything that was acknowledged has come. */
@@ -142,7 +153,8 @@ export class History {
       ...judges.flatMap((judge) => judge.missing(all)),
       ...this.#pool.missing(published),
     ];
-    const arrival = (): string => `everything arrives (${missing().join("; ")})`;
+    const faults = (): string[] => [...judges, this.#pool].flatMap((judge) => judge.faults);
+    const arrival = (): string => `everything arrives (${[...missing(), ...faults().slice(0, 5)].join("; ")})`;
     const fetch = async (): Promise<true | null> => {
       const options = { clientId: "away", incomingStore: this.#awayStore };
       const away = await this.#visit(options, machines.numbers, this.#away);
@@ -153,8 +165,7 @@ export class History {
       return true;
     };
     await this.#changes.attempts(fetch, arrival);
-    const faults = [...judges, this.#pool].flatMap((judge) => judge.faults);
-    if (faults.length > 0) throw new Error(faults.join("\n"));
+    if (faults().length > 0) throw new Error(faults().join("\n"));
   }
 
   /** Several clients with one name come at once, each to another node: one of them stays, and gets its messages. */
@@ -215,7 +226,7 @@ export class History {
     );
     let differences: readonly string[] = [];
     const compare = async (): Promise<true | null> => {
-      differences = await differencesOf(machines, machines.folderOf(0));
+      differences = await faultsOnDisks(machines, machines.folderOf(0));
       return differences.length === 0 ? true : null;
     };
     await this.#changes.attempts(compare, () => `the disks of all nodes have the same (${differences.join("; ")})`);

@@ -58,7 +58,10 @@ export class Judge {
       const missing = Array.from({ length: Math.max(0, count - next) }, (_, index) => next + index).filter(
         (number) => !this.#has(topic, number),
       );
-      return missing.length === 0 ? [] : [`${this.#name}: ${topic} ${missing.slice(0, 10).join(" ")} is missing`];
+      const more = missing.length > 10 ? ` and ${missing.length - 10} more, up to ${missing.at(-1)},` : "";
+      return missing.length === 0
+        ? []
+        : [`${this.#name}: ${topic} ${missing.slice(0, 10).join(" ")}${more} is missing`];
     });
   }
 
