@@ -30,6 +30,14 @@ export interface DurableClusterOptions {
   readonly secondsLater?: number;
 }
 
+/** How a shard begins that takes the place of another. */
+export interface SuccessorOptions {
+  /** It reads the store when this resolves. Default: at once. */
+  readonly mayRead?: Promise<void>;
+  /** False: it waits for no other shard, as one whose node has no connection with them yet. */
+  readonly meets?: boolean;
+}
+
 /** A broker of several shards on one data folder, without sockets and threads. */
 export class DurableCluster extends MemoryCluster {
   readonly journals: SharedJournal[];
@@ -81,12 +89,8 @@ export class DurableCluster extends MemoryCluster {
     return this.#crashed.has(this.shards[shard] as Shard);
   }
 
-  /**
-   * Another shard takes the place of a crashed one; answers its number, which decides about the place.
-   * @param mayRead it reads the store when this resolves
-   * @param meets false: it waits for no other shard, as one whose node has no connection with them yet
-   */
-  async replace({ mayRead = Promise.resolve(), meets = true } = {}): Promise<number> {
+  /** Another shard takes the place of a crashed one; answers its number, which decides about the place. */
+  async replace({ mayRead = Promise.resolve(), meets = true }: SuccessorOptions = {}): Promise<number> {
     const number = this.shards.length;
     const journal = journalOf(this.server, number % this.#shardCount, this.clock);
     this.journals.push(journal);
