@@ -252,9 +252,12 @@ export class ClusterNode implements Neighbours {
     });
   }
 
-  left(shard: number): void {
+  async left(shard: number): Promise<void> {
+    const run = this.#run;
     this.#threads.delete(shard);
-    this.#run?.relay.remove(shard);
+    // What it has recorded must not come into the log behind what others record about its end.
+    await run?.data.forget(shard % this.places);
+    run?.relay.remove(shard);
   }
 
   get cluster(): ClusterReading {
@@ -389,6 +392,8 @@ export class ClusterNode implements Neighbours {
           if (owner !== run.membership.run || run.first.includes(shardIndex)) continue;
           if (canReturn(run, state, shardIndex)) await run.membership.assign([shardIndex], shardIndex, state);
         }
+        // Its shard waits for an answer of each other one.
+        await this.#judgeReach(run, state);
       } catch (error) {
         logger.debug("the cluster could not be looked at", { error: String(error) });
       }
@@ -574,13 +579,10 @@ export class ClusterNode implements Neighbours {
 
   async #giveBack(shardIndex: number, threads: ShardThreads): Promise<void> {
     const { membership, data } = this.#current;
-    assert(data.kind === "storing", "only nodes that store have the places of others");
-    const { store, writer } = data;
     await threads.release(shardIndex);
     // While no majority answers, a shard ends before what it has recorded is safe. That must not come behind what its
     // successor has read: it would write over what that one records.
-    store.forget(shardIndex);
-    await writer.appended();
+    await data.forget(shardIndex);
     const state: ClusterState = await membership.read();
     // Meanwhile the others may have taken this node for dead, and one of them runs the place.
     if (state.places.get(shardIndex)?.run !== membership.run) return;

@@ -22,6 +22,8 @@ interface CommonData {
   readonly diskFails: boolean;
   /** These nodes run. */
   meet(state: ClusterState): void;
+  /** The shard at a place has ended: resolves when nothing more of what it has recorded can come into the log. */
+  forget(shardIndex: number): Promise<void>;
   /** Ends it, whatever is under way. */
   cut(): Promise<void>;
 }
@@ -94,6 +96,10 @@ export async function storingData(
       return writer.storeFails;
     },
     meet: ({ nodes }) => service.keep(Array.from(nodes, ([index, { run }]) => ({ index, run }))),
+    forget: (shardIndex) => {
+      store.forget(shardIndex);
+      return writer.appended();
+    },
     cut: () => {
       service.keep([]);
       return writer.close();
@@ -127,5 +133,5 @@ export function servingData({ index, clock, logger }: Joining, parts: RunParts):
     );
   };
   const cut = (): Promise<void> => Promise.resolve(store.cut());
-  return { kind: "serving", store, hasRoomForOthers: false, diskFails: false, meet, cut };
+  return { kind: "serving", store, hasRoomForOthers: false, diskFails: false, meet, forget: () => store.forget(), cut };
 }

@@ -9,7 +9,7 @@ import { createConfig } from "../config/mod.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { openThread, type ThreadChannel } from "./shard-thread-handle.ts";
 import type { FromThread, ToThread } from "./shard-thread-message.ts";
-import { ShardThreads } from "./shard-threads.ts";
+import { type Neighbours, ShardThreads } from "./shard-threads.ts";
 import { sharedPorts } from "./thread-listeners.ts";
 
 const config = createConfig({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, durability: "memory" });
@@ -214,6 +214,49 @@ test("a place that goes to another machine and comes back has one shard, though 
   await returned;
   clock.advance(1000);
   assert.deepEqual([opened, threads.shards], [3, [2]]);
+  await threads.stop();
+});
+
+/** A thread whose shard cannot start, and that something keeps alive. */
+class FailingThread extends RestoringThread {
+  override postMessage(message: unknown): void {
+    const failed: FromThread = { kind: "failed", code: null, message: "no" };
+    if ((message as ToThread).kind === "prepare") queueMicrotask(() => this.emit("message", failed));
+    super.postMessage(message);
+  }
+}
+
+test("a thread whose shard could not start is ended before the next one comes", async () => {
+  const clock = new ManualClock();
+  const open: typeof openThread = ({ shard }) => (shard === 1 ? new FailingThread() : new ObedientThread());
+  const threads = await ShardThreads.start({ ...dependencies, clock, config, count: 1, open });
+  const replaced = threads.changed();
+  await threads.crash(0);
+  await new Promise(setImmediate);
+  clock.advance(1000);
+  await replaced;
+  assert.deepEqual(threads.shards, [2]);
+  await threads.stop();
+});
+
+/** Other machines, which hear of a shard's end when `told` resolves. */
+function slowNeighbours(told: Promise<void>): Neighbours {
+  let round = 0;
+  const parts = { store: null, first: [0], bans: { text: "" }, joined() {}, leave: () => Promise.resolve() };
+  return { ...parts, nextShard: () => Promise.resolve(round++), left: () => told } as unknown as Neighbours;
+}
+
+test("a shard that has crashed is not replaced before the other machines have heard of its end", async () => {
+  const told = Promise.withResolvers<void>();
+  const open = (): ThreadChannel => new ObedientThread();
+  const neighbours = slowNeighbours(told.promise);
+  const threads = await ShardThreads.start({ ...dependencies, config, count: 1, open, neighbours });
+  const replaced = threads.changed();
+  await threads.crash(0);
+  await new Promise(setImmediate);
+  assert.deepEqual(threads.shards, []);
+  told.resolve();
+  await replaced;
   await threads.stop();
 });
 

@@ -30,8 +30,8 @@ export interface Neighbours {
   nextShard(shardIndex: number): Promise<number>;
   /** A shard has come here, and is to be connected with those elsewhere. */
   joined(shard: number, thread: ShardThread): void;
-  /** It is gone. */
-  left(shard: number): void;
+  /** It is gone; resolves when the others were told. */
+  left(shard: number): Promise<void>;
   /** True for one process of all: it tells the numbers of the whole broker. */
   readonly speaksForAll: boolean;
   /** All machines, as this one sees them. */
@@ -379,11 +379,11 @@ export class ShardThreads {
     void gone.then(() => this.#crashed(shard, place));
   }
 
-  #gone(shard: number, shardIndex: number): void {
+  async #gone(shard: number, shardIndex: number): Promise<void> {
     this.#threads.delete(shard);
     this.#store?.detach(shardIndex);
     for (const thread of this.#threads.values()) thread.send({ kind: "leave", shard });
-    this.#options.neighbours?.left(shard);
+    await this.#options.neighbours?.left(shard);
   }
 
   #crashed(shard: number, place: Place): void {
@@ -412,15 +412,20 @@ export class ShardThreads {
   }
 
   async #replace(place: Place): Promise<void> {
+    let made: Prepared | null = null;
     try {
-      const made = await this.#make(place);
+      made = await this.#make(place);
       await this.#prepare(made.thread);
       await this.#begin(made);
       this.#changed.resolve();
       this.#changed = Promise.withResolvers();
     } catch (error) {
-      if (this.#isWanted(place))
-        this.#again("no shard could take the place of one that crashed", { error: String(error) }, place);
+      if (!this.#isWanted(place)) return;
+      // It has to be gone before the next one comes: its end would take the store from that, and all would wait for it.
+      await made?.thread.worker.terminate();
+      await made?.gone;
+      if (!this.#isWanted(place)) return;
+      this.#again("no shard could take the place of one that crashed", { error: String(error) }, place);
     }
   }
 }

@@ -59,7 +59,7 @@ const againMilliseconds = 60_000;
 const troublesMax = 100;
 
 /** Warnings of etcd that tell of a machine which was refused. Others come whenever a node is away or a disk is slow. */
-const refusal = /^rejected connection|cluster ID mismatch/;
+const refusal = /^rejected connection|cluster ID mismatch|x509: /;
 
 /** Of a member that ends because the others have taken it out, etcd only warns. */
 const removal = /permanently removed/;
@@ -136,7 +136,7 @@ export class EtcdProcess {
     // Behind the cause come warnings of what is closed, or the stack.
     const isGrave = ["error", "fatal", "panic"].includes(level) || line.startsWith("panic:") || removal.test(said);
     if (isGrave || (level === "other" && this.#lastWords === "")) this.#lastWords = said;
-    const isTrouble = level === "error" || refusal.test(msg);
+    const isTrouble = level === "error" || refusal.test(said);
     const now = this.#clock.now();
     if (!isTrouble || this.#isStopping || now - (this.#told.get(msg) ?? -Infinity) < againMilliseconds) {
       return this.#logger.debug("etcd says", { said });

@@ -113,6 +113,12 @@ export class ServingStore implements SharedStore {
     this.#visitAnew();
   }
 
+  /** The shard has ended: resolves when the log has what was under way; the rest is dropped. */
+  forget(): Promise<void> {
+    this.#writes.splice(1);
+    return this.#records.appended();
+  }
+
   /** Takes what a replica says. */
   take(message: FromReplica): void {
     const [visit, client] = [this.#visit, this.#client];

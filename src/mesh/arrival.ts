@@ -37,6 +37,8 @@ export class Arrival implements Receiver {
   routeMark = 0;
   routeIndex = 0;
   readonly waiting: Set<number>;
+  /** Sources that were waited for from the beginning. */
+  readonly known: ReadonlySet<number>;
   readonly #dependencies: ArrivalDependencies;
   readonly #subscriptions: readonly Subscription[];
   #held: ArrivedMessage[] = [];
@@ -44,6 +46,7 @@ export class Arrival implements Receiver {
   constructor(clientId: string, subscriptions: readonly SavedSubscription[], dependencies: ArrivalDependencies) {
     this.clientId = clientId;
     this.waiting = dependencies.waiting;
+    this.known = new Set(dependencies.waiting);
     this.#dependencies = dependencies;
     this.#subscriptions = subscriptions.map((saved) =>
       dependencies.router.subscribe(this, saved, saved.options, saved.identifier),

@@ -411,7 +411,7 @@ export class BatchMesh implements Mesh {
     link.begin(null);
     for (const filter of this.#announced) link.filter(Record.announce, filter);
     for (const filter of this.#persistent) link.filter(Record.persistent, filter);
-    for (const group of this.#interest.groups()) if (group.local !== null) link.group(group);
+    for (const group of this.#interest.groups()) if (group.hasOwn) link.group(group);
     if (this.#ready) link.begin(Record.ready);
     this.#claims.joined(link);
     this.limitUpdates.receiver?.joined();
@@ -464,6 +464,7 @@ export class BatchMesh implements Mesh {
       this.#keepOrder(shard);
       this.#claims.replaced(shard);
     }
+    this.#claims.ready(shard);
     this.#lookIfWhole();
     this.#claims.goOn();
   }

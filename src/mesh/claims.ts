@@ -53,6 +53,7 @@ const departureMilliseconds = 3000;
  *         | <------------------------------------------ moved ---|
  *         |                    ignores messages from P <- moved -'
  *       resumes <------------- session
+ *       moved ---------------> withdraws the subscriptions
  *
  * Goals: messages published while a session moves are neither lost, duplicated nor reordered; if a client has several
  * connections at the same time, one remains; a shard that hangs cannot block the session.
@@ -71,6 +72,8 @@ export class Claims {
   readonly #dependencies: ClaimsDependencies;
   readonly #claims = new Map<string, OwnClaim>();
   readonly #departures = new Map<string, Departure>();
+  /** Stored sessions that were sent to their new shards, which have yet to say that they have them; by the moments. */
+  readonly #sent = new Map<number, Departure>();
   /** Continues the claims that wait until a crashed shard is replaced. */
   #postponed = new Set<() => void>();
   /** Sessions that stay here because the shards that had claimed them have crashed. */
@@ -204,7 +207,7 @@ export class Claims {
       case Record.moved:
         return this.#moved(link.shard, clientId, moment);
       default:
-        return this.#arrived(this.#own(clientId, moment), clientId, reader);
+        return this.#arrived(link, { clientId, moment }, reader);
     }
   }
 
@@ -226,6 +229,8 @@ export class Claims {
       if (departure.to === shard) this.#takeBack(departure);
       else this.#departIfComplete(departure);
     }
+    // Its successor has them.
+    for (const departure of this.#sent.values()) if (departure.to === shard) this.#withdraw(departure);
   }
 
   /**
@@ -233,18 +238,28 @@ export class Claims {
    * for both that a session moves.
    */
   replaced(shard: number): void {
-    const { links, forwarding } = this.#dependencies;
-    const link = links.get(shard);
-    if (link === undefined || forwarding === null) return;
-    const source = storeSource(forwarding.shardIndexOf(shard));
-    for (const own of this.#claims.values()) {
-      if (own.arrival === null) continue;
-      const isAwaited = own.arrival.waiting.has(source);
-      if (isAwaited) own.arrival.waiting.add(shard);
-      // A second mark would take the place of the first one, from which on the messages have come here.
-      this.#tellMoving(link, own, isAwaited ? own.arrival.stored : 0);
-    }
+    const source = this.#storeSourceOf(shard);
     for (const { waiting } of this.#departures.values()) if (waiting.has(source)) waiting.add(shard);
+  }
+
+  /** A shard has read the store: a successor, or that of a node which has joined. It hears of moves that have begun. */
+  ready(shard: number): void {
+    const link = this.#dependencies.links.get(shard);
+    if (link === undefined) return;
+    const source = this.#storeSourceOf(shard);
+    for (const own of this.#claims.values()) {
+      const { arrival } = own;
+      if (arrival === null || arrival.known.has(shard)) continue;
+      if (arrival.stored > 0 && !arrival.known.has(source)) arrival.waiting.add(source);
+      const isAwaited = arrival.waiting.has(source);
+      if (isAwaited) arrival.waiting.add(shard);
+      // A second mark would take the place of the first one, from which on the messages have come here.
+      this.#tellMoving(link, own, isAwaited ? arrival.stored : 0);
+    }
+  }
+
+  #storeSourceOf(shard: number): number {
+    return storeSource(this.#dependencies.forwarding?.shardIndexOf(shard) ?? shard);
   }
 
   /** The old place has crashed with the session, which its successor will have. */
@@ -342,19 +357,18 @@ export class Claims {
     return writer;
   }
 
-  /** The sources of messages from these shards: the shards themselves, and the store for each of them. */
-  #sourcesOf(shards: Iterable<number>): number[] {
-    const { forwarding } = this.#dependencies;
-    const sources = [...shards];
-    return forwarding === null
-      ? sources
-      : [...sources, ...sources.map((shard) => storeSource(forwarding.shardIndexOf(shard)))];
-  }
-
-  /** The sources that have to confirm that they send a session's messages to its new shard. */
+  /**
+   * The sources that have to confirm that they send a session's messages to its new shard: the other shards, and for a
+   * stored session the store for each other place, also one that is without a shard now.
+   */
   #waitingFor(isStored: boolean): Set<number> {
-    const { links } = this.#dependencies;
-    return new Set(isStored ? this.#sourcesOf(links.keys()) : links.keys());
+    const { links, forwarding, shard } = this.#dependencies;
+    const waiting = new Set(links.keys());
+    if (!isStored || forwarding === null) return waiting;
+    for (const other of links.keys()) waiting.add(this.#storeSourceOf(other));
+    for (let index = 0; index < forwarding.indexCount; index++) waiting.add(storeSource(index));
+    waiting.delete(this.#storeSourceOf(shard));
+    return waiting;
   }
 
   /** Another shard has answered a claim of this one. */
@@ -466,6 +480,8 @@ export class Claims {
       own.arrival?.moved(from);
       this.#arriveIfComplete(own);
     }
+    const sent = this.#sent.get(moment);
+    if (sent?.to === from) this.#withdraw(sent);
     const departure = this.#departure(clientId, moment);
     if (departure === null) return;
     departure.moved(from);
@@ -490,12 +506,20 @@ export class Claims {
     this.#departures.delete(departure.clientId);
     const { links, loop } = this.#dependencies;
     const now = loop.now();
+    const { persistent } = departure;
     const state = departure.finish(now);
+    if (persistent) this.#sent.set(departure.moment, departure);
+    else departure.withdraw();
     const writer = links.get(departure.to)?.begin(Record.session);
     if (writer === undefined) return;
     writer.text(departure.clientId);
     writer.number(departure.moment);
     writeState(writer, state, now);
+  }
+
+  #withdraw(departure: Departure): void {
+    this.#sent.delete(departure.moment);
+    departure.withdraw();
   }
 
   /** The shard that claimed the session is gone: the session stays here. */
@@ -504,6 +528,7 @@ export class Claims {
     const { sessions, forwarding, loop } = this.#dependencies;
     departure.stay();
     const session = sessions.adopt(departure.finish(loop.now()));
+    departure.withdraw();
     if (session.durable === null) return;
     forwarding?.arrived(session.durable.session, departure.moment);
     this.#takenBack.push({ session, moment: departure.moment });
@@ -528,12 +553,15 @@ export class Claims {
     if (this.#departures.get(departure.clientId) !== departure) return;
     this.#departures.delete(departure.clientId);
     departure.finish(this.#dependencies.loop.now());
+    departure.withdraw();
   }
 
   /** The state of a claimed session has arrived. */
-  #arrived(own: OwnClaim | null, clientId: string, reader: BatchReader): void {
+  #arrived(from: Link, { clientId, moment }: ClaimName, reader: BatchReader): void {
     const { messages, loop } = this.#dependencies;
     const state = readState(clientId, reader, messages, loop.now());
+    tellMoved(from, { clientId, moment });
+    const own = this.#own(clientId, moment);
     if (own === null) return;
     own.arrived = state;
     this.#arriveIfComplete(own);

@@ -1,4 +1,4 @@
-import type { Router, Subscription } from "../router/mod.ts";
+import type { CrossShardGroup, Router, Subscription } from "../router/mod.ts";
 import { type Receiver, saveSession, type Session, type SessionState } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import type { MessageSource } from "./message-source.ts";
@@ -15,6 +15,9 @@ export interface DepartureDependencies {
  * Stands in for a session on its way from this shard to another. It accepts messages from each source until that has
  * confirmed that it sends them to the new shard. Later ones are held in case that shard crashes: it may not have
  * recorded them, and its successor does not have the session.
+ *
+ * Its subscriptions stay announced until it has arrived: if this shard crashes before, the session stays at this place,
+ * and the others have to go on sending its messages there.
  */
 export class Departure implements Receiver {
   readonly clientId: string;
@@ -30,10 +33,13 @@ export class Departure implements Receiver {
   readonly waiting: Set<number>;
   #isSettling = false;
   #hasGroups = true;
+  #isFinished = false;
   readonly #session: Session;
   readonly #router: Router;
   readonly #source: MessageSource;
   readonly #subscriptions: Subscription[] = [];
+  /** Shared groups that still count the session as a member on this shard. */
+  readonly #groups: CrossShardGroup[] = [];
   readonly #moved = new Set<number>();
   readonly #held: Parameters<Session["deliver"]>[] = [];
 
@@ -67,6 +73,7 @@ export class Departure implements Receiver {
   }
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
+    if (this.#isFinished) return;
     if (!this.#moved.has(this.#source.shard)) this.#session.deliver(publication, subscription, retain);
     else if (publication.qos > 0 && this.#held.length < this.#session.room)
       this.#held.push([publication.keep(), subscription, retain]);
@@ -94,20 +101,32 @@ export class Departure implements Receiver {
     this.#leaveGroups();
   }
 
-  /** Ends the session on this shard, and returns its state. */
+  /** Ends the session on this shard, and returns its state. {@link withdraw} is to follow. */
   finish(now: number): SessionState {
     const state = saveSession(this.#session, now);
-    for (const subscription of this.#subscriptions) this.#router.unsubscribe(subscription);
+    this.#isFinished = true;
     this.#leaveGroups();
     this.#session.clear();
     return state;
+  }
+
+  /** The session has a place again, or is over: other shards need not send its messages here any more. */
+  withdraw(): void {
+    for (const subscription of this.#subscriptions) this.#router.unsubscribe(subscription);
+    for (const group of this.#groups) this.#router.remote?.hasLeft(group);
   }
 
   #leaveGroups(): void {
     if (!this.#hasGroups) return;
     this.#hasGroups = false;
     for (const subscription of this.#session.subscriptions) {
-      if (subscription.group !== null) this.#router.unsubscribe(subscription);
+      if (subscription.group === null) continue;
+      const { crossShard } = subscription.group;
+      if (crossShard !== null) {
+        crossShard.leaving++;
+        this.#groups.push(crossShard);
+      }
+      this.#router.unsubscribe(subscription);
     }
   }
 

@@ -110,3 +110,14 @@ test("a shard that is told of a new one may send to it at once, and not after it
   assert.deepEqual(left.others, []);
   assert.ok(port instanceof MessagePort);
 });
+
+test("what a shard has sent before its end arrives before it is gone", () => {
+  const { left, right } = pair();
+  const got: string[] = [];
+  right.onBatch = () => void got.push("batch");
+  right.onGone = () => void got.push("gone");
+  left.send(2, new Uint8Array([1]));
+  left.close();
+  right.leave(1);
+  assert.deepEqual(got, ["batch", "gone"]);
+});

@@ -89,6 +89,8 @@ export class PortCarrier implements Carrier {
   leave(shard: number): void {
     const way = this.#ways.get(shard);
     if (way === undefined) return;
+    // That it has ended is told by another port, and may overtake the last that it has sent.
+    this.#takeArrivedFrom(shard, way);
     while (way.held !== null) this.release(shard);
     this.#ways.delete(shard);
     way.port.close();
@@ -103,10 +105,12 @@ export class PortCarrier implements Carrier {
   }
 
   takeArrived(): void {
-    for (const [shard, way] of this.#ways) {
-      for (let next = receiveMessageOnPort(way.port); next !== undefined; next = receiveMessageOnPort(way.port)) {
-        this.#take(shard, way, (next as { readonly message: Uint8Array<ArrayBuffer> }).message);
-      }
+    for (const [shard, way] of this.#ways) this.#takeArrivedFrom(shard, way);
+  }
+
+  #takeArrivedFrom(shard: number, way: Way): void {
+    for (let next = receiveMessageOnPort(way.port); next !== undefined; next = receiveMessageOnPort(way.port)) {
+      this.#take(shard, way, (next as { readonly message: Uint8Array<ArrayBuffer> }).message);
     }
   }
 

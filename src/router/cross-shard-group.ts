@@ -51,6 +51,8 @@ export class CrossShardGroup {
   readonly id: number;
   /** The members on this shard; null if there are none. */
   local: SharedGroup | null = null;
+  /** Members that are on their way from this shard to another one, and come back if that does not get them. */
+  leaving = 0;
   /** Other shards with members, by number. */
   places: ShardMembers[] = [];
   readonly #own: OwnShard;
@@ -65,8 +67,13 @@ export class CrossShardGroup {
     this.#own = own;
   }
 
+  /** True if this shard has something to announce. */
+  get hasOwn(): boolean {
+    return this.local !== null || this.leaving > 0;
+  }
+
   get isEmpty(): boolean {
-    return this.local === null && this.places.length === 0;
+    return !this.hasOwn && this.places.length === 0;
   }
 
   /** True if another shard has a member whose client is connected. */
@@ -80,7 +87,7 @@ export class CrossShardGroup {
     return {
       group: this.id,
       online: this.local?.onlineCount ?? 0,
-      offline: this.local?.offlineCount ?? 0,
+      offline: (this.local?.offlineCount ?? 0) + this.leaving,
       since: this.#since,
     };
   }

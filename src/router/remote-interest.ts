@@ -147,6 +147,13 @@ export class RemoteInterest {
     this.#release(group);
   }
 
+  /** A member that was {@link CrossShardGroup.leaving} has arrived somewhere. */
+  hasLeft(group: CrossShardGroup): void {
+    group.leaving--;
+    group.ownChanged();
+    this.#release(group);
+  }
+
   /** The part of a topic's route that involves other shards; null if there is none. */
   match(topic: TopicName): RemoteRoute | null {
     const matched = this.#matched;

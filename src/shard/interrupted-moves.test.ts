@@ -18,10 +18,10 @@ class Scene implements AsyncDisposable {
   }
 
   /** @param home the shard that has the session */
-  static async start(folder: string, home = 0): Promise<Scene> {
+  static async start(folder: string, home = 0, filter = "a"): Promise<Scene> {
     const cluster = await DurableCluster.start({ folder, shards, seed });
     const client = await cluster.persistent(home, "c");
-    client.subscribe("a");
+    client.subscribe(filter);
     await cluster.settled();
     client.disconnect();
     const publisher = cluster.stream(2);
@@ -44,12 +44,15 @@ class Scene implements AsyncDisposable {
 
   /** The old place records that it has handed the session over; the new one hears nothing of it any more. */
   async letGo(): Promise<void> {
-    const { network, shards: all } = this.cluster;
+    const { network } = this.cluster;
     const second = network.carrier(1);
     const { onBatch } = second;
-    second.onBatch = (from, batch) => void (from !== 0 && onBatch(from, batch));
+    const heard: Uint8Array[] = [];
+    second.onBatch = (from, batch) => void (from === 0 ? heard.push(batch) : onBatch(from, batch));
     network.setBusy(1, false);
-    while (all[0]?.router.subscriptionCount !== 0) await this.cluster.pass();
+    // That it has heard of the move, and the session.
+    while (heard.length < 2) await this.cluster.pass();
+    await this.settle();
   }
 
   /** Resolves when the shards that are there have done what they can. */
@@ -225,6 +228,16 @@ describe("a session whose move to another shard was cut short", () => {
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "after qos1"]);
   });
 
+  it("is still the member of its shared group then", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path, 0, "$share/group/a");
+    await scene.beginMove();
+    await scene.letGo();
+    await scene.crash(0);
+    await scene.publish("after");
+    assert.deepEqual(await comeBack(scene, await scene.cluster.replace()), ["connack present", "after qos1"]);
+  });
+
   it("is still there where the new place hears late that the old one has crashed", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
@@ -326,6 +339,16 @@ describe("a session whose new place crashes while it moves there", () => {
     cluster.network.setBusy(2, false);
     assert.deepEqual(await crash(scene), ["connack present", "before qos1", "after qos1"]);
   });
+});
+
+test("a shard that has given a session away keeps none of its subscriptions", async () => {
+  using folder = testFolder();
+  await using scene = await Scene.start(folder.path);
+  assert.deepEqual(await comeBack(scene, 1, { count: 1 }), ["connack present"]);
+  assert.deepEqual(
+    scene.cluster.shards.map(({ router }) => router.subscriptionCount),
+    [0, 1, 0],
+  );
 });
 
 test("a session moves from a shard of which a third one hears only later", async () => {

@@ -242,7 +242,7 @@ describe("nodes that run their etcd themselves", () => {
     rmSync(machines.dataOf(0), { recursive: true });
     const stranger = machines.launch(0, machines.config(0, { tls: certificatesOf(new TestAuthority("Other")) }));
     await stranger.line(/waiting for other nodes.*certificate/);
-    await machines.node(2).line(/member of etcd has a problem said="rejected connection/);
+    await machines.node(2).line(/member of etcd has a problem said=.*(rejected connection|certificate)/);
     await machines.kill(0);
   });
 

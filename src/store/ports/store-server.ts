@@ -144,8 +144,8 @@ export class StoreServer implements SharedStore {
   }
 
   /**
-   * Forgets what a shard with this index that has ended has left, as far as nobody has begun to make it safe: its
-   * successor is on another machine, and nobody was told that it is safe.
+   * Forgets what a shard with this index that has ended has left, as far as nobody has begun to make it safe: it
+   * would come behind what other machines record about its end, and nobody was told that it is safe.
    */
   forget(shardIndex: number): void {
     this.#waiting = this.#waiting.filter(({ client }) => client.shardIndex !== shardIndex);

@@ -198,9 +198,7 @@ export class NodeRun {
       const isArriving = state.nodes.has(place) && this.life.now() - startedAt < arrivalMilliseconds;
       const isEmpty = !this.shards.has(place);
       if (isOwn && isHomeReady && (isEmpty || !isStarting)) {
-        await this.#stopShard(store, place);
-        store.forget(place);
-        await writer.appended();
+        await this.#stopShard(writer, store, place);
         const now = await this.#read();
         if (now.places.get(place)?.run === this.name) await this.#assign(place, place, now);
       } else if (isOwn ? isEmpty && !isArriving : !isHomeReady && !writer.failing && !isLive(state, place)) {
@@ -233,7 +231,7 @@ export class NodeRun {
     return running;
   }
 
-  async #stopShard(store: StoreServer, place: number): Promise<void> {
+  async #stopShard(writer: ReplicatedWriter, store: StoreServer, place: number): Promise<void> {
     const running = this.shards.get(place);
     if (running === undefined) return;
     const { life, shard, number, started } = running;
@@ -244,6 +242,8 @@ export class NodeRun {
     life.end();
     this.shards.delete(place);
     store.detach(place);
+    store.forget(place);
+    await writer.appended();
     this.#relay.remove(number);
     this.#surroundings.note(`shard ${number} has ended`);
   }
