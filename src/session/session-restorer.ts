@@ -172,13 +172,10 @@ export class SessionRestorer implements StoreVisitor {
     return own.moment === last.moment ? "new" : "old";
   };
 
-  /** The marks of sessions that are here, which are of no use any more. */
+  /** The marks that were read are of no use any more. */
   removeMarks(log: EventLog, shardIndexes: number): void {
-    if (this.#marks.size === 0) return;
-    for (const session of this.#sessions.keys()) {
-      for (const { moment, from } of this.#marks.get(session) ?? []) {
-        log.unmarked(session, moment, Math.max(shardIndexes, from + 1));
-      }
+    for (const [session, marks] of this.#marks) {
+      for (const { moment, from } of marks) log.unmarked(session, moment, Math.max(shardIndexes, from + 1));
     }
   }
 

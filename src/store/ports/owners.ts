@@ -1,6 +1,7 @@
 import { bodyLayout, eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { eventEnd, readEvent, type StoredEvent } from "../events/stored-event.ts";
 import { type EntryVisitor, type LastNumbers, noEntries } from "../level/restore.ts";
+import type { SessionMark } from "../stored-message.ts";
 import type { SharedWriter } from "./shared-writer.ts";
 
 /** Knows which shard has each session of the store, by its index, and the largest numbers that were given. */
@@ -69,6 +70,14 @@ export class Owners {
   ofEntry(session: number, bytes: Buffer, start: number, end: number): number {
     const event = this.#bySession.has(session) ? null : readEvent(bytes, start, end);
     return this.of(session, event?.kind === "session" ? event.clientId : "");
+  }
+
+  /**
+   * The same for a mark. A session can begin to move before it is safe, and never become so: then its old shard has to
+   * remove the mark, or that would be taken for one of the next session with this number.
+   */
+  ofMark({ session, oldShardIndex }: SessionMark): number {
+    return this.#bySession.get(session) ?? this.heirOf(oldShardIndex);
   }
 
   /** The shard with this index is about to make these events safe. */

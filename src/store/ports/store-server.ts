@@ -325,9 +325,7 @@ export class StoreServer implements SharedStore {
       retained: (value) => {
         for (const part of dependencies) part.values.push(value);
       },
-      mark: (mark) => {
-        for (const part of dependencies) part.marks.push(mark);
-      },
+      mark: (mark) => at(this.#owners.ofMark(mark))?.marks.push(mark),
       forwarded: (entry) => at(this.#owners.heirOf(entry.shardIndex))?.forwardedMessages.push(entry),
       delayed: (shardIndex, value) => at(shardIndex)?.values.push(value),
     };
