@@ -21,6 +21,8 @@ interface EchoRequest {
   readonly moment: number;
   /** Shards that have not answered yet. */
   readonly waiting: Set<number>;
+  /** True if it has no time limit. */
+  readonly isPatient: boolean;
   readonly promise: Promise<void>;
   readonly resolve: () => void;
 }
@@ -49,28 +51,28 @@ export class Announcements {
   told(): Promise<void> | null {
     if (this.#dependencies.links.size === 0) return null;
     if (this.#changed) this.ask();
-    return this.#open.at(-1)?.promise ?? null;
+    return this.#open.findLast(({ isPatient }) => !isPatient)?.promise ?? null;
   }
 
   /** Asks all other shards for an echo. */
   ask(): void {
-    const request = this.#request();
+    const request = this.#request(false);
+    this.#changed = false;
     this.#dependencies.after(echoMilliseconds, () => this.#end(request));
   }
 
   /** The same; resolves when each of them has answered or is gone, however long that takes. */
   askPatiently(): Promise<void> {
-    const request = this.#request();
+    const request = this.#request(true);
     this.#endIfComplete(request);
     return request.promise;
   }
 
-  #request(): EchoRequest {
+  #request(isPatient: boolean): EchoRequest {
     const { links, clock, tellGroups } = this.#dependencies;
     tellGroups();
-    this.#changed = false;
     const { promise, resolve } = Promise.withResolvers<void>();
-    const request = { moment: clock.tick(), waiting: new Set(links.keys()), promise, resolve };
+    const request = { moment: clock.tick(), waiting: new Set(links.keys()), isPatient, promise, resolve };
     this.#open.push(request);
     for (const link of links.values()) link.begin(Record.ask).number(request.moment);
     return request;

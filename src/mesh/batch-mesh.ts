@@ -25,6 +25,7 @@ import { MessageReader, writeMessage } from "./message-record.ts";
 import { MessageSource } from "./message-source.ts";
 import { LimitUpdates } from "./limit-updates.ts";
 import { Record } from "./record.ts";
+import { RetainedCopies } from "./retained-copies.ts";
 import { RetainedRecord } from "./retained-record.ts";
 import { RetainedOrder } from "./retained-order.ts";
 import { DurableForwarding, type DurableForwardingDependencies } from "./durable-forwarding.ts";
@@ -74,6 +75,8 @@ export class BatchMesh implements Mesh {
   readonly forwarding: DurableForwarding | null;
   /** Which shard records retained messages in the shared store; null if there is none. */
   readonly #stored: RetainedRecord | null;
+  /** Null where that is. */
+  readonly #copies: RetainedCopies | null;
   readonly limitUpdates: LimitUpdates;
   readonly #announcements: Announcements;
   readonly #backPressure: BackPressure;
@@ -123,10 +126,12 @@ export class BatchMesh implements Mesh {
       source: this.#source,
       onMoved,
       onBarrier,
+      onCopy: (copy: ForwardedMessage) => this.#copies?.take(copy),
     };
     const journal = dependencies.journal instanceof SharedJournal ? dependencies.journal : null;
     this.forwarding = journal === null ? null : new DurableForwarding({ ...forwardingDependencies, journal });
-    this.#stored = journal === null ? null : new RetainedRecord(journal);
+    this.#stored = journal === null ? null : new RetainedRecord(journal, (...change) => this.#keepCopy(...change));
+    this.#copies = this.#makeCopies();
     // What a shard sent before it knew of a persistent subscriber came by the mesh, and is not to be overtaken.
     if (journal !== null) journal.onForwardedPage = () => carrier.takeArrived();
     const { waitingBytesMax, statistics, hooks } = dependencies;
@@ -154,6 +159,19 @@ export class BatchMesh implements Mesh {
     carrier.onBatch = (from, batch) => this.#receive(from, batch);
     carrier.onJoined = (shard) => this.#joined(shard);
     carrier.onGone = (shard) => this.#gone(shard);
+  }
+
+  #makeCopies(): RetainedCopies | null {
+    const { shard, forwarding } = this;
+    const { retained, loop } = this.#dependencies;
+    if (forwarding === null || this.#stored === null) return null;
+    const parts = { links: this.#links, announcements: this.#announcements, order: this.#order, stored: this.#stored };
+    return new RetainedCopies({ ...parts, shard, forwarding, retained, now: loop.now });
+  }
+
+  /** Within one process a batch is with its receiver before anything that was recorded with it is safe. */
+  #keepCopy(change: Publication, moment: number): void {
+    if (this.#carrier.isSpread) this.forwarding?.keepCopy(change, moment, this.shard);
   }
 
   get shard(): number {
@@ -303,6 +321,7 @@ export class BatchMesh implements Mesh {
     const moment = this.#clock.tick();
     this.#order.changed(publication, moment);
     if (publication.durable) this.#stored?.recorded(publication.topic.name);
+    if (this.forwarding?.takesNew(publication) === true) this.#keepCopy(publication, moment);
     const persistent = this.#persistentOnOtherShards(publication);
     this.forwarding?.forward(publication, persistent);
     for (const link of this.#links.values()) {
@@ -367,6 +386,7 @@ export class BatchMesh implements Mesh {
     this.#backPressure.look();
     if (this.#behind.size > 0) this.#catchUp();
     if (this.#carrier.isSpread) this.#tellTime();
+    this.#copies?.onTick();
     this.#ticks = (this.#ticks + 1) % ticksPerAsk;
     if (this.#ticks > 0) return;
     if (this.#hearsAll()) this.#stored?.look();
@@ -433,6 +453,8 @@ export class BatchMesh implements Mesh {
   }
 
   #gone(shard: number): void {
+    const link = this.#links.get(shard);
+    if (link !== undefined) this.#copies?.gone(link);
     this.#links.delete(shard);
     this.#restored.delete(shard);
     if (this.forwarding === null) {
@@ -461,6 +483,7 @@ export class BatchMesh implements Mesh {
       if (forwarding.shardIndexOf(missing) !== forwarding.shardIndexOf(shard)) continue;
       this.#missing.delete(missing);
       this.#interest.forget(missing);
+      this.#copies?.replaced(missing);
       this.#keepOrder(shard);
       this.#claims.replaced(shard);
     }
@@ -506,7 +529,8 @@ export class BatchMesh implements Mesh {
     // What is kept of a message is copied, as if a client had sent it. Other records may leave views of the batch.
     if (hasOnlyMessages && !this.#carrier.isSpread) this.#spare.giveBack(batch.buffer);
     // Messages that still have to be restored from the store are older than all deletions, so remember those.
-    const isRestored = this.#ready || this.forwarding === null;
+    // The same goes for the copies that a crashed shard has left.
+    const isRestored = (this.#ready && this.#missing.size === 0) || this.forwarding === null;
     if (this.#order.remembered > 0 && isRestored) this.#order.forgetBefore(this.#earliestHeard());
     this.#dependencies.loop.wake();
   }
@@ -531,12 +555,8 @@ export class BatchMesh implements Mesh {
         return this.#handedOn(reader);
       case Record.retained:
         return this.#retainedOnOtherShards(link.shard, reader);
-      case Record.held: {
-        const moment = reader.number();
-        this.#messages.read(reader, this.#dependencies.loop.now());
-        this.#order.apply(this.#messages.publication, moment, false);
-        return undefined;
-      }
+      case Record.held:
+        return this.#held(reader);
       case Record.ask:
         return this.#echo(link, reader.number());
       case Record.echo:
@@ -570,8 +590,16 @@ export class BatchMesh implements Mesh {
     const moment = reader.number();
     const comesByStore = reader.byte() === 1;
     const topic = this.#messages.read(reader, this.#dependencies.loop.now());
-    if (this.#order.apply(this.#messages.publication, moment)) this.#stored?.lost(this.#messages.publication);
+    if (this.#order.apply(this.#messages.publication, moment)) this.#stored?.lost(this.#messages.publication, moment);
     if (!comesByStore) this.#deliver(from, topic);
+  }
+
+  #held(reader: BatchReader): void {
+    const moment = reader.number();
+    this.#messages.read(reader, this.#dependencies.loop.now());
+    const { publication } = this.#messages;
+    if (moment < 0) this.#copies?.told(publication, -moment);
+    else if (this.#order.apply(publication, moment, false)) this.#stored?.lost(publication, moment);
   }
 
   #forwarded(from: number, reader: BatchReader): void {

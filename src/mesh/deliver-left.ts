@@ -17,14 +17,15 @@ export interface LeftDependencies {
 /**
  * Delivers what was on its way between shards when the process ended, to the sessions that it was on its way to; to be
  * called when all of them are there, and before anything else happens.
- * @returns what is for members of shared groups, and has to wait for the other shards
+ * @returns what has to wait for the other shards: messages for shared groups, and copies of retained ones
  */
 export function deliverLeft(
   left: readonly ForwardedMessage[],
   dependencies: LeftDependencies,
 ): readonly ForwardedMessage[] {
   const { log, restorer, hasOthers } = dependencies;
-  const isLater = ({ what }: ForwardedMessage): boolean => what === ForwardedKind.handOn && hasOthers;
+  const isLater = ({ what }: ForwardedMessage): boolean =>
+    (what === ForwardedKind.handOn || what === ForwardedKind.copy) && hasOthers;
   // In the order in which it was made safe, whatever place it was for.
   const now = left.filter((forwarded) => !isLater(forwarded)).toSorted((one, other) => one.number - other.number);
   restorer.findMoves();
@@ -42,7 +43,7 @@ function deliver(
   { router, dispatcher, restorer }: LeftDependencies,
 ): void {
   const { publication, what, terms } = forwarded;
-  if (publication === null) return;
+  if (publication === null || what === ForwardedKind.copy) return;
   if (what !== ForwardedKind.handOn) {
     const topic = router.topics.findName(publication.topic.name);
     dispatcher.deliverLate(publication, topic, (subscriber) => restorer.isFor(subscriber, forwarded) === shardIndex);

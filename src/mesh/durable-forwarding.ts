@@ -15,6 +15,8 @@ export const ForwardedKind = {
   handOn: 3,
   /** No message: see `Barriers`. Terms: the shard that has sent it(4), number(4). */
   barrier: 4,
+  /** For the sender's own place: see `RetainedCopies`. Terms: moment(8) of the change, the shard that has sent it(4). */
+  copy: 5,
 } as const;
 
 /** What a {@link DurableForwarding} needs. */
@@ -28,6 +30,8 @@ export interface DurableForwardingDependencies {
   readonly onMoved: (source: number, session: number, moment: number) => void;
   /** See {@link ForwardedKind.barrier}. */
   readonly onBarrier: (shard: number, number: number) => void;
+  /** See {@link ForwardedKind.copy}; it stays in the store until {@link DurableForwarding.dropCopy}. */
+  readonly onCopy: (copy: ForwardedMessage) => void;
 }
 
 /** Attempts to deliver a message to a member of a shared group, if none could take it. */
@@ -131,6 +135,17 @@ export class DurableForwarding {
     this.#send([shard], ForwardedKind.handOn, publication);
   }
 
+  /** Leaves a copy of a change of a retained message for this shard's own place. */
+  keepCopy(change: Publication, moment: number, shard: number): void {
+    this.#writer.number(moment);
+    this.#writer.word(shard);
+    this.#send([shard], ForwardedKind.copy, change);
+  }
+
+  dropCopy(shardIndex: number, number: number): void {
+    this.#dependencies.journal.log.delivered(shardIndex, number);
+  }
+
   /**
    * Confirms that this shard's later messages for the session go to its new shard.
    * @param shards the old one and the new one
@@ -167,10 +182,10 @@ export class DurableForwarding {
 
   /**
    * Starts to receive messages that other shards have recorded for this one.
-   * @param handOns messages to members of shared groups that were in transit when the process ended
+   * @param left what was in transit when the process ended, and has waited for the other shards
    */
-  begin(handOns: readonly ForwardedMessage[]): void {
-    for (const forwarded of handOns) this.#take(forwarded);
+  begin(left: readonly ForwardedMessage[]): void {
+    for (const forwarded of left) this.#take(forwarded);
     this.#dependencies.journal.takeForwarded();
   }
 
@@ -193,8 +208,10 @@ export class DurableForwarding {
     this.#dependencies.journal.log.forwarded([...indexes], { what, terms, publication });
   }
 
-  #take({ shardIndex, number, from, isMark, what, terms, publication }: ForwardedMessage): void {
-    const { source, journal } = this.#dependencies;
+  #take(forwarded: ForwardedMessage): void {
+    const { shardIndex, number, from, isMark, what, terms, publication } = forwarded;
+    const { source, journal, onCopy } = this.#dependencies;
+    if (what === ForwardedKind.copy) return onCopy(forwarded);
     if (publication !== null) {
       const own = source.shard;
       source.shard = storeSource(from);

@@ -41,7 +41,10 @@ export const Record = {
   session: 12,
   /** moment(8) of the {@link Record.ask} that it answers. */
   echo: 13,
-  /** moment(8), message: an older retained message or deletion, for a shard that has joined or caught up. */
+  /**
+   * moment(8), message: an older retained message or deletion, for a shard that has joined or caught up. With a minus
+   * before the moment it is only for shards that have missed it: see `RetainedCopies`.
+   */
   held: 14,
   /** number(4), text: a question that needs a {@link Record.reply}. */
   question: 15,

@@ -11,11 +11,14 @@ const looks = 3;
  */
 export class RetainedRecord {
   readonly #journal: SharedJournal;
+  readonly #onRecorded: (message: Publication, moment: number) => void;
   /** Looks that are left for each topic. */
   readonly #lately = new Map<string, number>();
 
-  constructor(journal: SharedJournal) {
+  /** @param onRecorded runs for each change of another shard that is recorded here */
+  constructor(journal: SharedJournal, onRecorded: (message: Publication, moment: number) => void) {
     this.#journal = journal;
+    this.#onRecorded = onRecorded;
   }
 
   /** This shard has recorded a change. */
@@ -24,11 +27,16 @@ export class RetainedRecord {
   }
 
   /** A change of another shard stands from now on. */
-  lost(message: Publication): void {
-    if (!this.#lately.has(message.topic.name)) return;
+  lost(message: Publication, moment: number): void {
+    if (this.#lately.has(message.topic.name)) this.record(message, moment);
+  }
+
+  /** Records a change of another shard, of which the store may have another one. */
+  record(message: Publication, moment: number): void {
     this.#lately.set(message.topic.name, looks);
     if (message.isEmpty) this.#journal.log.cleared(message.topic.bytes);
     else this.#journal.log.retained(message);
+    this.#onRecorded(message, moment);
   }
 
   /** A second is over: what is safe, and everybody has heard of, is forgotten. */

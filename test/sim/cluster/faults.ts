@@ -55,6 +55,7 @@ export type FaultName =
   | "pause"
   | "kill"
   | "power"
+  | "apart-then-power"
   | "power-everywhere";
 
 /** All faults, by their names. */
@@ -118,6 +119,17 @@ export const faults: Readonly<Record<FaultName, Fault>> = {
     },
   },
   power: { millisecondsMax: aroundLease, isDeadly: true, strike: losePower },
+  // What it has sent last reaches the log, and not all of the others. It starts again at once.
+  "apart-then-power": {
+    millisecondsMax: leaseMilliseconds / 2,
+    isDeadly: true,
+    strike(world, node) {
+      const cables = cablesOf(world, node);
+      const broken = world.timeline.oneIn(2) ? cables : [world.timeline.pick(cables)];
+      const mend = broken.map((cable) => change(cable, "isBroken", true));
+      return () => all([losePower(world, node), ...mend])();
+    },
+  },
   "power-everywhere": {
     millisecondsMax: aroundLease,
     isDeadly: true,

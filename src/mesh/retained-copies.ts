@@ -1,0 +1,104 @@
+import type { ForwardedMessage, Publication, RetainedStore } from "../store/mod.ts";
+import type { Announcements } from "./announcements.ts";
+import type { DurableForwarding } from "./durable-forwarding.ts";
+import type { Link } from "./link.ts";
+import { shardsMax } from "./mesh-clock.ts";
+import { writeMessage } from "./message-record.ts";
+import { Record } from "./record.ts";
+import type { RetainedOrder } from "./retained-order.ts";
+import type { RetainedRecord } from "./retained-record.ts";
+
+/** What {@link RetainedCopies} needs. */
+export interface RetainedCopiesDependencies {
+  readonly shard: number;
+  readonly links: ReadonlyMap<number, Link>;
+  readonly forwarding: DurableForwarding;
+  readonly announcements: Pick<Announcements, "askPatiently">;
+  readonly retained: RetainedStore;
+  readonly order: RetainedOrder;
+  readonly stored: RetainedRecord;
+  readonly now: () => number;
+}
+
+/**
+ * Brings changes of retained messages to the machines that have not heard of them when their shard dies.
+ *
+ * A change goes to the store, and to the other shards by the mesh. Between machines the first can be safe and
+ * acknowledged while the second never arrives. So a shard leaves a copy in the store for its own place until all others
+ * have answered. Its successor tells everybody of the copies that it finds, and who has missed a change takes it then.
+ */
+export class RetainedCopies {
+  readonly #dependencies: RetainedCopiesDependencies;
+  /** Numbers of this shard's copies that are safe, and for which no echo was asked yet. */
+  #safe: number[] = [];
+  #isAsking = false;
+  /** The last moment that was heard of each crashed shard, until it is replaced. */
+  readonly #heard = new Map<number, number>();
+
+  constructor(dependencies: RetainedCopiesDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** A copy comes out of the store: one of this shard, or of a predecessor. */
+  take({ shardIndex, number, terms, publication }: ForwardedMessage): void {
+    const { shard, forwarding, retained, order, stored } = this.#dependencies;
+    if (terms.readUInt32LE(8) === shard) {
+      this.#safe.push(number);
+      return;
+    }
+    forwarding.dropCopy(shardIndex, number);
+    if (publication === null) return;
+    const moment = terms.readDoubleLE(0);
+    const standing = retained.get(publication.topic.name);
+    // The predecessor may have written it over a later one, and died before it wrote that again. That one may also be
+    // among what the others are still telling.
+    stored.recorded(publication.topic.name);
+    if (standing !== null && order.momentOf(standing) > moment) stored.record(standing, order.momentOf(standing));
+    this.#tellAll(publication, -moment);
+  }
+
+  /** A successor tells of a copy that it has found. */
+  told(change: Publication, moment: number): void {
+    const { order, stored } = this.#dependencies;
+    // Who has not known its shard has read the store since. Its clock may be of another life of the cluster.
+    const heard = this.#heard.get(moment % shardsMax) ?? Infinity;
+    if (moment <= heard || !order.apply(change, moment, false)) return;
+    stored.record(change, moment);
+    // The successor has its retained messages from the others, and so has any shard that came after the crash.
+    this.#tellAll(change, moment);
+  }
+
+  /** A shard has crashed. */
+  gone({ shard, heard }: Link): void {
+    this.#heard.set(shard, heard);
+  }
+
+  /** Its successor has told all that it has found. */
+  replaced(shard: number): void {
+    this.#heard.delete(shard);
+  }
+
+  /** Removes the copies of what all others have got. */
+  onTick(): void {
+    if (!this.#isAsking && this.#safe.length > 0) void this.#dropWhenHeard();
+  }
+
+  async #dropWhenHeard(): Promise<void> {
+    const { shard, forwarding, announcements } = this.#dependencies;
+    const numbers = this.#safe;
+    this.#safe = [];
+    this.#isAsking = true;
+    await announcements.askPatiently();
+    this.#isAsking = false;
+    for (const number of numbers) forwarding.dropCopy(forwarding.shardIndexOf(shard), number);
+  }
+
+  #tellAll(change: Publication, moment: number): void {
+    const { links, now } = this.#dependencies;
+    for (const link of links.values()) {
+      const writer = link.begin(Record.held);
+      writer.number(moment);
+      writeMessage(writer, change, now());
+    }
+  }
+}

@@ -1,0 +1,73 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { topicName } from "../protocol/mod.ts";
+import { openLocal, testFolder } from "../store/contract/journal-kind.ts";
+import { DurableCluster } from "./fuzz/durable-cluster.ts";
+import type { MemoryClient } from "./fuzz/memory-client.ts";
+
+// Three machines, of which the first retains a message.
+
+async function start(folder: string): Promise<{ cluster: DurableCluster; client: MemoryClient }> {
+  const cluster = await DurableCluster.start({ shards: 3, seed: 7, folder });
+  for (const shard of [0, 1, 2]) Object.assign(cluster.network.carrier(shard), { isSpread: true });
+  const client = cluster.stream(0);
+  client.connect("publisher");
+  client.publish("t", "old", { qos: 1, retain: true });
+  await cluster.settled();
+  client.take();
+  return { cluster, client };
+}
+
+function retainedAt({ shards }: DurableCluster, ...numbers: readonly number[]): string[] {
+  return numbers.map((shard) => Buffer.from(shards[shard]?.retained.get(topicName("t"))?.payload ?? []).toString());
+}
+
+for (const [what, payload, deaf] of [
+  ["a retained message that one machine has missed", "new", [2]],
+  ["a retained message that all machines have missed", "new", [1, 2]],
+  ["a deletion that one machine has missed", "", [2]],
+] as const) {
+  test(`${what} counts everywhere when its own has died`, async () => {
+    using folder = testFolder();
+    const started = await start(folder.path);
+    await using cluster = started.cluster;
+    for (const shard of deaf) {
+      const carrier = cluster.network.carrier(shard);
+      const { onBatch } = carrier;
+      carrier.onBatch = (from, batch) => void (from !== 0 && onBatch(from, batch));
+    }
+    started.client.publish("t", payload, { qos: 1, retain: true });
+    await cluster.advance(2);
+    assert.deepEqual(started.client.words(), ["puback #2 0x10"]);
+    cluster.crash(0);
+    const successor = await cluster.replace();
+    await cluster.settled();
+    assert.deepEqual(retainedAt(cluster, 1, 2, successor), [payload, payload, payload]);
+  });
+}
+
+test("a copy from before a restart of all machines does not replace a later retained message", async () => {
+  using folder = testFolder();
+  {
+    const started = await start(folder.path);
+    await using cluster = started.cluster;
+    const other = cluster.stream(1);
+    other.connect("other");
+    other.publish("t", "later", { qos: 0, retain: true });
+    await cluster.settled();
+  }
+  await using again = await DurableCluster.start({ shards: 3, seed: 7, folder: folder.path });
+  assert.deepEqual(retainedAt(again, 0, 1, 2), ["later", "later", "later"]);
+});
+
+test("the store keeps no copy of a retained message of which all machines have heard", async () => {
+  using folder = testFolder();
+  {
+    await using cluster = (await start(folder.path)).cluster;
+    await cluster.advance(1);
+  }
+  const journal = await openLocal(folder.path);
+  const hasCopies = await journal.hasForwarded();
+  await journal.close();
+  assert.equal(hasCopies, false);
+});
