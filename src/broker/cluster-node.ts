@@ -484,7 +484,7 @@ export class ClusterNode implements Neighbours {
         run.rounds.set(shardIndex, rounds[0] as number);
         threads.takeOver(shardIndex);
       } else if (isOwn && isHomeReady) {
-        await this.#giveBack(shardIndex, threads);
+        if (await threads.windUp(shardIndex)) await this.#giveBack(shardIndex, threads);
       } else if (isOwn && threads.stateOf(shardIndex) === "none" && !this.#isArriving(state, shardIndex)) {
         threads.takeOver(shardIndex);
       }

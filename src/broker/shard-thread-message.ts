@@ -31,6 +31,7 @@ export interface ThreadCalls {
   readCounters(): Promise<BrokerReading>;
   reload(): Promise<void>;
   setClusterBans(text: string): Promise<void>;
+  windUp(): Promise<boolean>;
   applyConfig(config: Config): Promise<readonly BrokerListener[]>;
   reloadHooks(modules?: readonly HookReference[]): Promise<void>;
   subscribe(subscription: number, filter: string, options?: SubscribeOptions): Promise<void>;

@@ -1,4 +1,4 @@
-import { type Clock, type Logger, systemClock, type Timer, unguessableText } from "../base/mod.ts";
+import { type Clock, type Logger, pause, systemClock, type Timer, unguessableText } from "../base/mod.ts";
 import { newWay } from "../mesh/mod.ts";
 import type { Config } from "../config/mod.ts";
 import {
@@ -91,6 +91,9 @@ interface Prepared {
 /** Milliseconds beyond its own time that a shard has to stop before it is cut. */
 const stopGraceMilliseconds = 1000;
 
+/** Milliseconds that a shard has to say whether it can end. */
+const windUpMilliseconds = 500;
+
 /**
  * Shards as threads of this process, and what keeps them running: one that ends unasked (an error that nobody caught,
  * no memory left), or does not answer any more, is counted, logged and replaced, while the others go on.
@@ -182,6 +185,14 @@ export class ShardThreads {
 
   #isWanted(place: Place): boolean {
     return !this.#stopping && this.#places.get(place.shardIndex) === place;
+  }
+
+  /** True if the shard at a place can end now without a risk for sessions that move; otherwise ask again soon. */
+  async windUp(shardIndex: number): Promise<boolean> {
+    const thread = this.#places.get(shardIndex)?.thread ?? null;
+    if (thread === null) return true;
+    const late = pause(this.#options.pace ?? systemClock, windUpMilliseconds).then(() => false);
+    return Promise.race([thread.call("windUp").catch(() => false), late]);
   }
 
   /** Stops the shard that runs or begins at a place in order, so that another machine can have the place. */
@@ -401,14 +412,14 @@ export class ShardThreads {
   /** Says what has happened, and puts a shard there: at once, or after a pause where it happens again and again. */
   #again(what: string, fields: Readonly<Record<string, string | number>>, place: Place): void {
     const { logger, clock } = this.#options;
-    const pause = this.#pauses.next();
-    const seconds = pause === 0 ? {} : { nextTrySeconds: pause / 1000 };
-    logger.error(pause === 0 ? what : `${what}; it happens again and again`, { ...fields, ...seconds });
+    const wait = this.#pauses.next();
+    const seconds = wait === 0 ? {} : { nextTrySeconds: wait / 1000 };
+    logger.error(wait === 0 ? what : `${what}; it happens again and again`, { ...fields, ...seconds });
     const start = (): void => {
       if (this.#isWanted(place)) void this.#replace(place);
     };
-    if (pause === 0) start();
-    else place.again = clock.after(pause, start);
+    if (wait === 0) start();
+    else place.again = clock.after(wait, start);
   }
 
   async #replace(place: Place): Promise<void> {

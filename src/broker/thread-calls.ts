@@ -41,6 +41,7 @@ export class ShardCalls implements ThreadCalls {
   readonly readCounters: ThreadCalls["readCounters"] = async () => this.#withDropped(await this.#broker.readCounters());
   readonly reload: ThreadCalls["reload"] = () => this.#broker.reload();
   readonly setClusterBans: ThreadCalls["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
+  readonly windUp: ThreadCalls["windUp"] = () => Promise.resolve(this.#broker.windUp());
   readonly applyConfig: ThreadCalls["applyConfig"] = (config) => {
     this.#onConfig(config);
     return this.#broker.applyConfig(config);

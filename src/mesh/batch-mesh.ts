@@ -54,6 +54,9 @@ const batchBytesMax = 1024 * 1024;
 /** Calls of {@link BatchMesh.onTick} after which other shards are asked for an echo, if deletions are remembered. */
 const ticksPerAsk = 10;
 
+/** Milliseconds for which a shard that is ready counts as new: more than machines differ in hearing of a crash. */
+const newMilliseconds = 5000;
+
 /**
  * The mesh over a {@link Carrier}. Sends each other shard one batch of records per turn, and passes the records that it
  * receives on to the classes that handle them.
@@ -166,7 +169,7 @@ export class BatchMesh implements Mesh {
     const { retained, loop } = this.#dependencies;
     if (forwarding === null || this.#stored === null) return null;
     const parts = { links: this.#links, announcements: this.#announcements, order: this.#order, stored: this.#stored };
-    return new RetainedCopies({ ...parts, shard, forwarding, retained, now: loop.now });
+    return new RetainedCopies({ ...parts, shard, clock: this.#clock, forwarding, retained, now: loop.now });
   }
 
   /** Within one process a batch is with its receiver before anything that was recorded with it is safe. */
@@ -190,6 +193,10 @@ export class BatchMesh implements Mesh {
 
   claim(...claim: Parameters<SessionClaims["claim"]>): void {
     this.#claims.claim(...claim);
+  }
+
+  windUp(): boolean {
+    return this.#claims.windUp();
   }
 
   told(): Promise<void> | null {
@@ -233,10 +240,10 @@ export class BatchMesh implements Mesh {
     return this.forwarding !== null && this.#ready ? this.forwarding.indexCount : null;
   }
 
-  ready(handOns: readonly ForwardedMessage[]): void {
+  ready(left: readonly ForwardedMessage[]): void {
     this.#ready = true;
     for (const shard of this.#restored) this.forwarding?.met(shard);
-    this.forwarding?.begin(handOns);
+    this.forwarding?.begin(left);
     for (const link of this.#links.values()) link.begin(Record.ready);
     this.#lookIfWhole();
   }
@@ -463,6 +470,7 @@ export class BatchMesh implements Mesh {
       this.#interest.pause(shard);
       this.#missing.add(shard);
     }
+    if (this.#carrier.isSpread) this.#tellNewShards();
     this.#claims.gone(shard);
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
@@ -471,6 +479,12 @@ export class BatchMesh implements Mesh {
     this.#backPressure.look();
     // What became of sessions that were moving is recorded at the end of the turn.
     this.#dependencies.loop.wake();
+  }
+
+  /** A shard that is gone may never have known those that came just before, and has left no copies for them. */
+  #tellNewShards(): void {
+    const since = this.#dependencies.loop.now() - newMilliseconds;
+    for (const link of this.#links.values()) if (link.readyAt > since) this.#tellRetained(link);
   }
 
   /** The shard has restored what belongs to its place, so it replaces the crashed one that had the place before. */
@@ -543,6 +557,7 @@ export class BatchMesh implements Mesh {
       case Record.persistent:
         return this.#interest.announcedPersistent(link.shard, reader.text() as TopicFilter);
       case Record.ready:
+        link.readyAt = this.#dependencies.loop.now();
         return this.#isReady(link.shard);
       case Record.withdraw:
         if (this.#interest.withdrawn(link.shard, reader.text() as TopicFilter)) this.#keepOrder(link.shard);

@@ -40,6 +40,9 @@ const againMilliseconds = 50;
 /** Milliseconds after which an offered session that was not fetched is deleted. */
 const departureMilliseconds = 3000;
 
+/** Milliseconds for which a shard that is about to end offers no stored session. */
+const windUpMilliseconds = 1000;
+
 /**
  * Ensures that a client's session exists on one shard only, and moves it to the shard that the client connects to.
  *
@@ -79,6 +82,8 @@ export class Claims {
   /** Sessions that stay here because the shards that had claimed them have crashed. */
   readonly #takenBack: { readonly session: Session; readonly moment: number }[] = [];
   #finding = false;
+  /** Until then this shard is about to end. */
+  #windsUpUntil = -Infinity;
   /** Moves that could not be confirmed to their old shards, because these are not known here. */
   #untold: (ClaimName & { readonly owner: number })[] = [];
   /**
@@ -168,6 +173,12 @@ export class Claims {
       request.done(ClaimOutcome.unavailable);
     });
     this.#postponed.add(goOn);
+  }
+
+  /** See `Mesh.windUp`. */
+  windUp(): boolean {
+    this.#windsUpUntil = this.#dependencies.loop.now() + windUpMilliseconds;
+    return this.#departures.size + this.#takenBack.length === 0 && !this.#finding;
   }
 
   /** A crashed shard has been replaced. */
@@ -327,6 +338,10 @@ export class Claims {
       own.tell(ClaimOutcome.superseded);
       own.behind.push(() => this.#claimed(from, clientId, moment, cleanStart));
       if (own.isPausing) this.#end(own);
+      return;
+    }
+    if (isStored && this.#dependencies.loop.now() < this.#windsUpUntil) {
+      this.#answer(from, { clientId, moment }, ClaimAnswer.missing);
       return;
     }
     const surrendered = this.#dependencies.sessions.surrender(clientId, cleanStart);

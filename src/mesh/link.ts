@@ -25,6 +25,8 @@ export class Link {
   heard = 0;
   /** True if nothing has come from it since the mesh has last looked. */
   isSilent = false;
+  /** When it has said that it is ready, in milliseconds of this shard; it has not: never. */
+  readyAt: number = Infinity;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;
   /** Null where the other shard is on this machine: what is for it never waits. */

@@ -34,9 +34,14 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
   met(): Promise<void>;
   /**
    * This shard has restored everything that belongs to its place, and can receive messages from others.
-   * @param handOns messages to members of shared groups that were in transit when the process ended
+   * @param left what was in transit when the process ended, and has waited for the other shards
    */
-  ready(handOns: readonly ForwardedMessage[]): void;
+  ready(left: readonly ForwardedMessage[]): void;
+  /**
+   * This shard is to end in a moment: for a second it begins no move of a stored session. False while one is under way:
+   * if its new shard died too, nobody would have its messages.
+   */
+  windUp(): boolean;
   /** Numbers that all shards tell each other. */
   readonly limitUpdates: LimitUpdates;
   /** Sends the collected batches. Has to be called at the end of each turn, and before output that is sent earlier. */

@@ -2,7 +2,7 @@ import type { ForwardedMessage, Publication, RetainedStore } from "../store/mod.
 import type { Announcements } from "./announcements.ts";
 import type { DurableForwarding } from "./durable-forwarding.ts";
 import type { Link } from "./link.ts";
-import { shardsMax } from "./mesh-clock.ts";
+import { type MeshClock, shardsMax } from "./mesh-clock.ts";
 import { writeMessage } from "./message-record.ts";
 import { Record } from "./record.ts";
 import type { RetainedOrder } from "./retained-order.ts";
@@ -12,6 +12,7 @@ import type { RetainedRecord } from "./retained-record.ts";
 export interface RetainedCopiesDependencies {
   readonly shard: number;
   readonly links: ReadonlyMap<number, Link>;
+  readonly clock: MeshClock;
   readonly forwarding: DurableForwarding;
   readonly announcements: Pick<Announcements, "askPatiently">;
   readonly retained: RetainedStore;
@@ -41,7 +42,7 @@ export class RetainedCopies {
 
   /** A copy comes out of the store: one of this shard, or of a predecessor. */
   take({ shardIndex, number, terms, publication }: ForwardedMessage): void {
-    const { shard, forwarding, retained, order, stored } = this.#dependencies;
+    const { shard, clock, forwarding, retained, order, stored } = this.#dependencies;
     if (terms.readUInt32LE(8) === shard) {
       this.#safe.push(number);
       return;
@@ -49,6 +50,8 @@ export class RetainedCopies {
     forwarding.dropCopy(shardIndex, number);
     if (publication === null) return;
     const moment = terms.readDoubleLE(0);
+    // Whatever is retained from now on is later, on each shard that is told.
+    clock.saw(moment);
     const standing = retained.get(publication.topic.name);
     // The predecessor may have written it over a later one, and died before it wrote that again. That one may also be
     // among what the others are still telling.

@@ -341,6 +341,28 @@ describe("a session whose new place crashes while it moves there", () => {
   });
 });
 
+test("a shard cannot end in order while a session is on its way from it", async () => {
+  using folder = testFolder();
+  await using scene = await Scene.start(folder.path);
+  const { mesh } = scene.cluster.shards[0] ?? assert.fail();
+  await scene.beginMove();
+  assert.equal(mesh?.windUp(), false);
+  scene.cluster.network.setBusy(1, false);
+  await scene.settle();
+  assert.equal(mesh?.windUp(), true);
+});
+
+test("a shard that was about to end gives sessions away again after a second", async () => {
+  using folder = testFolder();
+  await using scene = await Scene.start(folder.path);
+  const { cluster } = scene;
+  cluster.shards[0]?.mesh?.windUp();
+  const client = await cluster.persistent(1, "c");
+  assert.deepEqual(client.words(), []);
+  await cluster.advance(1.1);
+  assert.deepEqual(client.words(), ["connack present"]);
+});
+
 test("a shard that has given a session away keeps none of its subscriptions", async () => {
   using folder = testFolder();
   await using scene = await Scene.start(folder.path);

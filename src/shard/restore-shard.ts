@@ -30,7 +30,7 @@ export async function restoreShard(shard: Shard, journal: Journal, logger: Logge
   const { router, dispatcher, mesh } = shard;
   const { log } = journal;
   const dependencies = { router, dispatcher, log, restorer, hasOthers: mesh !== null };
-  const handOns = deliverLeft(restorer.left, dependencies);
+  const left = deliverLeft(restorer.left, dependencies);
   for (const topic of restorer.outdated) {
     // While the store was read another shard may have recorded a new one, which is to stay.
     if (mesh?.hasRetained(topic.name) !== true || !dispatcher.levels.keeps(topic.name)) shard.clearRetained(topic);
@@ -40,7 +40,7 @@ export async function restoreShard(shard: Shard, journal: Journal, logger: Logge
   restorer.finish();
   // What was on its way when the process ended is where it was to go, or still on its way.
   await settledUnlessFull(journal);
-  mesh?.ready(handOns);
+  mesh?.ready(left);
   void recordAbsences(restorer, journal);
   if (restorer.refused > 0) {
     logger.warn("not everything in the store could be taken over", { refused: restorer.refused });

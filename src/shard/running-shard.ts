@@ -57,6 +57,10 @@ export class RunningShard extends ClientMethods implements OneShard {
     return listeners.map(({ name, listener }) => ({ name, address: listener.address, port: listener.port }));
   }
 
+  windUp(): boolean {
+    return this.#dependencies.sources.shard.mesh?.windUp() ?? true;
+  }
+
   async setClusterBans(text: string): Promise<void> {
     await this.#dependencies.bans?.setOfCluster(text);
   }

@@ -131,6 +131,8 @@ export interface OneShard extends Broker {
   readCounters(): Promise<BrokerReading>;
   /** These are the bans of its cluster now: see {@link OneShardDependencies.clusterBans}. */
   setClusterBans(text: string): Promise<void>;
+  /** Its place is to go to another machine; false: not yet, a session is on its way from here. */
+  windUp(): boolean;
 }
 
 /**

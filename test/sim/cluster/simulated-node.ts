@@ -198,6 +198,8 @@ export class NodeRun {
       const isArriving = state.nodes.has(place) && this.life.now() - startedAt < arrivalMilliseconds;
       const isEmpty = !this.shards.has(place);
       if (isOwn && isHomeReady && (isEmpty || !isStarting)) {
+        const running = this.shards.get(place);
+        if (running?.isStarted === true && running.shard.mesh?.windUp() === false) continue;
         await this.#stopShard(writer, store, place);
         const now = await this.#read();
         if (now.places.get(place)?.run === this.name) await this.#assign(place, place, now);
