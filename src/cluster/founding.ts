@@ -104,7 +104,7 @@ export async function sayEmpty({
     tls === null
       ? createHttpServer(answer)
       : createHttpsServer({ ...tls, requestCert: true, rejectUnauthorized: true }, answer);
-  // The server itself does not know those that are in their TLS handshake, and a member of etcd would keep its one open.
+  // The server does not know those that are in their TLS handshake, and a member of etcd would keep its one open.
   const sockets = new Set<Socket>();
   server.on("connection", (socket: Socket) => {
     sockets.add(socket);

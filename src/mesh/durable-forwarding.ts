@@ -15,7 +15,7 @@ export const ForwardedKind = {
   handOn: 3,
   /** No message: see `Barriers`. Terms: the shard that has sent it(4), number(4). */
   barrier: 4,
-  /** For the sender's own place: see `RetainedCopies`. Terms: moment(8) of the change, the shard that has sent it(4). */
+  /** For the sender's own place: see `RetainedCopies`. Terms: moment(8) of the change, the sending shard(4). */
   copy: 5,
 } as const;
 

@@ -129,8 +129,8 @@ export class SessionRestorer implements StoreVisitor {
       const shardIndex = this.#sessions.get(session)?.shardIndex;
       // A mark has the number with which it set out for the new shard.
       const isUntaken = (mark: SessionMark): boolean => mark.oldShardIndex === shardIndex && untaken.has(mark.number);
-      const moments = marks.filter((mark) => mark.arrivesBehind > 0 || isUntaken(mark)).map(({ moment }) => moment);
-      const counted = marks.filter(({ moment }) => moments.includes(moment));
+      const proofs = marks.filter((mark) => mark.arrivesBehind > 0 || isUntaken(mark));
+      const counted = marks.filter((mark) => proofs.some(({ moment }) => moment === mark.moment));
       if (counted.length > 0) this.#moves.set(session, counted);
     }
   }

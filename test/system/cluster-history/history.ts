@@ -10,9 +10,6 @@ import { faultsOnDisks } from "./replicas.ts";
 const messagesPerMove = 30;
 const movesPerFault = 3;
 
-/** Milliseconds between two moves while nodes come back. */
-const restlessMilliseconds = 50;
-
 /** The topic of which the last message is retained. */
 const retainedTopic = "history/c";
 
@@ -97,9 +94,7 @@ export class History {
       await this.#visit({ clientId: "twin" }, others);
     }
     await putRight();
-    // Also while places go back to their nodes: a shard that ends for that may be amid a move.
-    const restless = setInterval(() => this.#moveOne(), restlessMilliseconds);
-    await Promise.all(machines.numbers.map((each) => machines.listens(each))).finally(() => clearInterval(restless));
+    await this.#comeBack();
     if (mourned.state !== "closed") mourned.cut();
     this.#rounds++;
     await this.#changes.until(
@@ -130,6 +125,23 @@ export class History {
       );
       this.#moveOne();
     }
+  }
+
+  /** Clients move until all nodes listen: a shard that gives a place back to its node may be amid a move. */
+  async #comeBack(): Promise<void> {
+    const { machines } = this.#world;
+    const all = { listen: false };
+    const listening = Promise.all(machines.numbers.map((each) => machines.listens(each)));
+    const move = (): Promise<true | null> => {
+      if (all.listen) return Promise.resolve(true);
+      this.#moveOne();
+      this.#moveOne();
+      return Promise.resolve(null);
+    };
+    await Promise.all([
+      listening.finally(() => (all.listen = true)),
+      this.#changes.attempts(move, () => "nodes listen"),
+    ]);
   }
 
   /** One of the clients goes on at its next node. */
