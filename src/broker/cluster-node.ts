@@ -392,7 +392,7 @@ export class ClusterNode implements Neighbours {
           if (owner !== run.membership.run || run.first.includes(shardIndex)) continue;
           if (canReturn(run, state, shardIndex)) await run.membership.assign([shardIndex], shardIndex, state);
         }
-        // Its shard waits for an answer of each other one.
+        // A shard that begins waits for all others, so a node that is out of reach has to go now, too.
         await this.#judgeReach(run, state);
       } catch (error) {
         logger.debug("the cluster could not be looked at", { error: String(error) });

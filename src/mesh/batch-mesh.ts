@@ -78,7 +78,7 @@ export class BatchMesh implements Mesh {
   readonly forwarding: DurableForwarding | null;
   /** Which shard records retained messages in the shared store; null if there is none. */
   readonly #stored: RetainedRecord | null;
-  /** Null where that is. */
+  /** Null if the shards share no store. */
   readonly #copies: RetainedCopies | null;
   readonly limitUpdates: LimitUpdates;
   readonly #announcements: Announcements;
@@ -174,7 +174,7 @@ export class BatchMesh implements Mesh {
 
   /** Within one process a batch is with its receiver before anything that was recorded with it is safe. */
   #keepCopy(change: Publication, moment: number): void {
-    if (this.#carrier.isSpread) this.forwarding?.keepCopy(change, moment, this.shard);
+    if (this.#carrier.isSpread && change.qos > 0) this.forwarding?.keepCopy(change, moment, this.shard);
   }
 
   get shard(): number {
@@ -557,7 +557,8 @@ export class BatchMesh implements Mesh {
       case Record.persistent:
         return this.#interest.announcedPersistent(link.shard, reader.text() as TopicFilter);
       case Record.ready:
-        link.readyAt = this.#dependencies.loop.now();
+        // What was ready before this shard is not new.
+        link.readyAt = this.#ready ? this.#dependencies.loop.now() : -Infinity;
         return this.#isReady(link.shard);
       case Record.withdraw:
         if (this.#interest.withdrawn(link.shard, reader.text() as TopicFilter)) this.#keepOrder(link.shard);
@@ -614,7 +615,7 @@ export class BatchMesh implements Mesh {
     this.#messages.read(reader, this.#dependencies.loop.now());
     const { publication } = this.#messages;
     if (moment < 0) this.#copies?.told(publication, -moment);
-    else if (this.#order.apply(publication, moment, false)) this.#stored?.lost(publication, moment);
+    else this.#order.apply(publication, moment, false);
   }
 
   #forwarded(from: number, reader: BatchReader): void {

@@ -25,7 +25,7 @@ export class Link {
   heard = 0;
   /** True if nothing has come from it since the mesh has last looked. */
   isSilent = false;
-  /** When it has said that it is ready, in milliseconds of this shard; it has not: never. */
+  /** When it has said that it is ready, in milliseconds of this shard; infinity: that is yet to come. */
   readyAt: number = Infinity;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;

@@ -38,8 +38,8 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
    */
   ready(left: readonly ForwardedMessage[]): void;
   /**
-   * This shard is to end in a moment: for a second it begins no move of a stored session. False while one is under way:
-   * if its new shard died too, nobody would have its messages.
+   * This shard is to end in a moment: for a second it begins no move of a stored session. False until all moves from
+   * here are over: if the new shard of a session died too, nobody would have its messages.
    */
   windUp(): boolean;
   /** Numbers that all shards tell each other. */

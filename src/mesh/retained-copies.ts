@@ -7,6 +7,7 @@ import { writeMessage } from "./message-record.ts";
 import { Record } from "./record.ts";
 import type { RetainedOrder } from "./retained-order.ts";
 import type { RetainedRecord } from "./retained-record.ts";
+import { deletionOf } from "./tell-retained.ts";
 
 /** What {@link RetainedCopies} needs. */
 export interface RetainedCopiesDependencies {
@@ -26,7 +27,8 @@ export interface RetainedCopiesDependencies {
  *
  * A change goes to the store, and to the other shards by the mesh. Between machines the first can be safe and
  * acknowledged while the second never arrives. So a shard leaves a copy in the store for its own place until all others
- * have answered. Its successor tells everybody of the copies that it finds, and who has missed a change takes it then.
+ * have answered. Its successor tells everybody of the copies that it finds, and who has missed a change takes it then,
+ * unless the topic was changed elsewhere since.
  */
 export class RetainedCopies {
   readonly #dependencies: RetainedCopiesDependencies;
@@ -53,22 +55,28 @@ export class RetainedCopies {
     // Whatever is retained from now on is later, on each shard that is told.
     clock.saw(moment);
     const standing = retained.get(publication.topic.name);
-    // The predecessor may have written it over a later one, and died before it wrote that again. That one may also be
-    // among what the others are still telling.
-    stored.recorded(publication.topic.name);
+    // The predecessor may have written it over a later one, and died before it wrote that again.
     if (standing !== null && order.momentOf(standing) > moment) stored.record(standing, order.momentOf(standing));
     this.#tellAll(publication, -moment);
   }
 
   /** A successor tells of a copy that it has found. */
   told(change: Publication, moment: number): void {
-    const { order, stored } = this.#dependencies;
-    // Who has not known its shard has read the store since. Its clock may be of another life of the cluster.
-    const heard = this.#heard.get(moment % shardsMax) ?? Infinity;
-    if (moment <= heard || !order.apply(change, moment, false)) return;
-    stored.record(change, moment);
-    // The successor has its retained messages from the others, and so has any shard that came after the crash.
-    this.#tellAll(change, moment);
+    const { retained, order, stored } = this.#dependencies;
+    const origin = moment % shardsMax;
+    const heard = this.#heard.get(origin);
+    // This shard has come after that one had crashed, perhaps in another life of the cluster, with other moments.
+    if (heard === undefined) return;
+    const { name } = change.topic;
+    const last = order.lastChange(name);
+    if (moment > heard && last > heard && last % shardsMax !== origin) {
+      // Moments do not tell which of the two was first, and this one may have been made long after the crash.
+      stored.record(retained.get(name) ?? deletionOf(name), last);
+      return;
+    }
+    if (moment > heard && order.apply(change, moment, false)) stored.record(change, moment);
+    // For the successor, and any other shard that lacks it.
+    if (order.lastChange(name) === moment) this.#tellAll(change, moment);
   }
 
   /** A shard has crashed. */
@@ -81,7 +89,7 @@ export class RetainedCopies {
     this.#heard.delete(shard);
   }
 
-  /** Removes the copies of what all others have got. */
+  /** Removes the copies of changes behind which all others have answered. */
   onTick(): void {
     if (!this.#isAsking && this.#safe.length > 0) void this.#dropWhenHeard();
   }

@@ -50,7 +50,12 @@ export class RetainedOrder {
 
   /** True if a change to the topic has come that is later than all that the store has. */
   hasChanged(topic: TopicName): boolean {
-    return this.#deletedAt.has(topic) || this.momentOf(this.#retained.get(topic)) > 0;
+    return this.lastChange(topic) > 0;
+  }
+
+  /** When the topic was changed last, as far as that is remembered; otherwise 0. */
+  lastChange(topic: TopicName): number {
+    return Math.max(this.#deletedAt.get(topic) ?? 0, this.momentOf(this.#retained.get(topic)));
   }
 
   /** When a message was retained; 0: there is none. */

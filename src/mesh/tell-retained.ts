@@ -37,7 +37,8 @@ function tell(link: Link, message: Publication, moment: number, now: number): vo
   writeMessage(writer, message, now);
 }
 
-function deletionOf(topic: string): Publication {
+/** The change that deletes the retained message of a topic. */
+export function deletionOf(topic: string): Publication {
   return new Publication({
     topic: { name: topicName(topic), bytes: Buffer.from(topic) },
     payload: Buffer.alloc(0),

@@ -22,6 +22,15 @@ function retainedAt({ shards }: DurableCluster, ...numbers: readonly number[]): 
   return numbers.map((shard) => Buffer.from(shards[shard]?.retained.get(topicName("t"))?.payload ?? []).toString());
 }
 
+/** These shards hear nothing of the first one any more. */
+function deafen({ network }: DurableCluster, shards: readonly number[]): void {
+  for (const shard of shards) {
+    const carrier = network.carrier(shard);
+    const { onBatch } = carrier;
+    carrier.onBatch = (from, batch) => void (from !== 0 && onBatch(from, batch));
+  }
+}
+
 for (const [what, payload, deaf] of [
   ["a retained message that one machine has missed", "new", [2]],
   ["a retained message that all machines have missed", "new", [1, 2]],
@@ -31,11 +40,7 @@ for (const [what, payload, deaf] of [
     using folder = testFolder();
     const started = await start(folder.path);
     await using cluster = started.cluster;
-    for (const shard of deaf) {
-      const carrier = cluster.network.carrier(shard);
-      const { onBatch } = carrier;
-      carrier.onBatch = (from, batch) => void (from !== 0 && onBatch(from, batch));
-    }
+    deafen(cluster, deaf);
     started.client.publish("t", payload, { qos: 1, retain: true });
     await cluster.advance(2);
     assert.deepEqual(started.client.words(), ["puback #2 0x10"]);
@@ -45,6 +50,25 @@ for (const [what, payload, deaf] of [
     assert.deepEqual(retainedAt(cluster, 1, 2, successor), [payload, payload, payload]);
   });
 }
+
+test("a retained message that all machines have missed does not replace one from after its own has died", async () => {
+  using folder = testFolder();
+  const started = await start(folder.path);
+  await using cluster = started.cluster;
+  const other = cluster.stream(1);
+  other.connect("other");
+  await cluster.settled();
+  deafen(cluster, [1, 2]);
+  // Its clock runs ahead with each.
+  for (let count = 0; count < 10; count++) started.client.publish("t", "missed", { qos: 1, retain: true });
+  await cluster.settled();
+  cluster.crash(0);
+  other.publish("t", "later", { qos: 1, retain: true });
+  await cluster.settled();
+  const successor = await cluster.replace();
+  await cluster.settled();
+  assert.deepEqual(retainedAt(cluster, 1, 2, successor), ["later", "later", "later"]);
+});
 
 test("a copy from before a restart of all machines does not replace a later retained message", async () => {
   using folder = testFolder();

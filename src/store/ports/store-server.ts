@@ -129,7 +129,7 @@ export class StoreServer implements SharedStore {
     };
   }
 
-  /** The shard with this index has ended, or crashed: what it has sent still counts. */
+  /** The shard with this index has ended, or crashed: what it has sent still counts, unless it is forgotten. */
   detach(shardIndex: number): void {
     const client = this.#clients.get(shardIndex);
     if (client === undefined) return;
