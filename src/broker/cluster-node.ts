@@ -195,8 +195,7 @@ export class ClusterNode implements Neighbours {
           });
         if (servesOnly) logger.info("this node only serves clients: others keep the data");
         await etcd?.settle();
-        const own = { index, servesOnly, about: aboutThisNode(clock, { servesOnly }) };
-        const node = new ClusterNode({ ...common, ...own, config, tls }, etcd);
+        const node = new ClusterNode({ ...common, index, servesOnly, config, tls }, etcd);
         node.#begin(await node.#enter());
         return node;
       });

@@ -32,11 +32,10 @@ test("a node waits for others that it does not understand, and names them with t
 });
 
 test("nodes of two versions run together as long as neither needs what the other one does not know", () => {
-  const older = clusterWith({ format: 1, newestFormat: 1 });
-  assert.equal(incompatibleIn(older, { index: 1, about }), null);
-  const serving = { index: 1, about: aboutThisNode(systemClock, { servesOnly: true }) };
-  assert.match(incompatibleIn(older, serving) ?? "", /do not understand each other/);
-  assert.equal(incompatibleIn(clusterWith({}), serving), null);
+  const own = { index: 1, about };
+  assert.equal(incompatibleIn(clusterWith({ newestFormat: about.format + 1 }), own), null);
+  const older = clusterWith({ format: 1, newestFormat: about.format - 1 });
+  assert.match(incompatibleIn(older, own) ?? "", /do not understand each other/);
 });
 
 test("a node with the wrong clock is told by how much, and which clock it was compared with", () => {

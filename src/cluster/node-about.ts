@@ -1,14 +1,13 @@
 import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
 import { type Clock, packageVersion } from "../base/mod.ts";
-import type { ListedNode } from "./node-list.ts";
 
 /**
  * Versions of what nodes tell each other: frames, batches of the mesh, records of the log, entries in etcd. There is a
  * new one for every change that an older node would misread. A node speaks the oldest that has all it needs, so nodes
  * are upgraded one after the other while the cluster runs.
  */
-const Format = { first: 1, servingNodes: 2 } as const;
+const Format = { first: 1, servingNodes: 2, retainedCopies: 3 } as const;
 
 /** What a node tells the others of itself. */
 export interface NodeAbout {
@@ -28,11 +27,10 @@ export interface NodeAbout {
 }
 
 /** What this process tells. */
-export function aboutThisNode(clock: Clock, { servesOnly = false }: Pick<ListedNode, "servesOnly"> = {}): NodeAbout {
+export function aboutThisNode(clock: Clock): NodeAbout {
   const boot = clock.uptime?.()?.boot ?? "";
   const machine = boot === "" ? "" : `${boot} ${ownNetwork()}`;
-  const format = servesOnly ? Format.servingNodes : Format.first;
-  return { host: hostname(), machine, version: packageVersion(), format, newestFormat: Format.servingNodes };
+  return { host: hostname(), machine, version: packageVersion(), format: Format.retainedCopies };
 }
 
 /** True if each of two nodes understands what the other one speaks. */

@@ -572,7 +572,8 @@ export class BatchMesh implements Mesh {
       case Record.retained:
         return this.#retainedOnOtherShards(link.shard, reader);
       case Record.held:
-        return this.#held(reader);
+      case Record.missed:
+        return this.#held(record, reader);
       case Record.ask:
         return this.#echo(link, reader.number());
       case Record.echo:
@@ -610,11 +611,11 @@ export class BatchMesh implements Mesh {
     if (!comesByStore) this.#deliver(from, topic);
   }
 
-  #held(reader: BatchReader): void {
+  #held(record: Record, reader: BatchReader): void {
     const moment = reader.number();
     this.#messages.read(reader, this.#dependencies.loop.now());
     const { publication } = this.#messages;
-    if (moment < 0) this.#copies?.told(publication, -moment);
+    if (record === Record.missed) this.#copies?.told(publication, moment);
     else this.#order.apply(publication, moment, false);
   }
 

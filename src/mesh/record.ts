@@ -35,16 +35,16 @@ export const Record = {
    * the session's messages from now on.
    */
   moving: 10,
-  /** client id, moment(8): from now on, the sender sends the session's messages to the new shard only. */
+  /**
+   * client id, moment(8): from now on, the sender sends the session's messages to the new shard only. From the new
+   * shard to the old one: the session has arrived.
+   */
   moved: 11,
   /** client id, moment(8), session state: hands over the session. */
   session: 12,
   /** moment(8) of the {@link Record.ask} that it answers. */
   echo: 13,
-  /**
-   * moment(8), message: an older retained message or deletion, for a shard that has joined or caught up. With a minus
-   * before the moment it is only for shards that have missed it: see `RetainedCopies`.
-   */
+  /** moment(8), message: an older retained message or deletion, for a shard that has joined or caught up. */
   held: 14,
   /** number(4), text: a question that needs a {@link Record.reply}. */
   question: 15,
@@ -60,6 +60,8 @@ export const Record = {
   barrier: 20,
   /** moment(8): the sender's claim clock, where the shards are on several machines. */
   clock: 21,
+  /** moment(8), message: a retained one that a crashed shard may not have told of; see `RetainedCopies`. */
+  missed: 22,
 } as const;
 
 /** One of {@link Record}'s values. */

@@ -57,7 +57,7 @@ export class RetainedCopies {
     const standing = retained.get(publication.topic.name);
     // The predecessor may have written it over a later one, and died before it wrote that again.
     if (standing !== null && order.momentOf(standing) > moment) stored.record(standing, order.momentOf(standing));
-    this.#tellAll(publication, -moment);
+    this.#tellAll(Record.missed, publication, moment);
   }
 
   /** A successor tells of a copy that it has found. */
@@ -76,7 +76,7 @@ export class RetainedCopies {
     }
     if (moment > heard && order.apply(change, moment, false)) stored.record(change, moment);
     // For the successor, and any other shard that lacks it.
-    if (order.lastChange(name) === moment) this.#tellAll(change, moment);
+    if (order.lastChange(name) === moment) this.#tellAll(Record.held, change, moment);
   }
 
   /** A shard has crashed. */
@@ -104,10 +104,10 @@ export class RetainedCopies {
     for (const number of numbers) forwarding.dropCopy(forwarding.shardIndexOf(shard), number);
   }
 
-  #tellAll(change: Publication, moment: number): void {
+  #tellAll(record: Record, change: Publication, moment: number): void {
     const { links, now } = this.#dependencies;
     for (const link of links.values()) {
-      const writer = link.begin(Record.held);
+      const writer = link.begin(record);
       writer.number(moment);
       writeMessage(writer, change, now());
     }
