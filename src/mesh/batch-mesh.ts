@@ -573,6 +573,7 @@ export class BatchMesh implements Mesh {
         return this.#retainedOnOtherShards(link.shard, reader);
       case Record.held:
       case Record.missed:
+      case Record.stands:
         return this.#held(record, reader);
       case Record.ask:
         return this.#echo(link, reader.number());
@@ -616,6 +617,7 @@ export class BatchMesh implements Mesh {
     this.#messages.read(reader, this.#dependencies.loop.now());
     const { publication } = this.#messages;
     if (record === Record.missed) this.#copies?.told(publication, moment);
+    else if (record === Record.stands) this.#copies?.stands(publication, moment);
     else this.#order.apply(publication, moment, false);
   }
 

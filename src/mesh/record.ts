@@ -62,6 +62,8 @@ export const Record = {
   clock: 21,
   /** moment(8), message: a retained one that a crashed shard may not have told of; see `RetainedCopies`. */
   missed: 22,
+  /** moment(8), message: such a one stands on the sender, and so has to everywhere. */
+  stands: 23,
 } as const;
 
 /** One of {@link Record}'s values. */

@@ -76,7 +76,15 @@ export class RetainedCopies {
     }
     if (moment > heard && order.apply(change, moment, false)) stored.record(change, moment);
     // For the successor, and any other shard that lacks it.
-    if (order.lastChange(name) === moment) this.#tellAll(Record.held, change, moment);
+    if (order.lastChange(name) === moment) this.#tellAll(Record.stands, change, moment);
+  }
+
+  /** Another shard has such a change. This one may have recorded its own instead, which the store must not keep. */
+  stands(change: Publication, moment: number): void {
+    const { order, stored } = this.#dependencies;
+    order.apply(change, moment, false);
+    // It may have come before, among what a new shard is told, which nobody records.
+    if (order.lastChange(change.topic.name) === moment) stored.lost(change, moment);
   }
 
   /** A shard has crashed. */

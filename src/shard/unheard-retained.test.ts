@@ -70,6 +70,37 @@ test("a retained message that all machines have missed does not replace one from
   assert.deepEqual(retainedAt(cluster, 1, 2, successor), ["later", "later", "later"]);
 });
 
+test("the store keeps a retained message that one machine has missed, and that has won over its own", async () => {
+  using folder = testFolder();
+  {
+    const started = await start(folder.path);
+    await using cluster = started.cluster;
+    const other = cluster.stream(2);
+    other.connect("other");
+    await cluster.settled();
+    deafen(cluster, [2]);
+    // At the same time: neither has heard of the other's.
+    for (const shard of [0, 1, 2]) cluster.network.setBusy(shard, true);
+    for (let count = 0; count < 10; count++) started.client.publish("ahead", "of the others", { qos: 0, retain: true });
+    started.client.publish("t", "wins", { qos: 1, retain: true });
+    other.publish("t", "loses", { qos: 1, retain: true });
+    await cluster.settled();
+    for (const shard of [0, 1, 2]) cluster.network.setBusy(shard, false);
+    await cluster.settled();
+    cluster.crash(0);
+    // The third one hears of it from the successor first, and keeps its own.
+    cluster.network.carrier(2).hold(1);
+    const successor = await cluster.replace();
+    await cluster.settled();
+    assert.deepEqual(retainedAt(cluster, 2), ["loses"]);
+    cluster.network.carrier(2).release(1);
+    await cluster.settled();
+    assert.deepEqual(retainedAt(cluster, 1, 2, successor), ["wins", "wins", "wins"]);
+  }
+  await using again = await DurableCluster.start({ shards: 3, seed: 7, folder: folder.path });
+  assert.deepEqual(retainedAt(again, 0), ["wins"]);
+});
+
 test("a copy from before a restart of all machines does not replace a later retained message", async () => {
   using folder = testFolder();
   {
