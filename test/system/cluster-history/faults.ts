@@ -13,6 +13,8 @@ export interface World {
   readonly random: Random;
   /** Seconds that anything may take. */
   readonly patienceSeconds: number;
+  /** Machines whose nodes may have seen their disks full. */
+  readonly filled: Set<number>;
 }
 
 /** Something that goes wrong, and is put right again. */
@@ -139,8 +141,11 @@ export const faults: Readonly<Record<string, Fault>> = {
     strike(world, machine) {
       const file = join(world.machines.folderOf(machine), "ballast");
       fillDisk(file);
-      return Promise.resolve(() => {
+      return Promise.resolve(async () => {
         rmSync(file);
+        // After the second time a node waits for minutes, unless it is restarted.
+        if (world.filled.delete(machine)) await world.machines.end(machine, "node");
+        else world.filled.add(machine);
         startAll(world, machine);
       });
     },

@@ -141,7 +141,13 @@ async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, log
     leaseSeconds: lease,
     startSeconds: patience,
   });
-  const world: World = { machines, network: separate?.network ?? null, random, patienceSeconds: patience };
+  const world: World = {
+    machines,
+    network: separate?.network ?? null,
+    random,
+    patienceSeconds: patience,
+    filled: new Set(),
+  };
   const history = await History.begin(world);
   const possible = names
     .map((name) => faults[name] as Fault)
