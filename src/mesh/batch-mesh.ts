@@ -174,7 +174,7 @@ export class BatchMesh implements Mesh {
 
   /** Within one process a batch is with its receiver before anything that was recorded with it is safe. */
   #keepCopy(change: Publication, moment: number): void {
-    if (this.#carrier.isSpread && change.qos > 0) this.forwarding?.keepCopy(change, moment, this.shard);
+    if (this.#carrier.isSpread && change.qos > 0) this.#copies?.keep(change, moment);
   }
 
   get shard(): number {
@@ -244,6 +244,7 @@ export class BatchMesh implements Mesh {
     this.#ready = true;
     for (const shard of this.#restored) this.forwarding?.met(shard);
     this.forwarding?.begin(left);
+    this.#copies?.tellFound();
     for (const link of this.#links.values()) link.begin(Record.ready);
     this.#lookIfWhole();
   }
@@ -613,10 +614,11 @@ export class BatchMesh implements Mesh {
   }
 
   #held(record: Record, reader: BatchReader): void {
+    const number = record === Record.missed ? reader.number() : 0;
     const moment = reader.number();
     this.#messages.read(reader, this.#dependencies.loop.now());
     const { publication } = this.#messages;
-    if (record === Record.missed) this.#copies?.told(publication, moment);
+    if (record === Record.missed) this.#copies?.told({ change: publication, moment, number });
     else if (record === Record.stands) this.#copies?.stands(publication, moment);
     else this.#order.apply(publication, moment, false);
   }

@@ -60,7 +60,7 @@ export const Record = {
   barrier: 20,
   /** moment(8): the sender's claim clock, where the shards are on several machines. */
   clock: 21,
-  /** moment(8), message: a retained one that a crashed shard may not have told of; see `RetainedCopies`. */
+  /** number(8), moment(8), message: a retained one of which a crashed shard has left a copy; see `RetainedCopies`. */
   missed: 22,
   /** moment(8), message: such a one stands on the sender, and so has to everywhere. */
   stands: 23,

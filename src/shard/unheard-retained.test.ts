@@ -70,6 +70,59 @@ test("a retained message that all machines have missed does not replace one from
   assert.deepEqual(retainedAt(cluster, 1, 2, successor), ["later", "later", "later"]);
 });
 
+for (const [what, order, qos] of [
+  ["replaces an earlier one of another machine", ["other", "missed"], 1],
+  ["replaces an earlier one at QoS 0", ["other", "missed"], 0],
+  ["does not replace a later one from before its own has died", ["missed", "other"], 1],
+] as const) {
+  for (const ahead of ["missed", "other"] as const) {
+    test(`a missed retained message ${what}, where the clock of the ${ahead} one is ahead`, async () => {
+      using folder = testFolder();
+      const [, last] = order;
+      {
+        const started = await start(folder.path);
+        await using cluster = started.cluster;
+        const clients = { missed: started.client, other: cluster.stream(1) };
+        clients.other.connect("other");
+        await cluster.settled();
+        deafen(cluster, [1, 2]);
+        cluster.network.carrier(0).onBatch = () => {};
+        for (let count = 0; count < 20; count++) clients[ahead].publish("ahead", "x", { qos: 0, retain: true });
+        for (const name of order) {
+          clients[name].publish("t", name, { qos: name === "other" ? qos : 1, retain: true });
+          await cluster.advance(1);
+        }
+        cluster.crash(0);
+        await cluster.advance(1);
+        const successor = await cluster.replace();
+        await cluster.settled();
+        assert.deepEqual(retainedAt(cluster, 1, 2, successor), [last, last, last]);
+      }
+      await using again = await DurableCluster.start({ shards: 3, seed: 7, folder: folder.path });
+      assert.deepEqual(retainedAt(again, 0), [last]);
+    });
+  }
+}
+
+test("a missed retained message does not replace a later one because one at QoS 0 has followed that", async () => {
+  using folder = testFolder();
+  const started = await start(folder.path);
+  await using cluster = started.cluster;
+  const other = cluster.stream(1);
+  other.connect("other");
+  await cluster.settled();
+  deafen(cluster, [1, 2]);
+  started.client.publish("t", "missed", { qos: 1, retain: true });
+  await cluster.settled();
+  other.publish("t", "later", { qos: 1, retain: true });
+  other.publish("t", "last", { qos: 0, retain: true });
+  await cluster.settled();
+  cluster.crash(0);
+  const successor = await cluster.replace();
+  await cluster.settled();
+  assert.deepEqual(retainedAt(cluster, 1, 2, successor), ["last", "last", "last"]);
+});
+
 test("the store keeps a retained message that one machine has missed, and that has won over its own", async () => {
   using folder = testFolder();
   {
