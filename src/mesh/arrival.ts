@@ -79,11 +79,10 @@ export class Arrival implements Receiver {
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     // Messages to shared groups go to one shard only, so the old shard does not have this one.
     if (subscription.group === null && this.waiting.has(this.#dependencies.source.shard)) return;
-    if (this.#held.length < this.#messagesMax(publication.qos > 0 && subscription.qos > 0)) {
-      this.#held.push(this.#dependencies.queue.record(publication, subscription, retain));
-      return;
-    }
-    dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);
+    const hasRoom = this.#held.length < this.#messagesMax(publication.qos > 0 && subscription.qos > 0);
+    const message = hasRoom ? this.#dependencies.queue.record(publication, subscription, retain) : null;
+    if (message !== null) this.#held.push(message);
+    else dropMessage(this.#dependencies, hasRoom ? DropReason.hook : DropReason.queueFull, this.clientId, publication);
   }
 
   /** As many as the session itself would take; what nobody acknowledges leaves room for the others. */

@@ -1,4 +1,4 @@
-import { ArrivingQueue, type ClaimingClient, ClaimOutcome, type Session } from "../session/mod.ts";
+import { ArrivingQueue, type ClaimingClient, ClaimOutcome, sequencesLeft, type Session } from "../session/mod.ts";
 import { Arrival } from "./arrival.ts";
 import type { BatchWriter } from "./batch-writer.ts";
 import type { BatchReader } from "./batch-reader.ts";
@@ -70,6 +70,7 @@ const windUpMilliseconds = 1000;
  *    to the winner.
  * 4. If the new shard crashes first, the session stays on the old one, which has got all its messages as well. Of what
  *    the new shard has recorded only messages to shared groups count: those go to one shard.
+ * 5. The same holds for the old shard's successor if that crashes, or both do, before the session was handed over.
  */
 export class Claims {
   readonly #dependencies: ClaimsDependencies;
@@ -80,7 +81,7 @@ export class Claims {
   /** Continues the claims that wait until a crashed shard is replaced. */
   #postponed = new Set<() => void>();
   /** Sessions that stay here because the shards that had claimed them have crashed. */
-  readonly #takenBack: { readonly session: Session; readonly moment: number }[] = [];
+  readonly #takenBack: { readonly session: Session; readonly stored: number; readonly moment: number }[] = [];
   #finding = false;
   /** Until then this shard is about to end. */
   #windsUpUntil = -Infinity;
@@ -356,9 +357,9 @@ export class Claims {
     }
     const writer = this.#answer(from, { clientId, moment }, ClaimAnswer.offer);
     if (writer !== null) writeOffer(writer, surrendered);
-    const { router, source, loop } = this.#dependencies;
+    const { loop } = this.#dependencies;
     const waiting = this.#waitingFor(surrendered.persistent);
-    const departure = new Departure(surrendered, { to: from, moment }, { router, source, waiting });
+    const departure = new Departure(surrendered, { to: from, moment }, { ...this.#dependencies, waiting });
     this.#departures.set(clientId, departure);
     if (!surrendered.persistent) loop.after(departureMilliseconds, () => this.#forget(departure));
   }
@@ -413,9 +414,9 @@ export class Claims {
 
   /** Accepts an offer: subscribes on behalf of the session, and tells all shards to send its messages here. */
   #fetch(own: OwnClaim, { subscriptions, stored, lastSequence }: SessionOffer): void {
-    const { links, tellGroups, forwarding, journal, shard, sessions } = this.#dependencies;
+    const { links, tellGroups, forwarding, shard, sessions } = this.#dependencies;
     const { settings: queueLimits } = sessions;
-    const queue = new ArrivingQueue(stored, lastSequence, journal);
+    const queue = new ArrivingQueue(stored, lastSequence + sequencesLeft, this.#dependencies);
     const { client, owner } = own;
     const { clientId } = client;
     const waiting = this.#waitingFor(queue.isStored);
@@ -540,13 +541,13 @@ export class Claims {
   /** The shard that claimed the session is gone: the session stays here. */
   #takeBack(departure: Departure): void {
     if (!this.#departures.delete(departure.clientId)) return;
-    const { sessions, forwarding, loop } = this.#dependencies;
+    const { sessions, loop } = this.#dependencies;
     departure.stay();
     const session = sessions.adopt(departure.finish(loop.now()));
     departure.withdraw();
-    if (session.durable === null) return;
-    forwarding?.arrived(session.durable.session, departure.moment);
-    this.#takenBack.push({ session, moment: departure.moment });
+    // The marks stay for now: if this shard crashes, they tell its successor what the other one has recorded.
+    const stored = session.durable?.session ?? 0;
+    if (stored > 0) this.#takenBack.push({ session, stored, moment: departure.moment });
   }
 
   /** Looks for what crashed shards have recorded in the queues of sessions that were on their way to them. */
@@ -554,10 +555,8 @@ export class Claims {
     const { sessions, forwarding } = this.#dependencies;
     this.#finding = true;
     // If a shard crashes meanwhile, sessions that come back from it have to wait for its successor.
-    for (const { session, moment } of this.#takenBack.splice(0)) {
-      // Once more: the crashed one's own mark may have been made safe after the session was taken back.
-      if (session.durable !== null) forwarding?.arrived(session.durable.session, moment);
-      await sessions.findRecorded(session);
+    for (const { session, stored, moment } of this.#takenBack.splice(0)) {
+      await sessions.findRecorded(session, () => forwarding?.arrived(stored, moment));
     }
     this.#finding = false;
     this.goOn();

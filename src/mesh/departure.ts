@@ -1,12 +1,25 @@
+import type { HookRunner } from "../hooks/mod.ts";
 import type { CrossShardGroup, Router, Subscription } from "../router/mod.ts";
-import { type Receiver, saveSession, type Session, type SessionState } from "../session/mod.ts";
-import type { Publication } from "../store/mod.ts";
+import {
+  type ArrivedMessage,
+  ArrivingQueue,
+  heldMessagesMax,
+  type Receiver,
+  saveSession,
+  sequencesLeftForStay,
+  type Session,
+  type SessionState,
+  unrecorded,
+} from "../session/mod.ts";
+import type { Journal, Publication } from "../store/mod.ts";
 import type { MessageSource } from "./message-source.ts";
 
 /** What a {@link Departure} needs. */
 export interface DepartureDependencies {
   readonly router: Router;
   readonly source: MessageSource;
+  readonly journal: Journal;
+  readonly hooks: HookRunner;
   /** Sources that still send the session's messages here. */
   readonly waiting: Set<number>;
 }
@@ -14,7 +27,8 @@ export interface DepartureDependencies {
 /**
  * Stands in for a session on its way from this shard to another. It accepts messages from each source until that has
  * confirmed that it sends them to the new shard. Later ones are held in case that shard crashes: it may not have
- * recorded them, and its successor does not have the session.
+ * recorded them, and its successor does not have the session. They are also recorded until the session is handed over,
+ * in case both crash: the place that has the session in the store has all its messages.
  *
  * Its subscriptions stay announced until it has arrived: if this shard crashes before, the session stays at this place,
  * and the others have to go on sending its messages there.
@@ -41,7 +55,9 @@ export class Departure implements Receiver {
   /** Shared groups that still count the session as a member on this shard. */
   readonly #groups: CrossShardGroup[] = [];
   readonly #moved = new Set<number>();
-  readonly #held: Parameters<Session["deliver"]>[] = [];
+  readonly #held: ArrivedMessage[] = [];
+  /** Records what is held; null once the session is handed over, or stays. */
+  #queue: ArrivingQueue | null;
 
   constructor(
     session: Session,
@@ -55,6 +71,8 @@ export class Departure implements Receiver {
     this.#session = session;
     this.#router = dependencies.router;
     this.#source = dependencies.source;
+    const behind = (session.durable?.lastSequence ?? 0) + sequencesLeftForStay;
+    this.#queue = new ArrivingQueue(session.durable?.session ?? 0, behind, dependencies);
     for (const subscription of session.subscriptions) if (subscription.group === null) this.#takePlaceOf(subscription);
   }
 
@@ -75,13 +93,29 @@ export class Departure implements Receiver {
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     if (this.#isFinished) return;
     if (!this.#moved.has(this.#source.shard)) this.#session.deliver(publication, subscription, retain);
-    else if (publication.qos > 0 && this.#held.length < this.#session.room)
-      this.#held.push([publication.keep(), subscription, retain]);
+    else if (publication.qos > 0 && this.#held.length < Math.min(this.#session.room, heldMessagesMax))
+      this.#hold(publication, subscription, retain);
+  }
+
+  #hold(publication: Publication, subscription: Subscription, retain: boolean): void {
+    const queue = this.#queue;
+    const message =
+      queue === null ? unrecorded(publication, subscription, retain) : queue.record(publication, subscription, retain);
+    if (message !== null) this.#held.push(message);
+  }
+
+  #forgetRecorded(): void {
+    for (const message of this.#held) this.#queue?.forget(message);
+    this.#queue = null;
   }
 
   /** The new shard has crashed: the session gets here what it was to get there. */
   stay(): void {
-    for (const message of this.#held.splice(0)) this.#session.deliver(...message);
+    this.#forgetRecorded();
+    for (const { publication, subscription, retain, sequence } of this.#held.splice(0)) {
+      if (sequence === 0) this.#session.deliver(publication, subscription, retain);
+      else this.#session.deliverAdmitted(publication, subscription, retain);
+    }
   }
 
   /** The shard sends the session's messages to its new place from now on. */
@@ -98,6 +132,7 @@ export class Departure implements Receiver {
   /** Everything that the new shard needs is about to be stored: the session accepts nothing more. */
   settle(): void {
     this.#isSettling = true;
+    this.#forgetRecorded();
     this.#leaveGroups();
   }
 

@@ -152,7 +152,7 @@ export class DurableForwarding {
    */
   moved(session: number, moment: number, shards: SessionMove): void {
     const indexes = { old: this.shardIndexOf(shards.old), new: this.shardIndexOf(shards.new) };
-    this.#dependencies.journal.log.mark(session, moment, { ...shards, ...indexes });
+    this.#dependencies.journal.log.mark(session, moment, { ...shards, ...indexes, oldKeepsAll: true });
   }
 
   /**
@@ -165,7 +165,7 @@ export class DurableForwarding {
     const heardAt = log.shardIndex ?? 0;
     // Kept beside this shard's note of the move, which still tells where the new shard's records begin.
     const from = shardCount + heardAt;
-    log.mark(session, moment, { old: shardIndex, new: shardIndex, arrivesBehind: 0, from, heardAt });
+    log.mark(session, moment, { old: shardIndex, new: shardIndex, arrivesBehind: 0, from, heardAt, oldKeepsAll: true });
   }
 
   /** From whom this shard hears that a session has stayed where it was. */

@@ -12,6 +12,9 @@ const pageMessages = 256;
 /** Sequences reserved at once: at 50,000 messages a second ten seconds pass before the second half of them is used. */
 const reservedSequences = 0x10_0000;
 
+/** An entry of a stored queue without its message. */
+export type RecordedEntry = Pick<StoredMessage, "sequence" | "storedBytes" | "shared" | "body">;
+
 /** Takes what was read from the store. */
 export interface MessageTaker {
   /** @param messages none where those that wait are not committed yet; null: it is to be asked for again */
@@ -313,24 +316,28 @@ export class DurableQueue implements Reader {
     return this.#journal.settled().then(() => this.#journal.readPage(request));
   }
 
-  /**
-   * Looks at what a shard that has crashed had recorded, behind the last sequence here, while the session was on its
-   * way there. Messages to shared groups wait from now on; the others have come here as well, and are deleted.
-   */
-  async findRecorded(): Promise<void> {
-    for (let after = this.lastSequence; ;) {
+  /** The entries that the store has behind a sequence, without their messages. */
+  async readBehind(sequence: number): Promise<RecordedEntry[]> {
+    const found: RecordedEntry[] = [];
+    for (;;) {
+      const after = found.at(-1)?.sequence ?? sequence;
       const request = { session: this.session, after, messagesMax: pageMessages, bytesMax: 1024 * 1024 };
       const messages = await this.#journal.readQueue(request);
-      // Whoever reads the queue next must not find what was deleted.
-      if (messages.length === 0) return this.#journal.settled();
-      for (const { sequence, storedBytes, shared, body } of messages) {
-        after = sequence;
-        // What has come meanwhile is known.
-        if (sequence <= this.lastSequence) continue;
-        this.lastSequence = sequence;
-        if (shared === "") this.log.finished(this.session, sequence, body);
-        else this.waits(storedBytes);
+      if (messages.length === 0) return found;
+      for (const each of messages) {
+        found.push({ sequence: each.sequence, storedBytes: each.storedBytes, shared: each.shared, body: each.body });
       }
+    }
+  }
+
+  /** Of what another shard has recorded, messages to shared groups wait from now on, and the others are deleted. */
+  takeRecorded(entries: readonly RecordedEntry[]): void {
+    for (const { sequence, storedBytes, shared, body } of entries) {
+      // What has come meanwhile is known.
+      if (sequence <= this.lastSequence) continue;
+      this.lastSequence = sequence;
+      if (shared === "") this.log.finished(this.session, sequence, body);
+      else this.waits(storedBytes);
     }
   }
 
@@ -356,8 +363,8 @@ export class DurableQueue implements Reader {
     return ++this.absences;
   }
 
-  /** A message that only the store had went to another session. */
-  handedOver(message: StoredMessage): void {
+  /** A message that only the store had went to another session, or is there twice. */
+  handedOver(message: RecordedEntry): void {
     this.messages--;
     this.bytes -= message.storedBytes;
     this.#unsettled = true;

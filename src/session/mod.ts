@@ -1,5 +1,12 @@
 /** One client's promises, online or not: QoS state, queue, will, expiry; and the ways of publications to them. */
-export { type ArrivedMessage, ArrivingQueue } from "./arriving-queue.ts";
+export {
+  type ArrivedMessage,
+  ArrivingQueue,
+  heldMessagesMax,
+  sequencesLeft,
+  sequencesLeftForStay,
+  unrecorded,
+} from "./arriving-queue.ts";
 export { type ClaimingClient, ClaimOutcome, type SessionClaims } from "./claims.ts";
 export { DelayedMessages, type DelayedDependencies, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
 export { Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";

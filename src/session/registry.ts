@@ -6,7 +6,7 @@ import type { Journal } from "../store/mod.ts";
 import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
-import { DurableQueue } from "./durable-queue.ts";
+import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
 import type { LocalRequest, OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
@@ -308,12 +308,30 @@ export class SessionRegistry {
     return session;
   }
 
-  /** Looks for messages that another shard has recorded in the session's queue behind its own. */
-  async findRecorded(session: Session): Promise<void> {
+  /**
+   * Looks at what a shard that has crashed had recorded behind the session's own messages while that was on its way
+   * there. Messages to shared groups wait from now on; the others have come here as well, and are deleted.
+   * @param onFound records what is to be safe together with that
+   */
+  async findRecorded(session: Session, onFound: () => void): Promise<void> {
+    const { journal } = this.#dependencies;
+    // What this shard has recorded there itself, and deleted again, is not to be found.
+    await journal.settled();
+    const found = await this.readRecorded(session, session.durable?.lastSequence ?? 0);
+    // One that has ended meanwhile has taken its queue with it.
+    if (this.#sessions.get(session.clientId) === session) session.durable?.takeRecorded(found);
+    onFound();
+    // Whoever reads the queue next must not find what was deleted.
+    await journal.settled();
+  }
+
+  /** The entries of the session's queue behind a sequence; none if they cannot be read. */
+  async readRecorded(session: Session, after: number): Promise<readonly RecordedEntry[]> {
     try {
-      await session.durable?.findRecorded();
+      return (await session.durable?.readBehind(after)) ?? [];
     } catch (error) {
       this.#dependencies.onUnreadable(session, error);
+      return [];
     }
   }
 

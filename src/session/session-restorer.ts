@@ -118,6 +118,27 @@ export class SessionRestorer implements StoreVisitor {
     else known.push(mark);
   }
 
+  /** True if the move counts for nothing: the session was not handed over, so its old place has all its messages. */
+  #isVoid({ session, oldShardIndex, oldKeepsAll }: SessionMark): boolean {
+    return oldKeepsAll && oldShardIndex === this.#sessions.get(session)?.shardIndex;
+  }
+
+  /**
+   * Deletes what new shards have recorded in moves that count for nothing, but for messages to shared groups, which go
+   * to one shard only. To be called when everything is read, and before {@link findMoves}.
+   */
+  async dropDoubles(): Promise<void> {
+    for (const [number, marks] of this.#marks) {
+      const arrival = marks.find((mark) => mark.arrivesBehind > 0 && this.#isVoid(mark));
+      const last = this.#queues.get(number)?.lastSequence ?? 0;
+      if (arrival === undefined || last <= arrival.arrivesBehind) continue;
+      const { session } = this.#sessions.get(number) as RestoredSession;
+      for (const entry of await this.#dependencies.registry.readRecorded(session, arrival.arrivesBehind)) {
+        if (entry.shared === "" && entry.sequence <= last) session.durable?.handedOver(entry);
+      }
+    }
+  }
+
   /**
    * Finds out which sessions were moving; to be called when everything is read. Marks alone do not tell: a third shard
    * can write its one after the move is over and the others are deleted. A move was under way if the new shard's own
@@ -129,7 +150,7 @@ export class SessionRestorer implements StoreVisitor {
       const shardIndex = this.#sessions.get(session)?.shardIndex;
       // A mark has the number with which it set out for the new shard.
       const isUntaken = (mark: SessionMark): boolean => mark.oldShardIndex === shardIndex && untaken.has(mark.number);
-      const proofs = marks.filter((mark) => mark.arrivesBehind > 0 || isUntaken(mark));
+      const proofs = marks.filter((mark) => !this.#isVoid(mark) && (mark.arrivesBehind > 0 || isUntaken(mark)));
       const counted = marks.filter((mark) => proofs.some(({ moment }) => moment === mark.moment));
       if (counted.length > 0) this.#moves.set(session, counted);
     }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it, test } from "node:test";
-import { testFolder } from "../store/contract/journal-kind.ts";
+import { type Delivery, drop } from "../hooks/mod.ts";
+import { openLocal, testFolder } from "../store/contract/journal-kind.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
 
@@ -11,6 +12,7 @@ const shards = 3;
 class Scene implements AsyncDisposable {
   readonly cluster: DurableCluster;
   readonly #publisher: MemoryClient;
+  readonly #withoutLog = new Set<number>();
 
   private constructor(cluster: DurableCluster, publisher: MemoryClient) {
     this.cluster = cluster;
@@ -42,6 +44,19 @@ class Scene implements AsyncDisposable {
     while (cluster.network.waiting > 0) await cluster.pass();
   }
 
+  /** The same, and the third shard sends to the new place; the old one waits for its word until {@link goOn}. */
+  async stallMove(): Promise<void> {
+    this.cluster.network.carrier(0).hold(2);
+    await this.beginMove();
+    this.cluster.network.setBusy(1, false);
+    await this.settle();
+  }
+
+  async goOn(): Promise<void> {
+    this.cluster.network.carrier(0).release(2);
+    await this.settle();
+  }
+
   /** The old place records that it has handed the session over; the new one hears nothing of it any more. */
   async letGo(): Promise<void> {
     const { network } = this.cluster;
@@ -60,8 +75,14 @@ class Scene implements AsyncDisposable {
     const { cluster } = this;
     const isQuiet = (): boolean =>
       cluster.network.waiting === 0 &&
-      cluster.journals.every((journal, at) => cluster.hasCrashed(at) || journal.isQuiet);
+      cluster.journals.every((journal, at) => cluster.hasCrashed(at) || this.#withoutLog.has(at) || journal.isQuiet);
     for (let quiet = 0; quiet < 30; quiet = isQuiet() ? quiet + 1 : 0) await cluster.pass();
+  }
+
+  /** As a node that reaches the others, and not the log. */
+  loseLog(shard: number): void {
+    this.cluster.server.detach(shard);
+    this.#withoutLog.add(shard);
   }
 
   async crash(shard: number): Promise<void> {
@@ -339,6 +360,92 @@ describe("a session whose new place crashes while it moves there", () => {
     cluster.network.setBusy(2, false);
     assert.deepEqual(await crash(scene), ["connack present", "before qos1", "after qos1"]);
   });
+});
+
+describe("a session that has got messages at both places of its move", () => {
+  const all = ["connack present", "one qos1", "two qos1", "three qos1"];
+
+  for (const [how, crash] of [
+    ["both crash at once", (scene: Scene) => crashTogether(scene, [0, 1])],
+    ["the old one crashes, and then the new one", async (scene: Scene) => [await scene.crash(0), await scene.crash(1)]],
+    ["the new one crashes, and then the old one", async (scene: Scene) => [await scene.crash(1), await scene.crash(0)]],
+  ] as const) {
+    it(`has each once and in order when ${how}`, async () => {
+      using folder = testFolder();
+      await using scene = await Scene.start(folder.path);
+      await scene.stallMove();
+      await scene.publish("one");
+      await scene.settle();
+      // Only the old place takes this one.
+      scene.loseLog(1);
+      await scene.publish("two");
+      await scene.settle();
+      await scene.cluster.journals[0]?.settled();
+      await crash(scene);
+      await scene.publish("three");
+      await scene.cluster.replace();
+      assert.deepEqual(await comeBack(scene, await scene.cluster.replace(), { count: 4 }), all);
+    });
+  }
+
+  it("has each once when the move ends, also after a restart", async () => {
+    using folder = testFolder();
+    {
+      await using scene = await Scene.start(folder.path);
+      await scene.stallMove();
+      for (const payload of ["one", "two"]) await scene.publish(payload);
+      await scene.goOn();
+    }
+    await using cluster = await DurableCluster.start({ folder: folder.path, shards, seed });
+    assert.equal(cluster.shards[1]?.sessions.get("c")?.durable?.messages, 2);
+  });
+
+  it("is not exported with both, where nothing else is on its way", async () => {
+    using folder = testFolder();
+    {
+      await using scene = await Scene.start(folder.path);
+      await scene.stallMove();
+      await scene.publish("one");
+      await scene.settle();
+      await Promise.all(scene.cluster.journals.map((journal) => journal.settled()));
+      await crashTogether(scene, [0, 1, 2]);
+    }
+    const journal = await openLocal(folder.path);
+    const needsSettling = await journal.hasForwarded();
+    await journal.close();
+    assert.equal(needsSettling, true);
+  });
+
+  it("has none that a deliver hook has dropped, wherever it ends up", async () => {
+    for (const end of [(scene: Scene) => scene.goOn(), (scene: Scene) => replaceBoth(scene)]) {
+      using folder = testFolder();
+      await using scene = await Scene.start(folder.path);
+      const deliver = ({ message }: Delivery) => (message.payload.toString() === "secret" ? drop : undefined);
+      for (const { hooks } of scene.cluster.shards) hooks.use([{ name: "filter", hooks: { deliver } }]);
+      await scene.stallMove();
+      for (const payload of ["secret", "open"]) await scene.publish(payload);
+      await scene.settle();
+      await end(scene);
+      const words = await comeBack(scene, 2);
+      assert.deepEqual(
+        words.map((word) => word.split(" ")[0]),
+        ["connack", "open"],
+      );
+    }
+  });
+
+  async function crashTogether(scene: Scene, numbers: readonly number[]): Promise<void> {
+    for (const shard of numbers) scene.cluster.network.cut(shard);
+    for (const shard of numbers) scene.cluster.server.detach(shard);
+    for (const shard of numbers) scene.cluster.crash(shard);
+    await scene.settle();
+  }
+
+  async function replaceBoth(scene: Scene): Promise<void> {
+    await crashTogether(scene, [0, 1]);
+    await scene.cluster.replace();
+    await scene.cluster.replace();
+  }
 });
 
 test("a shard cannot end in order while a session is on its way from it", async () => {

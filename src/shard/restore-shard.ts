@@ -27,6 +27,7 @@ export async function restoreShard(shard: Shard, journal: Journal, logger: Logge
   if (!(journal instanceof LocalJournal || journal instanceof SharedJournal)) return;
   const restorer = shard.restorer();
   await journal.restore(restorer);
+  await restorer.dropDoubles();
   const { router, dispatcher, mesh } = shard;
   const { log } = journal;
   const dependencies = { router, dispatcher, log, restorer, hasOthers: mesh !== null };

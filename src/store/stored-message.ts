@@ -73,6 +73,8 @@ export interface SessionMark {
   readonly newShardIndex: number;
   /** What the new shard itself records is behind this sequence; 0: somebody else says so. */
   readonly arrivesBehind: number;
+  /** True if the old shard goes on recording these messages too, until it hands the session over. Not in format 1. */
+  readonly oldKeepsAll: boolean;
 }
 
 /** A message that is to be published later, as it comes out of the store. */

@@ -13,6 +13,10 @@ test(`the same where nodes reach each other and not the log (seed ${seed})`, asy
   assert.ok((await runHistory({ seed, faults: ["no-log"] })) > 0);
 });
 
+test(`the same where a node dies before the last one is replaced (seed ${seed})`, async () => {
+  assert.ok((await runHistory({ seed, faults: ["apart-then-power", "kill"], deathsOverlap: true })) > 0);
+});
+
 test(`a seed gives the same history again (seed ${seed})`, async () => {
   const linesOf = async (): Promise<string[]> => {
     const lines: string[] = [];

@@ -159,7 +159,8 @@ function applyMark(bytes: Buffer, at: number, end: number, target: EventTarget):
   if (receiversEnd < at + forwardedLayout.shardIndexes + 4 || terms + markTermsBytes > end) {
     throw damaged("a mark is cut off");
   }
-  const kept = Buffer.alloc(numberBytes * 2 + 4);
+  const kept = Buffer.alloc(numberBytes * 2 + 5);
+  kept[numberBytes * 2 + 4] = bytes[receiversEnd] as number;
   bytes.copy(kept, numberBytes, receiversEnd - 4, receiversEnd);
   kept.writeUIntBE(Math.max(0, applyForwarded(bytes, at, end, target)), 0, numberBytes);
   const session = bytes.readUIntBE(terms, numberBytes);

@@ -9,6 +9,7 @@ import {
   eventHead,
   EventType,
   markTermsBytes,
+  oldKeepsAllKind,
   QueuedBit,
   queuedLayout,
   forwardedLayout,
@@ -55,6 +56,8 @@ export interface SessionMove {
   readonly from?: number;
   /** A further place that hears of it, behind all that has set out for it before. Default: none. */
   readonly heardAt?: number;
+  /** See `SessionMark`. Default: false. */
+  readonly oldKeepsAll?: boolean;
 }
 
 /** What is on its way to other shards. */
@@ -341,7 +344,7 @@ export class EventLog {
     if (move.heardAt !== undefined) next = bytes.writeUInt16BE(move.heardAt, next);
     next = bytes.writeUInt16BE(move.old, next);
     next = bytes.writeUInt16BE(move.new, next);
-    bytes[next] = 0;
+    bytes[next] = move.oldKeepsAll === true ? oldKeepsAllKind : 0;
     next = bytes.writeUInt16BE(markTermsBytes, next + 1);
     next = this.#gathering.number(session, next);
     next = bytes.writeDoubleBE(moment, next);

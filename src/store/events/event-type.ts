@@ -24,7 +24,8 @@
  *                    of the terms (2), terms, message: on its way to other shards
  *     mark           as forwarded, with the terms session, moment (8), sequence, and two receivers, the session's old
  *                    shard and its new one: what the sender has for it goes there from here on; the sequence is 0, or
- *                    the one behind which the new shard records. One more receiver may stand in front of the two
+ *                    the one behind which the new shard records. One more receiver may stand in front of the two. Its
+ *                    kind is {@link oldKeepsAllKind}, or 0 in format 1
  *     unmarked       session, moment (8), number of shards (2): all its marks of that moment are of no use any more
  *     delivered      shard index (2), number of the forwarded message (6): what it led to is recorded
  *     delayed        index of the shard that took it (2), number there (6), wall clock ms at which it is due (6),
@@ -88,6 +89,9 @@ export const forwardedLayout = { from: 5, receivers: 7, shardIndexes: 8 } as con
 
 /** Bytes of a mark's terms. */
 export const markTermsBytes = 20;
+
+/** The kind of a mark if the old shard records all messages of the session until it hands it over. */
+export const oldKeepsAllKind = 2;
 
 /** Where the message of a delayed event stands, counted from its first byte. */
 export const delayedMessageAt: number = eventHead + 2 + numberBytes * 2;

@@ -1,6 +1,6 @@
 import type { BodyCounts } from "../events/body-counts.ts";
 import { damaged } from "../events/damaged.ts";
-import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
+import { eventHead, EventType, numberBytes, oldKeepsAllKind } from "../events/event-type.ts";
 import { wholeEvent } from "../events/queue-entry.ts";
 import { KeySpace, numberKey, spaceStart } from "../events/store-keys.ts";
 import { readEvent } from "../events/stored-event.ts";
@@ -180,9 +180,32 @@ export function hasMarks(database: Database): Promise<boolean> {
   return hasAny(database, KeySpace.mark);
 }
 
-/** True if one shard had something for another that has not arrived. */
-export function hasForwarded(database: Database): Promise<boolean> {
-  return hasAny(database, KeySpace.forwarded);
+/** True if one shard had something for another that has not arrived, or both may have recorded it for one session. */
+export async function hasForwarded(database: Database): Promise<boolean> {
+  if (await hasAny(database, KeySpace.forwarded)) return true;
+  const range = { gte: spaceStart(KeySpace.mark), lt: spaceStart(KeySpace.mark + 1) };
+  for await (const [key, stored] of database.iterator(range)) {
+    const { arrivesBehind, oldKeepsAll } = markOf(key, openValue(key, stored));
+    if (arrivesBehind > 0 && oldKeepsAll) return true;
+  }
+  return false;
+}
+
+function markOf(key: Buffer, value: Buffer): SessionMark {
+  // In format 1 it ends in front of its kind.
+  const kindAt = numberBytes * 2 + 4;
+  const isWhole = value.length === kindAt || value.length === kindAt + 1;
+  if (key.length !== 17 || !isWhole) throw damaged("a mark is something else");
+  return {
+    session: key.readUIntBE(1, numberBytes),
+    moment: key.readDoubleBE(1 + numberBytes),
+    from: key.readUInt16BE(key.length - 2),
+    number: value.readUIntBE(0, numberBytes),
+    oldShardIndex: value.readUInt16BE(numberBytes),
+    newShardIndex: value.readUInt16BE(numberBytes + 2),
+    arrivesBehind: value.readUIntBE(numberBytes + 4, numberBytes),
+    oldKeepsAll: value[kindAt] === oldKeepsAllKind,
+  };
 }
 
 async function hasAny(database: Database, space: KeySpace): Promise<boolean> {
@@ -260,7 +283,7 @@ class Reading implements Restored {
   entry(key: Buffer, stored: Buffer): void {
     const space = key[0] as KeySpace;
     const value = openValue(key, stored);
-    if (space === KeySpace.mark) return this.#mark(key, value);
+    if (space === KeySpace.mark) return this.#visitor.mark(markOf(key, value));
     if (space === KeySpace.time) return undefined;
     const event = wholeEvent(value);
     if (event.kind === "forwarded" || event.kind === "mark") return this.#forwarded(key, value);
@@ -280,19 +303,6 @@ class Reading implements Restored {
   finish(): void {
     this.#endQueue();
     this.missingBodies = this.#counts.size - this.#heldBodies;
-  }
-
-  #mark(key: Buffer, value: Buffer): void {
-    if (key.length !== 17 || value.length !== numberBytes * 2 + 4) throw damaged("a mark is something else");
-    this.#visitor.mark({
-      session: key.readUIntBE(1, numberBytes),
-      moment: key.readDoubleBE(1 + numberBytes),
-      from: key.readUInt16BE(key.length - 2),
-      number: value.readUIntBE(0, numberBytes),
-      oldShardIndex: value.readUInt16BE(numberBytes),
-      newShardIndex: value.readUInt16BE(numberBytes + 2),
-      arrivesBehind: value.readUIntBE(numberBytes + 4, numberBytes),
-    });
   }
 
   #forwarded(key: Buffer, value: Buffer): void {

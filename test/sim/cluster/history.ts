@@ -14,10 +14,7 @@ export interface HistoryOptions {
   readonly seed: number;
   /** Default: all. */
   readonly faults?: readonly FaultName[];
-  /**
-   * True: a node may die before the places of the last one that died have successors. A session that moves between
-   * these two can then lose messages, as docs/guide/shards.md says under "Limitations", and its history fails.
-   */
+  /** True: a node may die before the places of the last one that died have successors. */
   readonly deathsOverlap?: boolean;
   /** Gets everything that happens, line by line. */
   readonly onLine?: (line: string) => void;

@@ -7,8 +7,8 @@ const usage = `node test/sim/cluster/main.ts [--runs N] [--seconds T] [--seed S]
 Runs N histories (100) of a simulated cluster, from seed S (1) on, and begins none after T seconds. The same seed and
 faults give the same history. --trace prints everything that happens.
 
-With --overlap a node may die before another one that has died is replaced. Some of these histories fail: a session that
-moves between the two can lose messages (docs/guide/shards.md, "Limitations").
+With --overlap a node may die before another one that has died is replaced. That is more than a cluster promises to
+survive: see "Limits" in docs/guide/cluster.md.
 
 Faults: ${faultNames.join(", ")}
 `;
