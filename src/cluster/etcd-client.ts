@@ -19,6 +19,9 @@ export class EtcdSilent extends Error {
   override readonly name = "EtcdSilent";
 }
 
+/** gRPC's code for a revision that was compacted. */
+export const compactedCode = 11;
+
 /** etcd's answer is an error. */
 export class EtcdError extends Error {
   override readonly name = "EtcdError";

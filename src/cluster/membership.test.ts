@@ -25,10 +25,12 @@ test("etcd forgets what all nodes have, and waits for none that has left or has 
   const answer = { header: { cluster_id: "1", revision: "95" }, responses };
   await using etcd = await startHttpServer(() => ({ body: JSON.stringify(answer) }));
   const client = new EtcdClient({ urls: [etcd.url], clock: systemClock, tls: null });
-  await membershipOf(client).trim({ flushed: 90, behind: 0, clients: 0 });
+  const membership = membershipOf(client);
+  // The second time there is nothing more to forget.
+  for (const _ of [1, 2]) await membership.trim({ flushed: 90, behind: 0, clients: 0 });
   client.close();
-  const { path, body } = etcd.requests.at(-1) ?? { path: "", body: "" };
-  assert.deepEqual([path, body], ["/v3/kv/compaction", JSON.stringify({ revision: "80" })]);
+  const bodies = etcd.requests.flatMap(({ path, body }) => (path === "/v3/kv/compaction" ? [body] : []));
+  assert.deepEqual(bodies, [JSON.stringify({ revision: "80" })]);
 });
 
 test("an earlier run whose lease ends at that moment is not asked to end again and again", async () => {

@@ -1,6 +1,6 @@
 import { type Clock, type Logger, pause, type Timer, unguessableText } from "../base/mod.ts";
 import type { Lease } from "../store/mod.ts";
-import { callMilliseconds, type EtcdClient, EtcdError } from "./etcd-client.ts";
+import { compactedCode, callMilliseconds, type EtcdClient, EtcdError } from "./etcd-client.ts";
 import {
   allWith,
   bansKey,
@@ -120,6 +120,8 @@ export class Membership {
   #hasEntered = false;
   #renewing: Timer | null = null;
   #closed = false;
+  /** Up to here etcd was told to forget: it logs a warning if it is told the same again. */
+  #trimmedTo = 0;
 
   constructor(options: MembershipOptions) {
     this.#options = options;
@@ -253,12 +255,16 @@ export class Membership {
     if (awaited.includes(undefined)) return;
     const flushed = awaited.flatMap((each) => (each === undefined || each.isNew === true ? [] : [each.flushed]));
     const revision = Math.min(...flushed);
-    // Somebody does not know yet what its disk has.
-    if (revision === 0) return;
-    await this.#call("/v3/kv/compaction", { revision: `${revision}` }).catch((error: unknown) => {
-      // Another node was faster.
+    // Also 0: somebody does not know yet what its disk has.
+    if (revision <= this.#trimmedTo) return;
+    try {
+      await this.#call("/v3/kv/compaction", { revision: `${revision}` });
+    } catch (error) {
       if (!(error instanceof EtcdError)) throw error;
-    });
+      // Unless another node was faster, it is tried again.
+      if (error.code !== compactedCode) return;
+    }
+    this.#trimmedTo = revision;
   }
 
   /** Ends this run at once, so that the others need not wait for its lease. */

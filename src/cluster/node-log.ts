@@ -1,5 +1,5 @@
 import { type Clock, pause } from "../base/mod.ts";
-import { type EtcdClient, EtcdError, type Stream } from "./etcd-client.ts";
+import { compactedCode, type EtcdClient, EtcdError, type Stream } from "./etcd-client.ts";
 import { encoded, Prefix, prefixEnd } from "./etcd-keys.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import {
@@ -56,9 +56,6 @@ const Kind = {
 
 /** Bytes of a record above which it is stored in parts; etcd takes 1.5 MiB. */
 const partBytes = 512 * 1024;
-
-/** gRPC's code for a revision that was compacted. */
-const compactedCode = 11;
 
 /** Bytes of a record that tell it from all others. */
 const distinctBytes = 64;
