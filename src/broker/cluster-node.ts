@@ -143,6 +143,8 @@ export class ClusterNode implements Neighbours {
   readonly #wrongClocks = new Set<number>();
   /** Revision of the last refusal of another machine that was looked at; at first, of etcd when this node entered. */
   #refusal = 0;
+  /** Revision of etcd when this node had joined the others last; null: it has not looked since. */
+  #joinedAt: number | null = null;
   /** Clients that were connected when they were counted last. */
   #clients = 0;
   /** When this node has told whom it does not reach. */
@@ -372,6 +374,7 @@ export class ClusterNode implements Neighbours {
   #begin(run: ClusterRun): void {
     this.#run = run;
     this.#refusal ||= run.enteredAt;
+    this.#joinedAt = null;
     this.#handing = this.#handOut(run);
   }
 
@@ -537,14 +540,15 @@ export class ClusterNode implements Neighbours {
   }
 
   /** What other machines say of why they could not join. */
-  async #tellRefusals({ refusals }: ClusterState): Promise<void> {
+  async #tellRefusals({ refusals, revision: now }: ClusterState): Promise<void> {
     const { client, name: own, about, logger } = this.#options;
     const seen = this.#refusal;
+    const joinedAt = (this.#joinedAt ??= now);
     this.#refusal = Math.max(seen, ...refusals.map(({ revision }) => revision));
     for (const { name, host, reason, revision } of refusals) {
       if (revision > seen) logger.warn("a machine could not join the cluster", { other: name, host, reason });
-      // This one, before it could.
-      if (name === own && host === about.host) await forgetRefusal(client, { name, host });
+      // This one, before it could. A later one is of a copy of this machine, which has the same names.
+      if (name === own && host === about.host && revision <= joinedAt) await forgetRefusal(client, { name, host });
     }
   }
 

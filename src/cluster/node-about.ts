@@ -4,8 +4,8 @@ import { type Clock, packageVersion } from "../base/mod.ts";
 
 /**
  * Versions of what nodes tell each other: frames, batches of the mesh, records of the log, entries in etcd. There is a
- * new one for every change that an older node would misread. A node speaks the oldest that has all it needs, so nodes
- * are upgraded one after the other while the cluster runs.
+ * new one for every change that an older node would misread. Versions of Akasa with the same format run beside each
+ * other. So does one that keeps speaking it and understands a newer one too, as a step towards that.
  */
 const Format = { first: 1, servingNodes: 2, retainedCopies: 3, oldPlaceKeepsAll: 4 } as const;
 
