@@ -11,20 +11,34 @@ export function addressOf(name: string): NodeAddress {
   return address;
 }
 
+/** The addresses of a host; none if it is not known. */
+async function addressesOf(host: string): Promise<readonly string[]> {
+  return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
+}
+
+function isLoopback(address: string): boolean {
+  return address.startsWith("127.") || address === "::1";
+}
+
 /**
  * Which node this machine is.
- * @throws WorldError `config_invalid`: none of the addresses is this machine's, or several are
+ * @throws WorldError `config_invalid`: none of the addresses is this machine's, or several are, or no other machine
+ *   can reach it
  */
-export async function ownName({ nodes, node }: ClusterConfig): Promise<string> {
+export async function ownName({ nodes, node }: ClusterConfig, find: typeof addressesOf = addressesOf): Promise<string> {
+  const found = await Promise.all(nodes.map((name) => find(addressOf(name).host)));
+  const hidden = found.findIndex(([first = ""], index) => {
+    return isLoopback(first) && (node === null || nodeName(node) === nodeName(nodes[index] as string));
+  });
+  // Debian gives a machine's own name such an address, and the node would listen there.
+  if (hidden >= 0 && found.some(([first]) => first !== undefined && !isLoopback(first))) {
+    const what = `${addressOf(nodes[hidden] as string).host} is ${found[hidden]?.[0]} on this machine`;
+    const advice = "give it the address that they know in /etc/hosts, or list addresses";
+    throw new WorldError("config_invalid", `cluster.nodes: ${what}, which other machines cannot reach: ${advice}`);
+  }
   if (node !== null) return nodeName(node);
   const own = new Set(Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address)));
-  const isOwn = await Promise.all(
-    nodes.map(async (name) => {
-      const found = await lookup(addressOf(name).host, { all: true }).catch(() => []);
-      return found.some(({ address }) => own.has(address));
-    }),
-  );
-  const [name, ...others] = nodes.filter((_, index) => isOwn[index]);
+  const [name, ...others] = nodes.filter((_, index) => found[index]?.some((address) => own.has(address)));
   if (name !== undefined && others.length === 0) return nodeName(name);
   const which = name === undefined ? "none of cluster.nodes is" : "several of cluster.nodes are";
   throw new WorldError(

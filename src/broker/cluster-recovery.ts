@@ -94,11 +94,12 @@ export class ClusterRecovery {
   /**
    * Looks at what is left; changes nothing.
    * @throws WorldError `config_invalid`: this is not the data of a cluster, or not of this one; `usage`: other nodes
-   *   run; `broker_unreachable`: etcd does not answer; `store_locked` and the like
+   *   run, or the data is another user's; `broker_unreachable`: etcd does not answer; `store_locked` and the like
    */
   static async open(config: ClusterNodeConfig, dependencies: RecoveryDependencies): Promise<ClusterRecovery> {
     const { cluster, data_dir: path } = config;
     const node = await ownName(cluster);
+    await checkOwner(path);
     const folder = await readFolder(path, dependencies);
     const tls = readClusterTls(cluster);
     const client = new EtcdClient({ urls: etcdUrls(cluster), clock: dependencies.clock, tls });
@@ -252,4 +253,18 @@ async function stateWithoutNodes(
       throw new WorldError("usage", `nothing to recover: ${running} runs; see akasa cluster leave`);
     await pause(clock, lookMilliseconds);
   }
+}
+
+/** What root writes into the folder of a service, the service cannot open. */
+async function checkOwner(path: string): Promise<void> {
+  const owner = await stat(path).then(
+    ({ uid }) => uid,
+    () => 0,
+  );
+  if (owner === 0 || process.getuid?.() !== 0) return;
+  const advice = "run this as that user, for example behind runuser -u akasa --";
+  throw new WorldError(
+    "usage",
+    `${path}: belongs to the user ${owner}, who could not open what root writes: ${advice}`,
+  );
 }

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { chownSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -105,6 +105,12 @@ test("the one machine that is left of three begins anew with all that it has", a
 
   await Promise.all([...nodes, ...lost, etcd].map((each) => each.stop("SIGKILL")));
   const recover = ["cluster", "recover", "--config", machines.config(1)];
+  if (process.getuid?.() === 0) {
+    const { data_dir } = JSON.parse(readFileSync(machines.config(1), "utf8")) as { data_dir: string };
+    chownSync(data_dir, 1883, 1883);
+    assert.match((await machines.akasa(...recover).finished).errors, /belongs to the user 1883/);
+    chownSync(data_dir, 0, 0);
+  }
   const early = await machines.akasa(...recover).finished;
   assert.match(early.errors, /no etcd with a majority.*--force-new-cluster/);
   etcd = machines.etcd(1, "--force-new-cluster");
