@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -28,6 +28,7 @@ describe("three nodes as a whole", () => {
     if (node === null) return argv;
     const settings = [`DATA_DIR=${join(folder, `data-${node}`)}`, `BANS_FILE=${join(folder, `bans-${node}`)}`];
     settings.push("SYS_INTERVAL_SECONDS=1", `MAX_CONNECTS_PER_CLIENT=${connectsMax}`);
+    settings.push(`FLOWS_DIR=${join(folder, "flows")}`);
     if (node === 2) settings.push(`LISTENERS_HTTP_KEYS_FILE=${join(folder, "keys")}`);
     return ["env", ...settings.map((setting) => `AKASA_${setting}`), ...argv];
   };
@@ -35,6 +36,12 @@ describe("three nodes as a whole", () => {
   before(async () => {
     try {
       writeFileSync(join(folder, "keys"), line);
+      mkdirSync(join(folder, "flows", "connections"), { recursive: true });
+      writeFileSync(join(folder, "flows", "connections", "archive.yaml"), "file: { directory: ../archive }");
+      writeFileSync(
+        join(folder, "flows", "readings.yaml"),
+        "from: [readings]\nto: { connection: archive, line: payload }",
+      );
       const site = await oneMachine(3);
       ({ http } = site);
       cluster = await TestCluster.start({ ...site, at }, 10);
@@ -124,6 +131,29 @@ describe("three nodes as a whole", () => {
     await using publisher = await nodes.client(0);
     await publisher.client.publishAsync("wills/end", "end", { qos: 2 });
     assert.equal((await watcher.next()).text, "end");
+  });
+
+  test("go on with a flow when the node is killed that runs it", async (nodes) => {
+    await using publisher = await nodes.client(1, passing);
+    const written = (): Set<string> =>
+      new Set(
+        readFileSync(join(folder, "archive", "readings.ndjson"), "utf8")
+          .trim()
+          .split("\n"),
+      );
+    await publisher.client.publishAsync("readings", "1", { qos: 1 });
+    await nodes.kill(0);
+    await publisher.client.publishAsync("readings", "2", { qos: 1 });
+    // A flow may write a line twice when its node dies.
+    await eventually(() => assert.deepEqual(written(), new Set(["1", "2"])));
+    await nodes.startNode(0);
+  });
+
+  test("have metrics of each node", async () => {
+    const response = await fetch(`http://${http}/metrics`, { headers: { authorization: `Bearer ${key}` } });
+    const text = await response.text();
+    assert.equal(text.match(/^akasa_cluster_node_running\{node="[^"]+"\} [01]$/gm)?.length, 3);
+    assert.match(text, /^akasa_cluster_led 1$/m);
   });
 
   test("have a whole backup in the data folder of one that was stopped under load", async (nodes) => {
