@@ -1,5 +1,6 @@
 # Three nodes that are one broker, on this machine. In a new clone first `npm ci && npm run release -- deb`, then
 # docker compose -f compose-cluster.yaml up. Clients reach them at the ports 1883, 1884 and 1885 without a password.
+# Their etcd has one member, so this is for trying it out: nothing is acknowledged while that is down.
 # Several machines: docs/guide/cluster.md.
 x-node: &node
   image: akasa
@@ -7,7 +8,6 @@ x-node: &node
   # An image of this name that is here is used; else it is built, and none is looked for in a registry.
   pull_policy: never
   depends_on: [etcd]
-  # A node that is alone for longer than its lease ends, and joins anew.
   restart: on-failure
   read_only: true
   cap_drop: [ALL]
