@@ -378,7 +378,9 @@ export class Session implements Receiver {
   takeArrived(message: ArrivedMessage): void {
     const { durable } = this;
     const { publication, subscription, retain, sequence } = message;
-    if (durable === null || sequence === 0) return this.deliver(publication, subscription, retain);
+    if (durable === null) return this.deliver(publication, subscription, retain);
+    // QoS 0 waits for nobody. If a hook raised it, it would take the sequence of the next message.
+    if (sequence === 0) return undefined;
     durable.takeArrived((this.#outbox ??= new Outbox(true)), message);
     return this.#noteQueued();
   }
