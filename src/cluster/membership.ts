@@ -95,7 +95,7 @@ export interface MembershipOptions {
 }
 
 /** Milliseconds beyond the time between two renewals of its lease that a process has to say that it is there. */
-const answerMilliseconds = 1000;
+const answerMilliseconds = 3000;
 
 /** Milliseconds between two looks whether it has. */
 const lookMilliseconds = 100;

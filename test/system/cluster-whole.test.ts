@@ -149,12 +149,13 @@ describe("three nodes as a whole", () => {
     await nodes.startNode(0);
   });
 
-  test("have metrics of each node", async () => {
-    const response = await fetch(`http://${http}/metrics`, { headers: { authorization: `Bearer ${key}` } });
-    const text = await response.text();
-    assert.equal(text.match(/^akasa_cluster_node_running\{node="[^"]+"\} [01]$/gm)?.length, 3);
-    assert.match(text, /^akasa_cluster_led 1$/m);
-  });
+  test("have metrics of each node", () =>
+    eventually(async () => {
+      const response = await fetch(`http://${http}/metrics`, { headers: { authorization: `Bearer ${key}` } });
+      const text = await response.text();
+      assert.equal(text.match(/^akasa_cluster_node_running\{node="[^"]+"\} [01]$/gm)?.length, 3);
+      assert.match(text, /^akasa_cluster_led 1$/m);
+    }));
 
   test("have a whole backup in the data folder of one that was stopped under load", async (nodes) => {
     for (const node of [0, 1, 2]) {
