@@ -17,6 +17,13 @@ for (const node of [null, "a.example:7883"]) {
   });
 }
 
+test("so does one that is not among the first nodes", async () => {
+  await assert.rejects(
+    nameOf({ "a.example": "192.0.2.1", "c.example": "127.0.1.1" }, "c.example"),
+    /c\.example is 127/,
+  );
+});
+
 test("nodes that are all on one machine may have such names", async () => {
   const hosts = { "a.example": "127.0.1.1", "b.example": "127.0.1.2" };
   assert.equal(await nameOf(hosts, "b.example:7883"), "b.example");

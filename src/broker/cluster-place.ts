@@ -1,4 +1,5 @@
 import { lookup } from "node:dns/promises";
+import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { assert, readPemFile, WorldError } from "../base/mod.ts";
 import { type ClusterConfig, type NodeAddress, nodeName, parseNodeAddress } from "../config/mod.ts";
@@ -20,23 +21,35 @@ function isLoopback(address: string): boolean {
   return address.startsWith("127.") || address === "::1";
 }
 
+/** True for a host name that leads to loopback, as Debian has it for a machine's own: the node would listen there. */
+function isHidden(name: string, [first = ""]: readonly string[]): boolean {
+  return isLoopback(first) && isIP(addressOf(name).host) === 0;
+}
+
+/** @throws WorldError `config_invalid`: one of all nodes is on another machine, and cannot reach the hidden one */
+function checkAllLocal(hidden: string, [address]: readonly string[], all: readonly (readonly string[])[]): void {
+  if (all.every(([first]) => first === undefined || isLoopback(first))) return;
+  const what = `${addressOf(hidden).host} is ${address} on this machine, which other machines cannot reach`;
+  const advice = "give it the address that they know in /etc/hosts, or list addresses";
+  throw new WorldError("config_invalid", `cluster.nodes: ${what}: ${advice}`);
+}
+
 /**
  * Which node this machine is.
  * @throws WorldError `config_invalid`: none of the addresses is this machine's, or several are, or no other machine
  *   can reach it
  */
 export async function ownName({ nodes, node }: ClusterConfig, find: typeof addressesOf = addressesOf): Promise<string> {
-  const found = await Promise.all(nodes.map((name) => find(addressOf(name).host)));
-  const hidden = found.findIndex(([first = ""], index) => {
-    return isLoopback(first) && (node === null || nodeName(node) === nodeName(nodes[index] as string));
-  });
-  // Debian gives a machine's own name such an address, and the node would listen there.
-  if (hidden >= 0 && found.some(([first]) => first !== undefined && !isLoopback(first))) {
-    const what = `${addressOf(nodes[hidden] as string).host} is ${found[hidden]?.[0]} on this machine`;
-    const advice = "give it the address that they know in /etc/hosts, or list addresses";
-    throw new WorldError("config_invalid", `cluster.nodes: ${what}, which other machines cannot reach: ${advice}`);
+  const findAll = (): Promise<(readonly string[])[]> => Promise.all(nodes.map((name) => find(addressOf(name).host)));
+  if (node !== null) {
+    const addresses = await find(addressOf(node).host);
+    if (isHidden(node, addresses)) checkAllLocal(node, addresses, await findAll());
+    return nodeName(node);
   }
-  if (node !== null) return nodeName(node);
+  const found = await findAll();
+  for (const [index, addresses] of found.entries()) {
+    if (isHidden(nodes[index] as string, addresses)) checkAllLocal(nodes[index] as string, addresses, found);
+  }
   const own = new Set(Object.values(networkInterfaces()).flatMap((all) => (all ?? []).map(({ address }) => address)));
   const [name, ...others] = nodes.filter((_, index) => found[index]?.some((address) => own.has(address)));
   if (name !== undefined && others.length === 0) return nodeName(name);

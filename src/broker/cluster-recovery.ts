@@ -14,7 +14,7 @@ import {
   storingNames,
 } from "../cluster/mod.ts";
 import { etcdUrls, nodeName } from "../config/mod.ts";
-import { isDataFolder, LevelStore, type LogPosition, noEntries, StoreWriter } from "../store/mod.ts";
+import { formatFile, isDataFolder, LevelStore, type LogPosition, noEntries, StoreWriter } from "../store/mod.ts";
 import { ownName, readClusterTls } from "./cluster-place.ts";
 import type { ClusterNodeConfig } from "./cluster-run.ts";
 import { membersFolder } from "./member-site.ts";
@@ -257,7 +257,7 @@ async function stateWithoutNodes(
 
 /** What root writes into the folder of a service, the service cannot open. */
 async function checkOwner(path: string): Promise<void> {
-  const owner = await stat(path).then(
+  const owner = await stat(join(path, formatFile)).then(
     ({ uid }) => uid,
     () => 0,
   );

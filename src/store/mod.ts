@@ -12,7 +12,7 @@ export { positionEvent } from "./events/position-event.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
 export { MessageSlab } from "./message-slab.ts";
 export { copyDataFolder } from "./level/copy-data-folder.ts";
-export { isDataFolder } from "./level/data-folder.ts";
+export { formatFile, isDataFolder } from "./level/data-folder.ts";
 export { LevelStore, type LevelStoreOptions } from "./level/level-store.ts";
 export { LocalJournal, type LocalJournalDependencies } from "./level/local-journal.ts";
 export type { QueuedMessage } from "./level/read-all-queues.ts";

@@ -107,9 +107,9 @@ test("the one machine that is left of three begins anew with all that it has", a
   const recover = ["cluster", "recover", "--config", machines.config(1)];
   if (process.getuid?.() === 0) {
     const { data_dir } = JSON.parse(readFileSync(machines.config(1), "utf8")) as { data_dir: string };
-    chownSync(data_dir, 1883, 1883);
+    chownSync(join(data_dir, "FORMAT"), 1883, 1883);
     assert.match((await machines.akasa(...recover).finished).errors, /belongs to the user 1883/);
-    chownSync(data_dir, 0, 0);
+    chownSync(join(data_dir, "FORMAT"), 0, 0);
   }
   const early = await machines.akasa(...recover).finished;
   assert.match(early.errors, /no etcd with a majority.*--force-new-cluster/);
