@@ -74,7 +74,7 @@ function clusterOf(nodes: readonly Destination[]): Running {
         client.close();
       }
       using cleaner = await RawClient.connected(target, 5);
-      await cleaner.subscribe("#", { qos: 0 });
+      for (const filter of ["#", "$test/#"]) await cleaner.subscribe(filter, { qos: 0 });
       await cleaner.ping();
       for (const packet of cleaner.drain()) {
         if (packet.type === "publish") await cleaner.publishAcked(packet.topic, "", { qos: 1, retain: true });

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { pitfall, RawClient, settle, startTestBroker, type Version } from "../../kit/mod.ts";
+import { fence, pitfall, RawClient, settle, startTestBroker, type Version } from "../../kit/mod.ts";
 import { persistent, resumed } from "../persistent-session.ts";
 import { receiveMany, texts } from "../receive-many.ts";
 
@@ -63,6 +63,8 @@ for (const version of versions) {
       await publisher.publishAcked("t", `${round}`);
       assert.equal((await member.receive()).payload.toString(), `${round}`);
       await member.unsubscribe("$share/g/t");
+      // UNSUBACK does not wait for other nodes, which could send a message that arrives in the next round.
+      await fence(publisher, member);
       await publisher.publishAcked("t", "nobody");
       await member.expectNothing();
     }

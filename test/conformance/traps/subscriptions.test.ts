@@ -79,8 +79,10 @@ for (const version of versions) {
       const client = await RawClient.connected(broker, version);
       await client.subscribe(filter, { qos: 1 });
       await publisher.publishAcked(topic, "x");
+      // Between nodes it can still be on its way.
+      if (matches) await client.take("publish");
       await client.ping();
-      assert.equal(client.drain().length, matches ? 1 : 0, `${filter} and ${topic}`);
+      assert.equal(client.drain().length, 0, `${filter} and ${topic}`);
       await client.disconnect();
     }
   });

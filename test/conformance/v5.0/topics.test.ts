@@ -27,8 +27,13 @@ async function expectMatches(
   assert.deepEqual((await subscriber.subscribe(filter, { qos: 1 })).reasonCodes, [1], filter);
   const publisher = await RawClient.connected(broker, 5);
   for (const topic of [...differ, ...match, ...differ]) await publisher.publishAcked(topic, "x");
+  // Between nodes a message can still be on its way when it is acknowledged.
+  const received = [];
+  while (received.length < match.length) received.push(await subscriber.next());
   await subscriber.ping();
-  const topics = subscriber.drain().map((packet) => (packet.type === "publish" ? packet.topic : packet.type));
+  const topics = [...received, ...subscriber.drain()].map((packet) =>
+    packet.type === "publish" ? packet.topic : packet.type,
+  );
   assert.deepEqual(topics, match, filter);
   await subscriber.disconnect();
 }
