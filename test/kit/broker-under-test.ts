@@ -76,8 +76,12 @@ function clusterOf(nodes: readonly Destination[]): Running {
       using cleaner = await RawClient.connected(target, 5);
       for (const filter of ["#", "$test/#"]) await cleaner.subscribe(filter, { qos: 0 });
       await cleaner.ping();
-      for (const packet of cleaner.drain()) {
-        if (packet.type === "publish") await cleaner.publishAcked(packet.topic, "", { qos: 1, retain: true });
+      const topics = cleaner.drain().flatMap((packet) => (packet.type === "publish" ? [packet.topic] : []));
+      // Many at once: each takes a commit of the cluster, and a test may have left 10,000.
+      while (topics.length > 0) {
+        const some = topics.splice(0, 100);
+        for (const topic of some) cleaner.publish(topic, "", { qos: 1, retain: true });
+        for (const _ of some) await cleaner.take("puback");
       }
     },
     stop: async () => {},
