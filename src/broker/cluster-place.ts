@@ -2,7 +2,7 @@ import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { assert, readPemFile, WorldError } from "../base/mod.ts";
-import { type ClusterConfig, type NodeAddress, nodeName, parseNodeAddress } from "../config/mod.ts";
+import { type ClusterConfig, isLocal, type NodeAddress, nodeName, parseNodeAddress } from "../config/mod.ts";
 import { type EtcdClient, foundNodeList, namesOf, type NodeTls } from "../cluster/mod.ts";
 
 /** Where the node with this name listens for the others. */
@@ -17,8 +17,8 @@ async function addressesOf(host: string): Promise<readonly string[]> {
   return (await lookup(host, { all: true }).catch(() => [])).map(({ address }) => address);
 }
 
-function isLoopback(address: string): boolean {
-  return address.startsWith("127.") || address === "::1";
+function isLoopback(host: string): boolean {
+  return isLocal({ kind: "tcp", host, port: 0 });
 }
 
 /** True for a host name that leads to loopback, as Debian has it for a machine's own: the node would listen there. */
