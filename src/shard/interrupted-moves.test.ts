@@ -400,7 +400,7 @@ describe("a session that has got messages at both places of its move", () => {
     assert.equal(cluster.shards[1]?.sessions.get("c")?.durable?.messages, 2);
   });
 
-  it("is not exported with both, where nothing else is on its way", async () => {
+  it("has to be settled before an export, also where nothing else is on its way", async () => {
     using folder = testFolder();
     {
       await using scene = await Scene.start(folder.path);

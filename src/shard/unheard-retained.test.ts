@@ -31,6 +31,16 @@ function deafen({ network }: DurableCluster, shards: readonly number[]): void {
   }
 }
 
+/** Starts them with a client at the second machine; no other machine hears the first one. */
+async function startUnheard(folder: string) {
+  const { cluster, client } = await start(folder);
+  const other = cluster.stream(1);
+  other.connect("other");
+  await cluster.settled();
+  deafen(cluster, [1, 2]);
+  return { cluster, client, other };
+}
+
 for (const [what, payload, deaf] of [
   ["a retained message that one machine has missed", "new", [2]],
   ["a retained message that all machines have missed", "new", [1, 2]],
@@ -53,12 +63,8 @@ for (const [what, payload, deaf] of [
 
 test("a retained message that all machines have missed does not replace one from after its own has died", async () => {
   using folder = testFolder();
-  const started = await start(folder.path);
+  const { other, ...started } = await startUnheard(folder.path);
   await using cluster = started.cluster;
-  const other = cluster.stream(1);
-  other.connect("other");
-  await cluster.settled();
-  deafen(cluster, [1, 2]);
   // Its clock runs ahead with each.
   for (let count = 0; count < 10; count++) started.client.publish("t", "missed", { qos: 1, retain: true });
   await cluster.settled();
@@ -80,12 +86,9 @@ for (const [what, order, qos] of [
       using folder = testFolder();
       const [, last] = order;
       {
-        const started = await start(folder.path);
+        const started = await startUnheard(folder.path);
         await using cluster = started.cluster;
-        const clients = { missed: started.client, other: cluster.stream(1) };
-        clients.other.connect("other");
-        await cluster.settled();
-        deafen(cluster, [1, 2]);
+        const clients = { missed: started.client, other: started.other };
         cluster.network.carrier(0).onBatch = () => {};
         for (let count = 0; count < 20; count++) clients[ahead].publish("ahead", "x", { qos: 0, retain: true });
         for (const name of order) {
@@ -106,12 +109,8 @@ for (const [what, order, qos] of [
 
 test("a missed retained message does not replace a later one because one at QoS 0 has followed that", async () => {
   using folder = testFolder();
-  const started = await start(folder.path);
+  const { other, ...started } = await startUnheard(folder.path);
   await using cluster = started.cluster;
-  const other = cluster.stream(1);
-  other.connect("other");
-  await cluster.settled();
-  deafen(cluster, [1, 2]);
   started.client.publish("t", "missed", { qos: 1, retain: true });
   await cluster.settled();
   other.publish("t", "later", { qos: 1, retain: true });
