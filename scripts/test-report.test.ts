@@ -43,6 +43,18 @@ test("a file that cannot be loaded fails the run", async () => {
   assert.match(report, /missing\.ts/);
 });
 
+test("the end of the report has the reason of a failure again", async () => {
+  const { report } = await reportOf('test("breaks", () => { throw new Error("because of this"); });');
+  assert.match(report, /^failed:\n✖ sample\.test\.ts:2 breaks\n {4}Error: because of this$/m);
+});
+
+test("a file whose process is ended names the test that it was in", async () => {
+  // What the process has told is on its way before it ends.
+  const stuck = 'setImmediate(() => process.stdout.write("", () => process.kill(process.pid, "SIGKILL")))';
+  const { report } = await reportOf(`test("a", () => {}); test("stuck", () => new Promise(() => ${stuck}));`);
+  assert.match(report, /^failed:\n✖ sample\.test\.ts has ended in: stuck$/m);
+});
+
 test("skipped tests are told once for each reason", async () => {
   const { passed, report } = await reportOf(
     'for (const name of "ab") test(name, { skip: "no client here" }, () => {});',

@@ -1,9 +1,13 @@
-import { relative } from "node:path";
+import { relative, resolve } from "node:path";
 import type { EventData } from "node:test";
 import type { TestEvent } from "node:test/reporters";
 import { inspect } from "node:util";
 
 type Ended = EventData.TestPass | EventData.TestFail;
+type Named = Pick<Ended, "name" | "file" | "entryFile">;
+
+/** Lines of a failure that stand at the end again: of a long output, often only the end is kept. */
+const repeatedLinesMax = 12;
 
 /** What happened in one test file. */
 interface FileResult {
@@ -32,6 +36,8 @@ class Report {
   readonly #write: (text: string) => void;
   readonly #failures: string[] = [];
   readonly #skipped = new Map<string, number>();
+  /** By file, the test that has begun last and not ended. */
+  readonly #running = new Map<string, string>();
   #current: FileResult | undefined;
   #summarised = false;
   #success = false;
@@ -48,6 +54,12 @@ class Report {
 
   take(event: TestEvent): void {
     switch (event.type) {
+      case "test:dequeue":
+        if (!this.#isWholeFile(event.data)) this.#running.set(this.#fileOf(event.data), event.data.name);
+        break;
+      case "test:complete":
+        if (!this.#isWholeFile(event.data)) this.#running.delete(this.#fileOf(event.data));
+        break;
       case "test:pass":
         this.#count(event.data, false);
         this.#noteSkipped(event.data);
@@ -108,9 +120,21 @@ class Report {
     // A test that a wrapper defines has the wrapper's line.
     const place = test.line === undefined || test.file !== (test.entryFile ?? test.file) ? "" : `:${test.line}`;
     const cause = typeof error.cause === "string" ? error.cause : inspect(error.cause ?? error.message);
-    const title = `✖ ${this.#fileOf(test)}${place} ${test.name}\n`;
-    this.#write(`${title}${cause.replaceAll(/^/gm, "    ")}\n`);
-    this.#failures.push(title);
+    const file = this.#fileOf(test);
+    const title = this.#isWholeFile(test) ? this.#titleOfFile(file) : `${file}${place} ${test.name}`;
+    const lines = [`✖ ${title}\n`, ...cause.split("\n").map((line) => `    ${line}\n`)];
+    this.#write(lines.join(""));
+    this.#failures.push(lines.slice(0, repeatedLinesMax).join(""));
+  }
+
+  #titleOfFile(file: string): string {
+    const running = this.#running.get(file);
+    return running === undefined ? `${file} has failed outside its tests` : `${file} has ended in: ${running}`;
+  }
+
+  /** The process of a file is reported like a test that has the file's name. */
+  #isWholeFile(test: Named): boolean {
+    return relative(this.#root, resolve(this.#root, test.name)) === this.#fileOf(test);
   }
 
   #beginSummary(): void {
@@ -121,7 +145,7 @@ class Report {
     for (const [reason, count] of this.#skipped) this.#write(`﹣ skipped ${count}: ${reason}\n`);
   }
 
-  #fileOf({ entryFile, file }: Ended): string {
+  #fileOf({ entryFile, file }: Named): string {
     const path = entryFile ?? file;
     return path === undefined ? "somewhere" : relative(this.#root, path);
   }
