@@ -63,8 +63,8 @@ export class Influxdb implements AsyncDisposable {
     return this.#server.kill();
   }
 
-  hang(isHung: boolean): void {
-    this.#server.hang(isHung);
+  hang(isHung: boolean): Promise<void> {
+    return this.#server.hang(isHung);
   }
 
   stop(): Promise<void> {

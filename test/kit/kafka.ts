@@ -173,8 +173,8 @@ export class Kafka implements AsyncDisposable {
     if (existsSync(partOfClasses)) renameSync(partOfClasses, classes);
   }
 
-  hang(isHung: boolean): void {
-    this.#server.hang(isHung);
+  hang(isHung: boolean): Promise<void> {
+    return this.#server.hang(isHung);
   }
 
   useCertificate(certificate: TestCertificate): void {

@@ -75,8 +75,8 @@ export class Mariadb implements AsyncDisposable {
     return this.#server.kill();
   }
 
-  hang(isHung: boolean): void {
-    this.#server.hang(isHung);
+  hang(isHung: boolean): Promise<void> {
+    return this.#server.hang(isHung);
   }
 
   stop(): Promise<void> {

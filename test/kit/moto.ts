@@ -62,8 +62,8 @@ export class Moto implements AsyncDisposable {
     return answer;
   }
 
-  hang(isHung: boolean): void {
-    this.#server.hang(isHung);
+  hang(isHung: boolean): Promise<void> {
+    return this.#server.hang(isHung);
   }
 
   /** Names of all objects, in their order. */

@@ -82,8 +82,8 @@ export class Postgresql implements AsyncDisposable {
     return this.#server.kill();
   }
 
-  hang(isHung: boolean): void {
-    this.#server.hang(isHung);
+  hang(isHung: boolean): Promise<void> {
+    return this.#server.hang(isHung);
   }
 
   /** As its package does for an upgrade: it does not wait for clients. */

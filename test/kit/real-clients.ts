@@ -1,6 +1,7 @@
 import { spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { pauseProcess } from "./pause-process.ts";
 import { SkipTest } from "./skip-test.ts";
 
 /** A program's whole run. */
@@ -17,6 +18,8 @@ export interface RealClient {
   line(pattern: RegExp): Promise<string>;
   /** Sends the program a signal. */
   signal(name: NodeJS.Signals): void;
+  /** Resolves when the program does nothing any more, until it gets SIGCONT. */
+  pause(): Promise<void>;
   /** Gives the program text on its standard input and ends that input. */
   parseFrames(text: string): void;
   /** Resolves when the program has ended. Rejects when that took too long: the program is killed then. */
@@ -111,6 +114,7 @@ export function run(program: string, argv: readonly string[], { within = 60_000 
     finished,
     // Not child.kill: that counts as ended.
     signal: (name) => void (child.pid !== undefined && process.kill(child.pid, name)),
+    pause: () => (child.pid === undefined ? Promise.resolve() : pauseProcess(child.pid)),
     parseFrames: (input) => void child.stdin.end(input),
     line: (pattern) =>
       new Promise((resolve, reject) => {

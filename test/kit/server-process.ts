@@ -2,6 +2,7 @@ import { type ChildProcess, spawn, type SpawnOptions } from "node:child_process"
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";
+import { pauseProcess, signalProcess } from "./pause-process.ts";
 
 /** How a {@link ServerProcess} is started. */
 export interface ServerCommand {
@@ -48,11 +49,17 @@ export class ServerProcess {
   }
 
   /** Has it do nothing (true), as a machine that is too slow for it, or go on. */
-  hang(isHung: boolean): void {
+  async hang(isHung: boolean): Promise<void> {
     const pid = this.#child?.pid;
     // 0 would be all processes of the test.
     if (pid === undefined) return;
-    for (const each of [pid, ...childrenOf(pid)]) process.kill(each, isHung ? "SIGSTOP" : "SIGCONT");
+    if (isHung) {
+      // First the one that could start further ones.
+      await pauseProcess(pid);
+      await Promise.all(childrenOf(pid).map(pauseProcess));
+    } else {
+      for (const each of [...childrenOf(pid), pid]) signalProcess(each, "SIGCONT");
+    }
   }
 
   /** Ends it as its package does before a new version is installed: in order. @param signal that asks for it */
@@ -75,7 +82,7 @@ export class ServerProcess {
     const exited = once(child, "exit");
     const others = childrenOf(child.pid ?? 0);
     child.kill("SIGKILL");
-    for (const pid of others) if (isRunning(pid)) process.kill(pid, "SIGKILL");
+    for (const pid of others) signalProcess(pid, "SIGKILL");
     await exited;
     while (others.some(isRunning)) await new Promise((resolve) => setImmediate(resolve));
   }

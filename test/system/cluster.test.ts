@@ -105,7 +105,7 @@ describe("three nodes", () => {
     const client = await nodes.client(2, { clientId: "hung", keepalive: 0 });
     await client.client.subscribeAsync("hung/#", { qos: 1 });
     const closed = client.closed();
-    process.signal("SIGSTOP");
+    await process.pause();
     const elsewhere = await nodes.client(0, { clientId: "hung" });
     process.signal("SIGCONT");
     await process.line(/taken this one for dead/);

@@ -141,13 +141,16 @@ function testWriting(kind: SystemKind, test: DeclareTest): void {
   test("writes all messages in order when the system was too slow to answer in time", async (running, t) => {
     if (running.hang === undefined) return t.skip("it cannot be held up here");
     await using opened = openWriter(kind.name, running, slowMilliseconds);
-    const { writer, updates } = opened;
+    const { writer } = opened;
     await writer.write(batchOf(numbered(101, 2), 101));
-    running.hang(true);
-    const toldBefore = updates.length;
+    await running.hang(true);
     const writing = writer.write(batchOf(numbered(103, 2), 103));
-    while (updates.length === toldBefore) await new Promise((resolve) => setImmediate(resolve));
-    running.hang(false);
+    try {
+      await told(opened, writing, "retrying");
+    } finally {
+      // The tests behind this one need answers.
+      await running.hang(false);
+    }
     assert.equal((await writing).written, 2);
     // What was given up may have been done as well.
     await assertLast(kind, running, [101, 102, 103, 104]);

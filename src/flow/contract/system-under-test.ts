@@ -38,7 +38,7 @@ export interface SystemUnderTest extends AsyncDisposable {
   /** Ends it in order, as for an upgrade. */
   stop?(): Promise<void>;
   /** It takes requests and answers none (true), or goes on with them. */
-  hang?(isHung: boolean): void;
+  hang?(isHung: boolean): Promise<void> | void;
 }
 
 /** A kind of system, with what it makes of the data. */

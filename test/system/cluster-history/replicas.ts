@@ -1,9 +1,10 @@
-import { cpSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { differencesOf, movesIn } from "../../../src/store/fuzz/compare-replicas.ts";
 import type { Entries } from "../../../src/store/fuzz/simulated-disk.ts";
 import { LevelStore } from "../../../src/store/mod.ts";
 import type { ClusterMachines } from "../../kit/cluster-machines.ts";
+import { pauseProcess } from "../../kit/pause-process.ts";
 
 /** Faults that are told. */
 const toldMax = 8;
@@ -16,12 +17,9 @@ const toldMax = 8;
 export async function faultsOnDisks(machines: ClusterMachines, folder: string): Promise<string[]> {
   const { storing: numbers } = machines;
   const copies = numbers.map((machine) => join(folder, `copy-${machine}`));
-  for (const machine of numbers) machines.signal(machine, "node", "SIGSTOP");
   try {
-    for (const machine of numbers) {
-      while (!isStopped(machines.pidOf(machine, "node"))) await new Promise((resolve) => setImmediate(resolve));
-      copyStore(machines.dataOf(machine), copies[machine] as string);
-    }
+    await Promise.all(numbers.map((machine) => pauseProcess(machines.pidOf(machine, "node"))));
+    for (const machine of numbers) copyStore(machines.dataOf(machine), copies[machine] as string);
   } finally {
     for (const machine of numbers) machines.signal(machine, "node", "SIGCONT");
   }
@@ -43,9 +41,4 @@ async function entriesOf(path: string): Promise<Entries> {
   } finally {
     await store.close();
   }
-}
-
-/** True once a signal has stopped the process. */
-function isStopped(pid: number): boolean {
-  return /\) T /.test(readFileSync(`/proc/${pid}/stat`, "utf8"));
 }
