@@ -20,9 +20,15 @@ export function environmentValue(schema: KeySchema, text: string): unknown {
   }
   const { items } = schema;
   const holdsTexts = items !== undefined && ("enum" in items || ("type" in items && items.type === "string"));
-  if (!holdsTexts) return plainWord(trimmed) ?? readYaml(trimmed, "core") ?? trimmed;
-  if (/^(\[|- )/.test(trimmed)) return readYaml(trimmed, "failsafe") ?? trimmed;
-  return trimmed.split(",").map((item) => item.trim());
+  if (holdsTexts) return /^(\[|- )/.test(trimmed) ? (readYaml(trimmed, "failsafe") ?? trimmed) : listOf(trimmed);
+  const value = plainWord(trimmed) ?? readYaml(trimmed, "core") ?? trimmed;
+  // Texts beside other things, as modules of hooks with options or without. A broken list of YAML stays a mistake.
+  const mayHoldTexts = items !== undefined && "anyOf" in items;
+  return mayHoldTexts && typeof value === "string" && !/^(\[|\{|- )/.test(value) ? listOf(value) : value;
+}
+
+function listOf(text: string): string[] {
+  return text.split(",").map((item) => item.trim());
 }
 
 /** What YAML makes of a number or a word, which most values are; undefined: it is something else. */

@@ -58,6 +58,19 @@ describe("an environment variable", () => {
     });
   }
 
+  for (const [text, modules] of [
+    ["@plant/hooks", ["@plant/hooks"]],
+    ["akasa:presence, ./mine.ts", ["akasa:presence", "./mine.ts"]],
+    ["[akasa:presence, { module: mine, options: { a: 1 } }]", ["akasa:presence", "mine"]],
+  ] as const) {
+    it(`names modules of hooks: AKASA_HOOKS=${text}`, () => {
+      assert.deepEqual(
+        load({ AKASA_HOOKS: text }).config.hooks.map(({ module }) => module),
+        modules,
+      );
+    });
+  }
+
   it("may give the address of a listener as *:1883", () => {
     const env = { AKASA_LISTENERS_MQTT_ADDR: "*:1883", AKASA_AUTH_ENABLE: "false" };
     const { mqtt } = load(env).config.listeners;
