@@ -434,6 +434,22 @@ describe("a session that has got messages at both places of its move", () => {
     }
   });
 
+  it("has each at QoS 1 once and in order where a deliver hook raises the QoS of others", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path);
+    const deliver = ({ message }: Delivery): undefined => void (message.qos = 1);
+    for (const { hooks } of scene.cluster.shards) hooks.use([{ name: "raise", hooks: { deliver } }]);
+    await scene.stallMove();
+    await scene.publish("one");
+    await scene.settle();
+    await scene.cluster.actions[1]?.publish({ topic: "a", payload: "raised", qos: 0 });
+    for (const payload of ["two", "three"]) await scene.publish(payload);
+    await scene.goOn();
+    // They were sent to the connection that has claimed the session.
+    const words = (await comeBack(scene, 2, { count: 4 })).map((word) => word.replace(/ #\d+ dup$/, ""));
+    assert.deepEqual(words, all);
+  });
+
   async function crashTogether(scene: Scene, numbers: readonly number[]): Promise<void> {
     for (const shard of numbers) scene.cluster.network.cut(shard);
     for (const shard of numbers) scene.cluster.server.detach(shard);

@@ -22,12 +22,12 @@ function retainedAt({ shards }: DurableCluster, ...numbers: readonly number[]): 
   return numbers.map((shard) => Buffer.from(shards[shard]?.retained.get(topicName("t"))?.payload ?? []).toString());
 }
 
-/** These shards hear nothing of the first one any more. */
-function deafen({ network }: DurableCluster, shards: readonly number[]): void {
+/** These shards hear nothing of another one any more, by default of the first. */
+function deafen({ network }: DurableCluster, shards: readonly number[], unheard = 0): void {
   for (const shard of shards) {
     const carrier = network.carrier(shard);
     const { onBatch } = carrier;
-    carrier.onBatch = (from, batch) => void (from !== 0 && onBatch(from, batch));
+    carrier.onBatch = (from, batch) => void (from !== unheard && onBatch(from, batch));
   }
 }
 
@@ -178,3 +178,64 @@ test("the store keeps no copy of a retained message of which all machines have h
   await journal.close();
   assert.equal(hasCopies, false);
 });
+
+for (const [who, heard] of [
+  ["the others have heard", true],
+  ["nobody has heard", false],
+] as const) {
+  test(`a missed retained message stands where the machine that gave way to it dies, and ${who} of that`, async () => {
+    using folder = testFolder();
+    {
+      const { other, ...started } = await startUnheard(folder.path);
+      await using cluster = started.cluster;
+      other.publish("t", "earlier", { qos: 1, retain: true });
+      await cluster.advance(1);
+      started.client.publish("t", "missed", { qos: 1, retain: true });
+      await cluster.advance(1);
+      cluster.crash(0);
+      if (!heard) deafen(cluster, [2], 1);
+      const coming = cluster.replace({ meets: false });
+      if (!heard) deafen(cluster, [3], 1);
+      const first = await coming;
+      await cluster.settled();
+      assert.deepEqual(retainedAt(cluster, 1, 2), ["missed", heard ? "missed" : "earlier"]);
+      cluster.crash(1);
+      const second = await cluster.replace();
+      await cluster.settled();
+      assert.deepEqual(retainedAt(cluster, 2, first, second), ["missed", "missed", "missed"]);
+    }
+    await using again = await DurableCluster.start({ shards: 3, seed: 7, folder: folder.path });
+    assert.deepEqual(retainedAt(again, 0), ["missed"]);
+  });
+}
+
+for (const order of [
+  ["other", "missed"],
+  ["missed", "other"],
+] as const) {
+  const [, last] = order;
+  test(`the ${last} retained message stands, stored last, where the store is late with its answer`, async () => {
+    using folder = testFolder();
+    const started = await startUnheard(folder.path);
+    await using cluster = started.cluster;
+    const clients = { missed: started.client, other: started.other };
+    const answers = cluster.answers[1] ?? assert.fail();
+    const { onSent } = answers;
+    answers.onSent = () => {};
+    // Neither hears the other.
+    deafen(cluster, [0], 1);
+    for (const name of order) {
+      const { commits } = cluster.server.statistics;
+      clients[name].publish("t", name, { qos: 1, retain: true });
+      while (cluster.server.statistics.commits === commits) await cluster.pass();
+    }
+    while (started.client.inbox.length === 0) await cluster.pass();
+    cluster.crash(0);
+    const successor = await cluster.replace({ meets: false });
+    for (let quiet = 0; quiet < 30; quiet = cluster.network.waiting === 0 ? quiet + 1 : 0) await cluster.pass();
+    answers.onSent = onSent;
+    while (answers.waiting > 0) answers.step();
+    await cluster.settled();
+    assert.deepEqual(retainedAt(cluster, 1, 2, successor), [last, last, last]);
+  });
+}

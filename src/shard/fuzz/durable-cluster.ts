@@ -41,6 +41,8 @@ export interface SuccessorOptions {
 /** A broker of several shards on one data folder, without sockets and threads. */
 export class DurableCluster extends MemoryCluster {
   readonly journals: SharedJournal[];
+  /** By shard, the way on which the store answers. */
+  readonly answers: PacedWay[];
   readonly server: StoreServer;
   readonly #shardCount: number;
   readonly #crashed = new Set<Shard>();
@@ -49,10 +51,12 @@ export class DurableCluster extends MemoryCluster {
 
   private constructor(
     options: DurableClusterOptions,
-    { clock, journals, server }: { clock: ManualClock; journals: SharedJournal[]; server: StoreServer },
+    { clock, links, server }: { clock: ManualClock; links: readonly StoreLink[]; server: StoreServer },
   ) {
+    const journals = links.map(({ journal }) => journal);
     super({ ...options, clock, journalAt: (shardIndex) => journals[shardIndex] as SharedJournal });
     this.journals = journals;
+    this.answers = links.map(({ answers }) => answers);
     this.server = server;
     this.#shardCount = options.shards;
   }
@@ -67,10 +71,10 @@ export class DurableCluster extends MemoryCluster {
     const lease = options.leaseMilliseconds === undefined ? null : new Lease(clock);
     lease?.extend(options.leaseMilliseconds ?? 0);
     const server = new StoreServer(writer, options.shards, lease);
-    const journals = Array.from({ length: options.shards }, (_, shardIndex) => journalOf(server, shardIndex, clock));
-    const cluster = new DurableCluster(options, { clock, journals, server });
+    const links = Array.from({ length: options.shards }, (_, shardIndex) => linkTo(server, shardIndex, clock));
+    const cluster = new DurableCluster(options, { clock, links, server });
     const restored = cluster.shards.map((shard, shardIndex) =>
-      restoreShard(shard, journals[shardIndex] as SharedJournal, silentLogger),
+      restoreShard(shard, cluster.journals[shardIndex] as SharedJournal, silentLogger),
     );
     await Promise.all(restored);
     await cluster.settled();
@@ -92,8 +96,9 @@ export class DurableCluster extends MemoryCluster {
   /** Another shard takes the place of a crashed one; answers its number, which decides about the place. */
   async replace({ mayRead = Promise.resolve(), meets = true }: SuccessorOptions = {}): Promise<number> {
     const number = this.shards.length;
-    const journal = journalOf(this.server, number % this.#shardCount, this.clock);
+    const { journal, answers } = linkTo(this.server, number % this.#shardCount, this.clock);
     this.journals.push(journal);
+    this.answers.push(answers);
     this.add();
     let isOver = false;
     const shard = this.shards[number] as Shard;
@@ -154,11 +159,18 @@ export class DurableCluster extends MemoryCluster {
   }
 }
 
-/** The journal of the shard at a place. */
-function journalOf(server: StoreServer, shardIndex: number, clock: ManualClock): SharedJournal {
+/** How a shard reaches the store. */
+interface StoreLink {
+  readonly journal: SharedJournal;
+  readonly answers: PacedWay;
+}
+
+/** For the shard at a place. */
+function linkTo(server: StoreServer, shardIndex: number, clock: ManualClock): StoreLink {
   const ways = [new PacedWay(), new PacedWay()] as const;
   for (const forwarding of ways) forwarding.onSent = () => void setImmediate(() => forwarding.step());
   const [storeEnd, shardEnd] = PacedPort.pair<FromStore, ToStore>(ways);
   server.attach(shardIndex, storeEnd);
-  return new SharedJournal({ port: shardEnd, shardIndex, lease: server.lease, clock, pace: systemClock });
+  const journal = new SharedJournal({ port: shardEnd, shardIndex, lease: server.lease, clock, pace: systemClock });
+  return { journal, answers: ways[0] };
 }
