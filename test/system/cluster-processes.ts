@@ -135,6 +135,11 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
+  /** Of the HTTP API, with the role `admin`. */
+  get key(): string {
+    return this.#parts.key;
+  }
+
   node(index: number): TestNode {
     const node = this.nodes[index];
     if (node === undefined) throw new Error(`node ${index} was never started`);

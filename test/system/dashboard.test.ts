@@ -10,6 +10,7 @@ import { type Admin, startAdmin } from "../../src/http/mod.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { DashboardBrowser } from "../kit/dashboard-page.ts";
 import { startHttpServer } from "../kit/http-server.ts";
+import { oneMachine, TestCluster } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
 import { RawClient } from "../kit/raw-client.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
@@ -753,3 +754,24 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
   await page.getByRole("cell", { name: "未运行" }).waitFor();
   await page.getByText("mqtt-1: 此节点无法连接 etcd。").waitFor();
 });
+
+scenario(
+  "the dashboard of a cluster that runs shows a node's death, and has that node leave",
+  async () => {
+    const site = await oneMachine(3);
+    await using nodes = await TestCluster.start(site, 10);
+    await using dashboard = await browser.open(`http://${site.http}`);
+    const { page } = dashboard;
+    const row = page.getByRole("row").filter({ has: page.getByRole("rowheader", { name: site.nodes[1] ?? "" }) });
+    await page.getByLabel("API key").fill(nodes.key);
+    await page.getByRole("button", { name: "Log in" }).click();
+    await page.getByRole("link", { name: "Nodes" }).click();
+    await row.getByText("Running").waitFor();
+    await nodes.kill(1);
+    await row.getByText("Gone").waitFor();
+    page.once("dialog", (dialog) => void dialog.accept());
+    await row.getByRole("button").click();
+    await row.waitFor({ state: "detached" });
+  },
+  { within: 180_000 },
+);
