@@ -17,6 +17,14 @@ function timerOf(port: number): string | undefined {
   return fields.find(([, address, , state]) => address === `0100007F:${local}` && state === "01")?.[5]?.slice(0, 2);
 }
 
+/** A client is connected before the broker has accepted it, and another timer runs while an answer is on its way. */
+async function untilKeptAlive(port: number, signal: AbortSignal): Promise<void> {
+  while (timerOf(port) !== "02") {
+    signal.throwIfAborted();
+    await new Promise(setImmediate);
+  }
+}
+
 for (const transport of ["io_uring", "epoll", "node"] as const) {
   scenario(`the system asks clients that say nothing whether they are still there (${transport})`, async (context) => {
     if (!existsSync("/proc/net/tcp")) return context.skip("only Linux tells it");
@@ -24,11 +32,11 @@ for (const transport of ["io_uring", "epoll", "node"] as const) {
     await using running = await startRunningBroker({ transport, listeners });
     if (running.broker.transport.name !== transport) return context.skip(running.broker.transport.reason);
     await RawClient.connected(running, 4, { keepAlive: 0 });
-    assert.equal(timerOf(running.port), "02");
+    await untilKeptAlive(running.port, context.signal);
     const webSocket = running.broker.listeners.find(({ name }) => name === "ws")?.port ?? 0;
     const socket = connect(webSocket, "127.0.0.1");
     await once(socket, "connect");
-    assert.equal(timerOf(webSocket), "02");
+    await untilKeptAlive(webSocket, context.signal);
     socket.destroy();
   });
 }
