@@ -71,6 +71,10 @@ describe("an environment variable", () => {
     });
   }
 
+  it("is a mistake where a list of modules is not closed", () => {
+    assert.throws(() => load({ AKASA_HOOKS: "[akasa:presence, mine" }), /expected a list of modules/);
+  });
+
   it("may give the address of a listener as *:1883", () => {
     const env = { AKASA_LISTENERS_MQTT_ADDR: "*:1883", AKASA_AUTH_ENABLE: "false" };
     const { mqtt } = load(env).config.listeners;

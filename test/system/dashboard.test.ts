@@ -772,6 +772,7 @@ scenario(
     page.once("dialog", (dialog) => void dialog.accept());
     await row.getByRole("button").click();
     await row.waitFor({ state: "detached" });
+    assert.deepEqual(await page.getByRole("rowheader").allTextContents(), site.nodes.toSpliced(1, 1));
   },
   { within: 180_000 },
 );
