@@ -37,6 +37,8 @@ export interface ClientLimits {
 export interface AuthenticationResult {
   /** The authenticated user name; null for an anonymous client. */
   readonly userName: string | null;
+  /** The tenant that the client belongs to. A name that `isTenantName` rejects causes the client to be refused. */
+  readonly tenant?: string;
   /** Groups that access rules can refer to. */
   readonly groups?: readonly string[];
   readonly limits?: ClientLimits;

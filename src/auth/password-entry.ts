@@ -1,5 +1,7 @@
 // The stored form of a password: hash parameters, their limits, and the text format used in password files.
 
+import { isTenantName, tenantNameRule } from "../base/mod.ts";
+
 /** A hash algorithm and its parameters. */
 export type PasswordHashing =
   | { readonly kind: "digest"; readonly digest: Digest }
@@ -20,6 +22,8 @@ export interface PasswordEntry {
   readonly hashing: PasswordHashing;
   readonly salt: Buffer;
   readonly hash: Buffer;
+  /** The user's tenant, written as ` tenant=NAME` after the hash. */
+  readonly tenant?: string;
 }
 
 /** Minimum salt size, which is the size that the Rust original writes. */
@@ -76,7 +80,8 @@ export function isWeakHash(hashing: PasswordHashing): boolean {
 /** Formats the part of a line after the colon: comma-separated fields, with bytes in unpadded base64. */
 export function formatEntry(entry: PasswordEntry): string {
   const salt = unpadded(entry.salt);
-  return [...hashingFields(entry.hashing), salt, unpadded(entry.hash)].join(",");
+  const fields = [...hashingFields(entry.hashing), salt, unpadded(entry.hash)].join(",");
+  return entry.tenant === undefined ? fields : `${fields} tenant=${entry.tenant}`;
 }
 
 function hashingFields(hashing: PasswordHashing): (string | number)[] {
@@ -98,6 +103,15 @@ export type ParsedEntry = { readonly entry: PasswordEntry } | { readonly wrong: 
 
 /** Parses an entry written by {@link formatEntry} or by the Rust original. */
 export function parseEntry(text: string): ParsedEntry {
+  const attribute = /\stenant\s*=/.exec(text);
+  if (attribute === null) return parseHash(text);
+  const tenant = text.slice(attribute.index + attribute[0].length).trim();
+  if (!isTenantName(tenant)) return { wrong: `a tenant name has ${tenantNameRule}` };
+  const parsed = parseHash(text.slice(0, attribute.index).trimEnd());
+  return "wrong" in parsed ? parsed : { entry: { ...parsed.entry, tenant } };
+}
+
+function parseHash(text: string): ParsedEntry {
   const parts = text.split(",");
   const name = parts[0] ?? "";
   const numbers = parts.slice(1, -2);

@@ -101,7 +101,11 @@ export class PasswordFileAuthenticator implements Authenticator {
     if (this.#closed) return refusedClosed;
     if (userName === null || password === null) return unknown;
     const { entry, real } = this.#file.content.candidate(userName);
-    const accepted: Verdict = { kind: "accepted", userName };
+    const accepted: Verdict = {
+      kind: "accepted",
+      userName,
+      ...(entry.tenant === undefined ? {} : { tenant: entry.tenant }),
+    };
     const user = { userName, entry };
     if (this.#verified.has(user, password)) return accepted;
     // The transport reuses the buffer before the queued task runs.
@@ -119,10 +123,15 @@ export class PasswordFileAuthenticator implements Authenticator {
     return real ? check() : { kind: "unknown", decoy: check };
   }
 
-  /** Returns a fingerprint that changes with the user's password without revealing it; null for an unknown user. */
+  /** Returns a fingerprint that changes with the user's password or tenant; null for an unknown user. */
   markOf(userName: string): string | null {
     const entry = this.#file.content.users.get(userName);
-    return entry === null ? null : createHash("sha256").update(entry.salt).update(entry.hash).digest("hex");
+    if (entry === null) return null;
+    return createHash("sha256")
+      .update(entry.salt)
+      .update(entry.hash)
+      .update(entry.tenant ?? "")
+      .digest("hex");
   }
 
   close(): void {

@@ -1,4 +1,11 @@
-import { finishNow, readTextFile, type TextFileOptions, AkasaError } from "../base/mod.ts";
+import {
+  finishNow,
+  isTenantName,
+  readTextFile,
+  tenantNameRule,
+  type TextFileOptions,
+  AkasaError,
+} from "../base/mod.ts";
 import type { PasswordEntry } from "./password-entry.ts";
 import { userNameProblem } from "./password-line.ts";
 import { parsePasswords, withoutUser, withUser } from "./password-text.ts";
@@ -27,6 +34,9 @@ export const passwordFileOptions: TextFileOptions = userFileOptions(missing);
 export function insertUser(path: string, { userName, entry, mode }: NewUser): number {
   const problem = userNameProblem(userName);
   if (problem !== null) throw new AkasaError("usage", problem);
+  if (entry.tenant !== undefined && !isTenantName(entry.tenant)) {
+    throw new AkasaError("usage", `a tenant name has ${tenantNameRule}`);
+  }
   let others = 0;
   changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
     const users = finishNow(parsePasswords(text, path));

@@ -35,12 +35,18 @@ export function* parsePasswords(text: LinedText, file: string, format: PasswordF
   return users;
 }
 
-/** Returns the text with the user's line replaced or appended. Preserves comments and line order. */
+/**
+ * Returns the text with the user's line replaced or appended. Preserves comments and line order.
+ * The user keeps its tenant unless `entry` has a tenant.
+ */
 export function withUser(text: string, userName: string, entry: PasswordEntry): string {
   const lines = rawLines(text);
   const index = lines.findIndex((line) => belongsTo(line, userName));
   const others = lines.filter((line, at) => at === index || !belongsTo(line, userName));
-  return joined(others.toSpliced(index < 0 ? others.length : index, 1, formatLine(userName, entry)));
+  const previous = parseMixed(lines.findLast((line) => belongsTo(line, userName)) ?? "");
+  const tenant = entry.tenant ?? (previous.kind === "user" ? previous.entry.tenant : undefined);
+  const line = formatLine(userName, tenant === undefined ? entry : { ...entry, tenant });
+  return joined(others.toSpliced(index < 0 ? others.length : index, 1, line));
 }
 
 /** The text without the user's lines, or null if there is no such user. */

@@ -38,6 +38,7 @@ export { Semaphore } from "./semaphore.ts";
 export { SpareBuffers } from "./spare-buffers.ts";
 export { finishInSlices, finishNow, type Steps } from "./steps.ts";
 export { StripedMap, type StripedPage } from "./striped-map.ts";
+export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
 export { systemReason } from "./system-reason.ts";
 export {
   decodeText,
