@@ -55,10 +55,10 @@ async function startNode(
     try {
       const broker = await ThreadedBroker.start({ config, count, logger, clock, listeners, open, peers: node });
       node.onLeft = onLeft ?? ((): void => void broker.stop());
-      node.tend(broker.threads);
+      node.supervise(broker.threads);
       return broker;
     } catch (error) {
-      if (!node.isGone) throw error;
+      if (!node.wasEvicted) throw error;
       logger.warn("node was evicted during startup; rejoining", { reason: String(error) });
     }
   }

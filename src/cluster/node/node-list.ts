@@ -118,6 +118,11 @@ export function namesOf(nodes: readonly ListedNode[]): string[] {
   return nodes.flatMap(({ name, hasLeft }) => (hasLeft ? [] : [name]));
 }
 
+/** The name of the node with this index, for logs. */
+export function nameAt(nodes: readonly ListedNode[], index: number): string {
+  return nodes[index]?.name ?? `${index}`;
+}
+
 /** Names of the storage nodes that have not been removed. */
 export function storageNodeNames(nodes: readonly ListedNode[]): string[] {
   return namesOf(nodes.filter(({ servesOnly }) => servesOnly !== true));

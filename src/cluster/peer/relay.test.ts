@@ -120,7 +120,7 @@ test("a node stays connected though an answer of etcd comes late that does not n
 test("a shard is over when another one has come to its place elsewhere, whichever is heard of first", async () => {
   await using one = await OneShard.start(0);
   await using dead = await OneShard.start(1);
-  await using heir = await OneShard.start(2);
+  await using successor = await OneShard.start(2);
   const steps: string[] = [];
   const done = Promise.withResolvers<void>();
   const note = (step: string): void => {
@@ -132,11 +132,11 @@ test("a shard is over when another one has come to its place elsewhere, whicheve
     note(`join ${shard}`);
   };
   one.relay.add(32, { join, leave: (shard) => note(`leave ${shard}`) });
-  for (const other of [dead, heir]) other.relay.setPeers([peerOf(0, one.relay.port)]);
+  for (const other of [dead, successor]) other.relay.setPeers([peerOf(0, one.relay.port)]);
   one.relay.setPeers([peerOf(1, dead.relay.port)]);
   await one.relay.met(new Set([1]));
-  heir.relay.add(33, { join: (_, { port }) => port.close(), leave: () => {} });
-  one.relay.setPeers([peerOf(1, dead.relay.port), peerOf(2, heir.relay.port)]);
+  successor.relay.add(33, { join: (_, { port }) => port.close(), leave: () => {} });
+  one.relay.setPeers([peerOf(1, dead.relay.port), peerOf(2, successor.relay.port)]);
   await done.promise;
   assert.deepEqual(steps, ["join 1", "join 2", "leave 1", "join 33"]);
   // It has not heard yet that it is.
@@ -275,7 +275,7 @@ test("a copy that has failed is over: nothing of it comes behind what the next a
   assert.deepEqual(steps, ["taken", "failed"]);
 });
 
-test("nodes know how far their clocks are apart", async () => {
+test("nodes know how far tsuccessor clocks are apart", async () => {
   const ahead: Clock = { ...systemClock, wallTime: () => systemClock.wallTime() + 60_000 };
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1, { clock: ahead });

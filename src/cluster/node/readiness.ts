@@ -1,0 +1,32 @@
+import { spaceMessages } from "../log/log-retention.ts";
+import type { Incarnation } from "./incarnation.ts";
+import type { Obstacle } from "./join-status.ts";
+
+/** Why an incarnation ended while the process keeps running: an eviction, or a failing disk. */
+export type EndCause = "dead" | "full";
+
+/** Messages for the reasons why this node is not ready for clients. */
+const unreadyMessages = {
+  dead: "this node was evicted and is rejoining the cluster",
+  full: "this node's disk is full or failing; other nodes have taken over its sessions",
+  cutOff: "this node cannot reach etcd",
+  noData: "this node is stateless and no storage node is available",
+  noQuorum: "this node cannot reach etcd's leader: there is no quorum, or this node is partitioned from it",
+} as const;
+
+function obstacleOf(cause: keyof typeof unreadyMessages): Obstacle {
+  return { cause, message: unreadyMessages[cause] };
+}
+
+/** Why a node that is rejoining is not ready. @param step what the node is waiting for, if anything */
+export function rejoinObstacle(cause: EndCause, step: Obstacle | null): Obstacle {
+  if (step === null || cause === "full") return obstacleOf(cause);
+  return step.cause === "starting" ? { cause: "dead", message: `${unreadyMessages.dead}; ${step.message}` } : step;
+}
+
+/** Why a running node must not get new clients; null if it is ready. */
+export function runningObstacle({ isCutOff, data, retention }: Incarnation): Obstacle | null {
+  if (isCutOff) return obstacleOf(retention.usage?.isLeaderless === true ? "noQuorum" : "cutOff");
+  if (retention.problem !== null) return { cause: "noSpace", message: spaceMessages[retention.problem] };
+  return data.kind === "serving" && data.store.replica === null ? obstacleOf("noData") : null;
+}
