@@ -1,11 +1,12 @@
 import { isLocal } from "./address.ts";
 import { memberPortsProblem, nodeName, parseNodeAddress } from "./cluster-addresses.ts";
 import type { Config } from "./config.ts";
+import { durabilityLevels } from "./durability.ts";
 import type { Problem } from "./problem.ts";
 
 /** Finds contradictions in the cluster settings. */
 export function clusterProblems({ cluster, durability, shards }: Config): Problem[] {
-  const levels = typeof durability === "string" ? [durability] : durability.map(({ level }) => level);
+  const levels = durabilityLevels({ durability });
   if (cluster === null) {
     if (!levels.includes("quorum")) return [];
     return [{ path: ["durability"], message: "expected local: quorum needs a cluster (see cluster.nodes)" }];
@@ -16,7 +17,7 @@ export function clusterProblems({ cluster, durability, shards }: Config): Proble
   const invalid = nodes.find((name) => parseNodeAddress(name) === null);
   if (invalid !== undefined) refuse("nodes", `expected host or host:port in entry ${nodes.indexOf(invalid) + 1}`);
   if (node !== null && parseNodeAddress(node) === null) refuse("node", "expected host or host:port");
-  if (!levels.includes("quorum") || levels.includes("local")) {
+  if (!levels.includes("quorum") || levels.includes("local") || levels.includes("interval")) {
     problems.push({ path: ["durability"], message: "expected quorum, because there is a cluster" });
   }
   if (typeof shards === "number" && shards > 1) {

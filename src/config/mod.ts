@@ -60,3 +60,4 @@ export { withoutSecrets } from "./without-secrets.ts";
 export { defaultYaml, type DefaultYamlOptions } from "./default-yaml.ts";
 export { configJsonSchema, configReference } from "./reference.ts";
 export type { ConfigWarning } from "./warnings.ts";
+export { durabilityLevels } from "./durability.ts";

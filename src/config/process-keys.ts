@@ -9,24 +9,36 @@ export const processKeys = {
   },
   durability: {
     anyOf: [
-      { enum: ["local", "quorum", "memory"] },
+      { enum: ["local", "quorum", "interval", "memory"] },
       {
         type: "array",
         items: {
           type: "object",
-          properties: { filter: { type: "string" }, level: { enum: ["local", "quorum", "memory"] } },
+          properties: { filter: { type: "string" }, level: { enum: ["local", "quorum", "interval", "memory"] } },
           required: ["filter", "level"],
           additionalProperties: false,
         },
       },
     ],
-    expects: "local, quorum, memory, or a list of {filter, level}",
+    expects: "local, quorum, interval, memory, or a list of {filter, level}",
     default: "local",
     description: [
       "What an acknowledgement guarantees. local: sessions, queued and retained messages survive a restart,",
       "including kill -9 and power failures. quorum: the same in a cluster, where they also survive the loss of a",
-      "machine. memory: they are lost when the process ends. Or a list of {filter: ..., level: ...}: the first filter",
-      "that matches the topic of a message decides, and local (or quorum) applies if none does.",
+      "machine. interval: they are written every flush_interval_seconds, and a crash loses the changes since then.",
+      "memory: they are lost when the process ends. Or a list of {filter: ..., level: ...}: the first filter that",
+      "matches the topic of a message decides, and local (or quorum) applies if none does.",
+    ],
+  },
+  flush_interval_seconds: {
+    type: "integer",
+    minimum: 1,
+    maximum: 86400,
+    default: 300,
+    unit: "seconds",
+    description: [
+      "With durability interval, the longest time until a change is on disk. A crash or power failure loses the",
+      "changes of this time, even acknowledged ones.",
     ],
   },
   data_dir: {

@@ -1,7 +1,7 @@
 // Validation that involves several keys. It runs after the schema validation has passed.
 
-import { isTopicFilter } from "../protocol/mod.ts";
 import { isLocal, parseListenerAddress } from "./address.ts";
+import { durabilityProblems } from "./durability.ts";
 import { clusterProblems } from "./cluster-problems.ts";
 import type { CertificateConfig, Config } from "./config.ts";
 import { authenticatorProblems, namedAuthenticators } from "./authenticators.ts";
@@ -19,15 +19,6 @@ export function ruleProblems(config: Config, given: unknown): Problem[] {
     ...durabilityProblems(config),
     ...clusterProblems(config),
   ];
-}
-
-function durabilityProblems({ durability }: Config): Problem[] {
-  if (typeof durability === "string") return [];
-  return durability.flatMap(({ filter }, index) =>
-    isTopicFilter(filter)
-      ? []
-      : [{ path: ["durability", String(index), "filter"], message: "expected a topic filter" }],
-  );
 }
 
 function listenerProblems({ listeners }: Config): Problem[] {

@@ -137,6 +137,8 @@ export interface Operations {
   readonly rates: Operation<null, readonly RatesReport[], readonly RatesReport[]>;
   /** Overrides rate limits until restart. Returns false if there are too many overrides. */
   readonly setRates: Single<RatesArgs, boolean>;
+  /** Writes the changes that the level `interval` keeps in memory. Returns false if the store is failing. */
+  readonly flushStore: Single<null, boolean>;
   /** Returns the busiest clients and topics since the first call with the same `watch` ID; see `TopArgs`. */
   readonly top: Operation<TopArgs, TalkersReport, TalkersReport>;
   /** @deprecated Use `top`. */
@@ -208,6 +210,8 @@ const operations: Operations = {
   watch: onAllShards(noEvents, readWatch, joinReports),
   rates: onAllShards([], listRates, joinRates),
   setRates: onAnyShard(false, setRates),
+  // Only a single shard keeps changes in memory.
+  flushStore: onAnyShard(false, ({ context }) => context.dependencies.journal.attempted()),
   top: onAllShards(noTalkers, readTalkers, joinTalkers),
   talkers: onAllShards(noTalkers, readTalkers, joinTalkers),
   spans: onAllShards(noSpans, readSpans, joinSpans),

@@ -285,9 +285,9 @@ export class Dispatcher {
   #retain(publication: Publication): boolean {
     // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
     if (publication.isEmpty) {
-      if (this.#retained.delete(publication.topic.name) && publication.durable) {
-        this.#journal.log?.cleared(publication.topic.bytes);
-      }
+      // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced.
+      const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0;
+      if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
     } else if (this.#retained.set(publication) !== null) {
       this.#drop(DropReason.retainedLimit, null, publication);
       return false;

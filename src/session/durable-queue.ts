@@ -117,6 +117,7 @@ export class DurableQueue implements Reader {
     if (this.lastSequence + reservedSequences / 2 < this.reservedTo) return;
     this.reservedTo = Math.max(this.reservedTo, this.lastSequence) + reservedSequences;
     this.log.presence(this.session, 0, this.reservedTo, 0);
+    this.log.isUrgent = true;
   }
 
   /** True while the store is failing or full. */

@@ -1,10 +1,12 @@
 import type { MessagePort } from "node:worker_threads";
 import { type Clock, type Logger, systemClock, Lease } from "../base/mod.ts";
-import type { Config } from "../config/mod.ts";
+import { type Config, durabilityLevels } from "../config/mod.ts";
 import {
+  type FlushPolicy,
   type FromStore,
   type Journal,
   LevelStore,
+  localFlushPolicy,
   LocalJournal,
   MemoryJournal,
   SharedJournal,
@@ -13,10 +15,19 @@ import {
   ThreadPort,
   type ToStore,
 } from "../store/mod.ts";
+import { storeWaitingBytesMax } from "./settings.ts";
 
-/** Returns true if any topic has the durability level `local`. */
-function isLocal({ durability }: Config): boolean {
-  return typeof durability === "string" ? durability === "local" : durability.some(({ level }) => level === "local");
+/** Returns the flush policy of the configured durability level, or null if this broker has no store of its own. */
+function flushPolicyOf(config: Config): FlushPolicy | null {
+  const levels = durabilityLevels(config);
+  if (levels.includes("local")) return localFlushPolicy;
+  if (!levels.includes("interval")) return null;
+  return {
+    fsyncsAcknowledged: false,
+    intervalMilliseconds: config.flush_interval_seconds * 1000,
+    // Write early rather than pause the publishers.
+    bufferedBytesMax: storeWaitingBytesMax() / 2,
+  };
 }
 
 function openStore({ data_dir }: Config, logger: Logger): Promise<LevelStore> {
@@ -34,10 +45,15 @@ export async function openJournal(
   config: Config,
   services: { readonly clock: Clock; readonly logger: Logger },
 ): Promise<Journal> {
-  if (!isLocal(config)) return new MemoryJournal();
+  const flushPolicy = flushPolicyOf(config);
+  if (flushPolicy === null) return new MemoryJournal();
   const store = await openStore(config, services.logger);
   // Disk waits use the system clock, which keeps running when a test has stopped the broker's clock.
-  return new LocalJournal(store, { storeBytesMax: config.max_store_bytes }, { ...services, pace: systemClock });
+  return new LocalJournal(
+    store,
+    { storeBytesMax: config.max_store_bytes },
+    { ...services, pace: systemClock, flushPolicy },
+  );
 }
 
 /**
@@ -45,7 +61,7 @@ export async function openJournal(
  * @throws AkasaError as {@link openJournal}
  */
 export async function openSharedStore(config: Config, shardCount: number, logger: Logger): Promise<StoreServer | null> {
-  if (!isLocal(config)) return null;
+  if (flushPolicyOf(config) === null) return null;
   const store = await openStore(config, logger);
   const writer = new StoreWriter(store, { storeBytesMax: config.max_store_bytes }, { pace: systemClock, logger });
   return new StoreServer(writer, shardCount);
@@ -61,8 +77,15 @@ export interface StoreConnection {
 }
 
 /** The journal of a shard that shares a store. */
-export function sharedJournal({ port, shardIndex, lease: memory }: StoreConnection, clock: Clock): Journal {
+export function sharedJournal(
+  { port, shardIndex, lease: memory }: StoreConnection,
+  config: Config,
+  clock: Clock,
+): Journal {
   const lease = memory === null ? null : new Lease(systemClock, memory);
   const channel = new ThreadPort<ToStore, FromStore>(port);
-  return new SharedJournal({ port: channel, shardIndex, lease, clock, pace: systemClock });
+  const policy = flushPolicyOf(config);
+  // Shards exchange messages and sessions through the store, so they cannot keep events in memory.
+  const flushPolicy = policy === null ? null : { ...policy, bufferedBytesMax: 0 };
+  return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, clock, pace: systemClock });
 }

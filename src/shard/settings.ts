@@ -30,7 +30,9 @@ const subscriptionShare = 0.5;
 const subscriptionDataShare = 0.25;
 
 /** Bytes that may wait for the store before publishers are paused; less if the process has little memory. */
-const storeWaiting = { divisor: 256, bytesMax: 8 * 1024 * 1024 } as const;
+export function storeWaitingBytesMax(): number {
+  return memoryFraction(256, 8 * 1024 * 1024);
+}
 
 /** Heap bytes for each topic whose subscribers are cached. */
 const cachedTopicShareBytes = 2048;
@@ -60,7 +62,7 @@ export function settingsOf(config: Config, connectionsMax: number): BrokerSettin
         config.max_subscription_bytes === 0
           ? Math.min(getHeapStatistics().heap_size_limit * subscriptionShare, dataBytes * subscriptionDataShare)
           : config.max_subscription_bytes,
-      storeWaitingBytesMax: memoryFraction(storeWaiting.divisor, storeWaiting.bytesMax),
+      storeWaitingBytesMax: storeWaitingBytesMax(),
       pendingConnectBytesMax: config.max_connect_bytes,
     },
     admission: admissionOf(config),

@@ -2,6 +2,7 @@ import type { Clock, Timer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
+import type { FlushPolicy } from "./flush-policy.ts";
 import type { Journal, JournalStatistics } from "./journal.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
@@ -38,6 +39,14 @@ export class EventJournal implements Journal {
   onCommitted: () => void = () => {};
   readonly #sink: EventSink;
   readonly #pace: Clock;
+  /** Null if every write is durable. */
+  readonly #policy: FlushPolicy | null;
+  /** True if events stay in memory until the flush interval ends, and acknowledgements do not wait for them. */
+  readonly #buffers: boolean;
+  /** Ends the flush interval; null while every event has been submitted with an fsync. */
+  #flushTimer: Timer | null = null;
+  /** True if the next write must be fsynced, and must happen even without events. */
+  #isFlushDue = false;
   #handlesEnd = 0;
   #writing: EventSegment | null = null;
   #closing = false;
@@ -46,12 +55,16 @@ export class EventJournal implements Journal {
   #waitingSince = -1;
   #idle: () => void = () => {};
   readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
-  /** Callers of {@link settled}. Each waits until all handles below its own are durable. */
-  #settling: { readonly handle: number; readonly resolve: () => void }[] = [];
+  /** Number of segments submitted to the sink. */
+  #segments = 0;
+  /** Callers of {@link settled}. Each waits until the segment with this number is written. */
+  #settling: { readonly segment: number; readonly resolve: () => void }[] = [];
   /** Callers of {@link attempted}, which stop waiting when the store fails. */
   #attempting: (() => void)[] = [];
 
-  constructor(sink: EventSink, { clock, pace = clock, time }: JournalClocks) {
+  constructor(sink: EventSink, { clock, pace = clock, time }: JournalClocks, policy: FlushPolicy | null = null) {
+    this.#policy = policy;
+    this.#buffers = policy !== null && policy.bufferedBytesMax > 0;
     this.#sink = sink;
     this.#pace = pace;
     this.log = new EventLog(clock, time);
@@ -69,10 +82,11 @@ export class EventJournal implements Journal {
   }
 
   get ticket(): number {
-    return this.log.ticket;
+    return this.#buffers ? 0 : this.log.relyOnTicket();
   }
 
   get pending(): number {
+    if (this.#buffers) return 0;
     return this.log.openTicket > 0 ? this.log.openTicket : (this.#writing?.ticket ?? 0);
   }
 
@@ -105,7 +119,7 @@ export class EventJournal implements Journal {
   }
 
   isSafe(handle: number): boolean {
-    return handle < this.#handlesEnd || handle <= 1;
+    return handle < this.#handlesEnd || handle <= 1 || this.#buffers;
   }
 
   async readQueue(request: QueueRequest): Promise<readonly StoredMessage[]> {
@@ -113,15 +127,18 @@ export class EventJournal implements Journal {
   }
 
   async readPage(request: QueueRequest): Promise<StoredPage> {
+    // The requested messages may still be in memory.
+    if (this.#buffers) await this.attempted();
     const values = await this.#sink.readQueue(request);
     return new StoredPage(values, this.#monotonicOf, () => this.#sink.recycle(values));
   }
 
   settled(): Promise<void> {
-    const handle = this.log.nextHandle;
-    if (handle <= this.#handlesEnd || (this.log.bytes === 0 && this.#writing === null)) return Promise.resolve();
+    if (this.#policy?.fsyncsAcknowledged === true && !this.#closing) this.#requestFlush();
+    const hasUnsubmitted = this.log.bytes > 0 || this.#isFlushDue;
+    if (!hasUnsubmitted && this.#writing === null) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#settling.push({ handle, resolve });
+      this.#settling.push({ segment: this.#segments + (hasUnsubmitted ? 1 : 0), resolve });
       this.commit();
     });
   }
@@ -138,8 +155,14 @@ export class EventJournal implements Journal {
   commit(): void {
     if (this.#writing !== null || this.#closing) return;
     const { log } = this;
-    if (log.awaited > 0 || (this.#settling.length > 0 && log.bytes > 0)) {
-      this.#write(log.seal());
+    const isFull = log.bytes > (this.#policy?.bufferedBytesMax ?? 0);
+    const isAwaited = this.#buffers ? isFull || log.isUrgent : log.awaited > 0;
+    if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
+      this.#write();
+      return;
+    }
+    if (this.#buffers) {
+      if (log.bytes > 0) this.#startFlushInterval();
       return;
     }
     if (log.live === 0 && log.promised > this.committed) {
@@ -154,15 +177,15 @@ export class EventJournal implements Journal {
     const now = this.#pace.now();
     if (this.#waitingSince < 0) this.#waitingSince = now;
     const due = this.#waitingSince + (log.live > 0 ? liveMilliseconds : lazyMilliseconds);
-    if (now >= due || log.bytes > lazyBytesMax) this.#write(log.seal());
+    if (now >= due || log.bytes > lazyBytesMax) this.#write();
     else this.#wakeAt(due, now);
   }
 
   async close(): Promise<void> {
     if (this.#closing) return;
     // Write everything now, including lazy events.
-    while (this.#writing !== null || this.log.bytes > 0) {
-      if (this.#writing === null) this.#write(this.log.seal());
+    for (this.#requestFlush(); this.#writing !== null || this.#isFlushDue; this.#requestFlush()) {
+      if (this.#writing === null) this.#write();
       if (this.#sink.failing) break;
       await new Promise<void>((resolve) => {
         this.#idle = resolve;
@@ -170,6 +193,7 @@ export class EventJournal implements Journal {
     }
     this.#closing = true;
     this.#timer?.cancel();
+    this.#flushTimer?.cancel();
     await this.#sink.close();
   }
 
@@ -180,16 +204,47 @@ export class EventJournal implements Journal {
 
   #settle(): void {
     if (this.#settling.length === 0) return;
-    const settled = this.#settling.filter(({ handle }) => handle <= this.#handlesEnd);
-    this.#settling = this.#settling.filter(({ handle }) => handle > this.#handlesEnd);
+    const settled = this.#settling.filter(({ segment }) => segment <= this.#segments);
+    this.#settling = this.#settling.filter(({ segment }) => segment > this.#segments);
     for (const { resolve } of settled) resolve();
   }
 
-  #write(events: EventSegment): void {
+  #write(): void {
+    const fsync = this.#needsFsync();
+    if (fsync) {
+      this.#flushTimer?.cancel();
+      this.#flushTimer = null;
+    } else {
+      this.#startFlushInterval();
+    }
+    const events = this.log.seal();
+    this.#segments++;
     this.#writing = events;
     this.#waitingSince = -1;
-    this.#sink.write(events.bytes);
+    this.#isFlushDue = false;
+    this.#sink.write(events.bytes, fsync);
   }
+
+  #needsFsync(): boolean {
+    const { log } = this;
+    if (this.#policy === null || this.#isFlushDue || log.isUrgent) return true;
+    return this.#policy.fsyncsAcknowledged && (log.isReliedOn || log.live > 0);
+  }
+
+  /** Makes the next commit fsync all events recorded so far, unless each was already submitted with an fsync. */
+  #requestFlush(): void {
+    if (this.log.bytes > 0 || this.#flushTimer !== null) this.#isFlushDue = true;
+  }
+
+  #startFlushInterval(): void {
+    if (this.#policy === null || this.#flushTimer !== null) return;
+    this.#flushTimer = this.#pace.after(this.#policy.intervalMilliseconds, this.#onFlushInterval);
+  }
+
+  readonly #onFlushInterval = (): void => {
+    this.#requestFlush();
+    this.commit();
+  };
 
   #written(): void {
     const events = this.#writing;
@@ -201,7 +256,7 @@ export class EventJournal implements Journal {
     this.#settle();
     this.onCommitted();
     this.#idle();
-    if (this.#settling.length > 0) this.commit();
+    if (this.#settling.length > 0 || this.#isFlushDue) this.commit();
   }
 
   #wakeAt(due: number, now: number): void {

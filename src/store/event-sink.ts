@@ -20,8 +20,11 @@ export interface EventSink {
   readonly outOfRoom: boolean;
   /** Set by the journal. */
   listener: SinkListener;
-  /** Makes events durable. The caller may reuse the buffer after the `written` notification. */
-  write(events: Buffer): void;
+  /**
+   * Writes events. The caller may reuse the buffer after the `written` notification.
+   * @param fsync true to make these events and all earlier ones survive a power failure
+   */
+  write(events: Buffer, fsync: boolean): void;
   /**
    * Reads committed entries of a session's queue. Each value is a queued event preceded by its body. Waits while the
    * store is failing; rejects only after the store is closed.

@@ -5,7 +5,7 @@ import { StoredPage } from "./stored-page.ts";
 
 /** Counters and gauges of a {@link Journal}. */
 export interface JournalStatistics {
-  /** Group commits, each with one fsync. */
+  /** Group commits, each with at most one fsync. */
   commits: number;
   /** Bytes of events committed. */
   committedBytes: number;
@@ -24,7 +24,10 @@ export interface JournalStatistics {
 export interface Journal {
   /** The log for state that must survive a restart; null without durable storage. */
   readonly log: EventLog | null;
-  /** Ticket of the events recorded since {@link begin}; 0 if no acknowledgement has to wait for them. */
+  /**
+   * Ticket of the events recorded since {@link begin}; 0 if no acknowledgement has to wait for them.
+   * Read it only to wait for it: a retained QoS 0 message is fsynced only if its ticket was read.
+   */
   readonly ticket: number;
   /** Ticket of everything recorded so far; 0 if all of it is durable. */
   readonly pending: number;
@@ -56,7 +59,7 @@ export interface Journal {
   readQueue(request: QueueRequest): Promise<readonly StoredMessage[]>;
   /** Like {@link readQueue}, but returns a page that decodes messages on demand. */
   readPage(request: QueueRequest): Promise<StoredPage>;
-  /** Resolves when everything recorded so far is durable. */
+  /** Resolves when everything recorded so far is durable, or with the level `interval` written. */
   settled(): Promise<void>;
   /** Like {@link settled}, but resolves to false if the store is failing. The write is still retried. */
   attempted(): Promise<boolean>;

@@ -9,6 +9,7 @@ export {
 } from "./events/event-log.ts";
 export { LastTopic, messageBytesMax, readMessage, writeMessage } from "./events/message-bytes.ts";
 export { positionEvent } from "./events/position-event.ts";
+export { type FlushPolicy, localFlushPolicy } from "./flush-policy.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
 export { MessageSlab } from "./message-slab.ts";
 export { copyDataFolder } from "./level/copy-data-folder.ts";

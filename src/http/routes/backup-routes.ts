@@ -2,7 +2,7 @@ import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
 import type { Clock, Logger } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
-import type { Config } from "../../config/mod.ts";
+import { type Config, durabilityLevels } from "../../config/mod.ts";
 import { backupOf, removeCopies } from "../files/backup.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { Downloads } from "../files/downloads.ts";
@@ -19,7 +19,7 @@ export function addBackupRoutes(
   api: FastifyInstance,
   files: Pick<ConfiguredFiles, "control" | "clock">,
   logger: Logger,
-  broker: Pick<Broker, "cluster"> = { cluster: null },
+  broker: Pick<Broker, "cluster"> & Partial<Pick<Broker, "call">> = { cluster: null },
 ): void {
   const downloads = new Downloads(api);
   let running = 0;
@@ -49,6 +49,9 @@ export function addBackupRoutes(
       if (nodes.some(({ name, stores }) => name === node && !stores)) {
         throw notConfigured("this node is stateless; request the backup from a storage node");
       }
+      if (durabilityLevels(config).includes("interval") && (await broker.call?.("flushStore", null)) !== true) {
+        throw new Problem("busy", "the latest changes cannot be written to the store; see the broker log");
+      }
       // Await first: checking and incrementing `running` must happen in the same turn.
       await cleaned;
       if (running >= backupsMax) throw new Problem("busy", `${backupsMax} backups are already running`);
@@ -72,8 +75,8 @@ export function addBackupRoutes(
   );
 }
 
-function storesAnything({ durability }: Config): boolean {
-  return typeof durability === "string" ? durability !== "memory" : durability.some(({ level }) => level !== "memory");
+function storesAnything(config: Config): boolean {
+  return durabilityLevels(config).some((level) => level !== "memory");
 }
 
 /** Passes the chunks through, and calls `abort` if the consumer does not request the next chunk in time. */

@@ -109,6 +109,10 @@ export class EventLog {
   live = 0;
   /** Number of events that may be written late, because losing one only causes a redelivery. */
   lazy = 0;
+  /** True if an acknowledgement may depend on the unsealed events, not counting {@link live} ones. */
+  isReliedOn = false;
+  /** True if the unsealed events must be fsynced promptly at every durability level. */
+  isUrgent = false;
   /** Number of the last body. */
   lastBody = 0;
   /** Number of the last will of a client whose session is not stored. */
@@ -128,6 +132,8 @@ export class EventLog {
   #source: Publication | null = null;
   #sourceSerial = 0;
   #bodyAt = 0;
+  /** True if a retained QoS 0 message was recorded or deleted since {@link begin}. */
+  #hasQos0Retained = false;
 
   constructor(clock: Clock, time: StoreTime = new StoreTime(clock)) {
     this.time = time;
@@ -143,6 +149,12 @@ export class EventLog {
     return this.#buffer.used;
   }
 
+  /** Returns {@link ticket} to a caller that is about to wait for it, which makes its events need an fsync. */
+  relyOnTicket(): number {
+    if (this.ticket === this.#number && this.#hasQos0Retained) this.isReliedOn = true;
+    return this.ticket;
+  }
+
   /** Lower bound of the handles of future events. */
   get nextHandle(): number {
     return this.#base + this.#buffer.used;
@@ -151,6 +163,7 @@ export class EventLog {
   /** Call before handling a packet. The events that follow determine when its acknowledgement may be sent. */
   begin(): void {
     this.ticket = 0;
+    this.#hasQos0Retained = false;
   }
 
   /** Records a new session, or a change of its expiry interval. */
@@ -176,6 +189,8 @@ export class EventLog {
    */
   presence(session: number, offlineSince: number, sentTo: number, quota: number): void {
     this.#presence(session, { offlineSince, sentTo, quota, shardIndex: this.shardIndex });
+    // Without the record of a connect, the session would seem to have been offline for longer, and could expire early.
+    if (offlineSince === 0) this.isReliedOn = true;
     this.lazy++;
   }
 
@@ -242,6 +257,7 @@ export class EventLog {
     if (live) this.live++;
     else if (entry.awaited) this.awaited++;
     else this.lazy++;
+    if (entry.awaited && !live) this.isReliedOn = true;
     if (entry.awaited) this.#issueTicket();
     return this.#base + at;
   }
@@ -273,15 +289,15 @@ export class EventLog {
   /** Records the topic's retained message. */
   retained(publication: Publication): void {
     this.#message(EventType.retained, publication, eventHead, 0);
-    this.#wait();
+    this.#waitForRetained(publication.qos);
   }
 
-  /** Records the deletion of the topic's retained message. */
-  cleared(topic: Buffer): void {
+  /** Records the deletion of the topic's retained message by a message of this QoS. */
+  cleared(topic: Buffer, qos: Qos = 1): void {
     const { bytes, at } = this.#begin(EventType.cleared, topic.length);
     bytes.set(topic, at);
     this.#buffer.end(at + topic.length);
-    this.#wait();
+    this.#waitForRetained(qos);
   }
 
   will(session: number, publication: Publication, delaySeconds: number): void {
@@ -409,6 +425,8 @@ export class EventLog {
     this.awaited = 0;
     this.live = 0;
     this.lazy = 0;
+    this.isReliedOn = false;
+    this.isUrgent = false;
     this.#buffer = this.#spare ?? new EventBytes();
     this.#spare = sealed;
     return { bytes: sealed.bytes.subarray(0, sealed.used), ticket: this.#number++, handlesEnd: this.#base };
@@ -429,7 +447,16 @@ export class EventLog {
   /** Reused result of `#begin`: the write position of the current event. */
   readonly #cursor: { bytes: Buffer; at: number } = { bytes: this.#buffer.bytes, at: 0 };
 
+  /** At QoS 0 the change is written immediately, to survive a crash of the process, but needs no fsync of its own. */
+  #waitForRetained(qos: Qos): void {
+    if (qos > 0) this.isReliedOn = true;
+    else this.#hasQos0Retained = true;
+    this.awaited++;
+    this.#issueTicket();
+  }
+
   #wait(): void {
+    this.isReliedOn = true;
     this.awaited++;
     this.#issueTicket();
   }

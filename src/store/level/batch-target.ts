@@ -104,6 +104,7 @@ export class BatchTarget implements EventTarget {
   }
 }
 
-function isOfQueues(key: Buffer): boolean {
+/** True for the key of a queue entry or a message body. */
+export function isOfQueues(key: Buffer): boolean {
   return key[0] === KeySpace.queued || key[0] === KeySpace.body;
 }

@@ -1,4 +1,4 @@
-import { open, readdir, stat } from "node:fs/promises";
+import { open, readdir, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError } from "../../base/mod.ts";
 import { movePosition, positionEvent } from "../events/position-event.ts";
@@ -22,8 +22,8 @@ export interface JournalDatabase {
   reopen(): Promise<void>;
   /** Bytes of the database's files. */
   size(): Promise<number>;
-  /** Fsyncs earlier unsynced writes. */
-  flush?(): Promise<void>;
+  /** Fsyncs earlier unsynced writes: in all log files (the default), or in all but the current one. */
+  flush?(logs?: "all" | "older"): Promise<void>;
   /** Reserves disk space for the next startup. */
   keepReserve?(): Promise<void>;
   /** Compacts the database to reclaim the space of deleted keys. Rejects on a disk error or if it is closed. */
@@ -59,7 +59,10 @@ export class LevelStore implements JournalDatabase {
    */
   static async open(path: string, { onInterrupted = () => {} }: LevelStoreOptions = {}): Promise<LevelStore> {
     const { database: folder, isNew, version } = await prepareDataFolder(path);
-    if (!isNew) for (const write of await checkDatabase(folder)) onInterrupted(write);
+    for (const { truncateTo, ...write } of isNew ? [] : await checkDatabase(folder)) {
+      if (truncateTo !== undefined) await truncate(write.file, truncateTo);
+      onInterrupted(write);
+    }
     const reserve = new DiskReserve(path, folder);
     const openAll = async (): Promise<Database> => {
       const database = await openDatabase(folder, isNew, await reserve.writeBufferBytes());
@@ -162,9 +165,10 @@ export class LevelStore implements JournalDatabase {
     this.#database = await openDatabase(this.#folder, false, await this.#reserve.writeBufferBytes());
   }
 
-  async flush(): Promise<void> {
-    for (const name of await readdir(this.#folder)) {
-      if (!name.endsWith(".log")) continue;
+  async flush(logs: "all" | "older" = "all"): Promise<void> {
+    const names = (await readdir(this.#folder)).filter((name) => name.endsWith(".log"));
+    names.sort((one, other) => Number.parseInt(one, 10) - Number.parseInt(other, 10));
+    for (const name of logs === "all" ? names : names.slice(0, -1)) {
       const file = await open(join(this.#folder, name), "r+").catch((error: unknown) => {
         // The log was deleted, so its data is in tables, which are already fsynced.
         if (codeOf(error) === "ENOENT") return null;

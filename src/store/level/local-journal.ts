@@ -1,6 +1,7 @@
 import type { Clock, Logger } from "../../base/mod.ts";
 import { EventJournal } from "../event-journal.ts";
 import type { EventSink } from "../event-sink.ts";
+import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import { wholeEvent } from "../events/queue-entry.ts";
 import { readEvent } from "../events/stored-event.ts";
@@ -18,20 +19,26 @@ export interface LocalJournalDependencies {
   readonly logger: Logger;
   /** Clock for disk waits, which must continue when a test has stopped `clock`. Default: `clock`. */
   readonly pace?: Clock;
+  /** Default: the policy of the level `local`. */
+  readonly flushPolicy?: FlushPolicy;
 }
 
 /**
- * The durability level `local` for a single-shard broker. Events go to an embedded database on this thread by group
- * commit: one write batch at a time, with one fsync each.
+ * The durability levels `local` and `interval` for a single-shard broker. Events go to an embedded database on this
+ * thread by group commit: one write batch at a time.
  */
 export class LocalJournal extends EventJournal {
   readonly #writer: StoreWriter;
 
   constructor(store: JournalDatabase, limits: LocalJournalLimits, services: LocalJournalDependencies) {
-    const { clock, logger, pace = clock } = services;
+    const { clock, logger, pace = clock, flushPolicy = localFlushPolicy } = services;
     const time = new StoreTime(clock);
-    const writer = new StoreWriter(store, limits, { pace, logger, time });
-    super(new WriterSink(writer), { clock, pace, time });
+    const writer = new StoreWriter(
+      store,
+      { ...limits, coalesces: flushPolicy.bufferedBytesMax > 0 },
+      { pace, logger, time },
+    );
+    super(new WriterSink(writer), { clock, pace, time }, flushPolicy);
     this.#writer = writer;
   }
 
@@ -98,8 +105,8 @@ class WriterSink implements EventSink {
     this.#writer.listener = { ...noListener, ...listener };
   }
 
-  write(events: Buffer): void {
-    this.#writer.write([{ shardIndex: 0, events }]);
+  write(events: Buffer, fsync: boolean): void {
+    this.#writer.write([{ shardIndex: 0, events, fsync }]);
   }
 
   readQueue(request: QueueRequest): Promise<PackedValues> {

@@ -11,6 +11,8 @@ import type { BatchCounts, BatchTarget } from "./batch-target.ts";
 import type { Database } from "./open-database.ts";
 import { codeOf } from "./data-folder.ts";
 import { isOutOfSpace } from "./disk-reserve.ts";
+import { unsyncedMarker } from "./files/unsynced-tail.ts";
+import { LastWriteWins } from "./last-write-wins.ts";
 import type { JournalDatabase } from "./level-store.ts";
 import { PageMemory } from "./page-memory.ts";
 import { type QueuedMessage, type QueuesRequest, readAllQueues } from "./read-all-queues.ts";
@@ -47,6 +49,8 @@ export interface TurnEvents {
   /** 0 if it is the only shard. */
   readonly shardIndex: number;
   readonly events: Buffer;
+  /** False if the segment does not need an fsync. Default: true. */
+  readonly fsync?: boolean;
 }
 
 /** Notifications from a {@link StoreWriter}. */
@@ -81,6 +85,8 @@ export type StoreEntries = readonly (readonly [key: Buffer, value: Buffer])[];
 export interface LocalJournalLimits {
   /** Size on disk above which durable writes are rejected. */
   readonly storeBytesMax: number;
+  /** True if a batch writes only the last change of each key, which pays off for batches that span minutes. */
+  readonly coalesces?: boolean;
 }
 
 /**
@@ -105,8 +111,8 @@ const timeRecordMilliseconds = 3_600_000;
 const measureMilliseconds = 1000;
 
 /**
- * Writes events to an embedded database: one write batch at a time, with one fsync each. A failed write is retried
- * until it succeeds.
+ * Writes events to an embedded database: one write batch at a time, with at most one fsync each. A failed write is
+ * retried until it succeeds.
  */
 export class StoreWriter {
   readonly statistics: JournalStatistics = { commits: 0, committedBytes: 0, failures: 0, storeBytes: 0 };
@@ -128,6 +134,8 @@ export class StoreWriter {
   };
   readonly #sweeper: SessionSweeper;
   #flush: "now" | "later" = "now";
+  /** True if the current batch belongs to a replica, whose log position must never get ahead of its data. */
+  #isReplica = false;
   /** True if there has been an unsynced write since the last fsync. */
   #needsFsync = false;
   /**
@@ -280,10 +288,12 @@ export class StoreWriter {
 
   /**
    * Commits segments in order, as one batch. No other write may be in progress.
-   * @param flush `later` skips the fsync, because a replicated log also has the events
+   * @param replicaFlush given by a replica: `later` skips the fsync, because a replicated log also has the events.
+   *   Otherwise the batch is fsynced if one of its segments needs it.
    */
-  write(segments: readonly TurnEvents[], flush: "now" | "later" = "now"): void {
-    this.#flush = flush;
+  write(segments: readonly TurnEvents[], replicaFlush?: "now" | "later"): void {
+    this.#isReplica = replicaFlush !== undefined;
+    this.#flush = replicaFlush ?? (segments.every(({ fsync }) => fsync === false) ? "later" : "now");
     for (const stretch of segments) this.listener.stretch(stretch);
     if (this.#timeWrite === null && !this.#isTorn) this.#attempt(segments, null);
     else void this.#attemptWhenWritable(segments);
@@ -359,9 +369,13 @@ export class StoreWriter {
 
   #attempt(segments: readonly TurnEvents[], failed: BatchTarget | null): void {
     const target = this.#store.target(this.#counts, failed);
+    // The marker also keeps the batch from being empty, in which case LevelDB would skip the fsync.
+    if (this.#needsFsync) target.delete(unsyncedMarker);
     // These events are not in the replicated log, so the stored position is no longer valid.
     if (this.#leavesLog) target.delete(spaceStart(KeySpace.position));
-    for (const { events } of segments) applyEvents(events, target);
+    const coalescing = this.#limits.coalesces === true ? new LastWriteWins(target) : null;
+    for (const { events } of segments) applyEvents(events, coalescing ?? target);
+    coalescing?.finish();
     this.#write(target).then(
       () => this.#done(segments, target),
       (error: unknown) => this.#failed(segments, target, error),
@@ -376,11 +390,12 @@ export class StoreWriter {
 
   /**
    * A batch's fsync covers only the current log file. Earlier unsynced writes may be in an older file, and must not be
-   * missing after a power loss if this batch survives.
+   * missing after a power loss: on a replica if this batch survives, and elsewhere once it is acknowledged.
    */
   async #writeInOrder(target: BatchTarget, flush: "now" | "later"): Promise<void> {
-    if (flush === "now") await this.#store.flush?.();
+    if (flush === "now" && this.#isReplica) await this.#store.flush?.();
     await target.write(flush);
+    if (flush === "now" && !this.#isReplica) await this.#store.flush?.("older");
     this.#needsFsync = flush === "later";
   }
 

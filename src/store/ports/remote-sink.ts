@@ -25,10 +25,10 @@ export class RemoteSink implements EventSink {
     this.#port = port;
   }
 
-  write(events: Buffer): void {
+  write(events: Buffer, fsync: boolean): void {
     const copy = new Uint8Array(events);
     this.#writtenBytes = copy.length;
-    this.#port.send({ kind: "write", events: copy }, [copy.buffer]);
+    this.#port.send({ kind: "write", events: copy, fsync }, [copy.buffer]);
   }
 
   readQueue(request: QueueRequest): Promise<PackedValues> {

@@ -2,6 +2,7 @@ import type { Lease } from "../../base/mod.ts";
 import { EventJournal, type JournalClocks } from "../event-journal.ts";
 import { wholeEvent } from "../events/queue-entry.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
+import type { FlushPolicy } from "../flush-policy.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { unpackValues } from "../packed-values.ts";
 import { errorOf, RemoteSink } from "./remote-sink.ts";
@@ -15,6 +16,8 @@ export interface SharedJournalDependencies extends JournalClocks {
   readonly shardIndex: number;
   /** Limits how long this node may acknowledge writes. Default: no limit, for a single node. */
   readonly lease?: Lease | null;
+  /** Must not buffer events, because other shards wait for them. Default: null, every write is durable. */
+  readonly flushPolicy?: FlushPolicy | null;
 }
 
 /**
@@ -45,9 +48,9 @@ export class SharedJournal extends EventJournal {
   /** True while a page is requested. Also true initially, so that no page arrives before the shard is ready. */
   #asking = true;
 
-  constructor({ port, shardIndex, lease = null, ...clocks }: SharedJournalDependencies) {
+  constructor({ port, shardIndex, lease = null, flushPolicy = null, ...clocks }: SharedJournalDependencies) {
     const sink = new RemoteSink(port);
-    super(sink, clocks);
+    super(sink, clocks, flushPolicy);
     this.#sink = sink;
     this.#lease = lease;
     this.#port = port;

@@ -16,7 +16,7 @@ export type ToStore =
   | { readonly kind: "restore" }
   /** Acknowledges one part of the stored state. */
   | { readonly kind: "took" }
-  | { readonly kind: "write"; readonly events: Uint8Array<ArrayBuffer> }
+  | { readonly kind: "write"; readonly events: Uint8Array<ArrayBuffer>; readonly fsync?: boolean }
   | { readonly kind: "queue"; readonly id: number; readonly request: QueueRequest }
   /** Requests the messages forwarded to the shard. */
   | { readonly kind: "forwardedMessages"; readonly after: number }

@@ -20,6 +20,13 @@ interface Client {
   isGone: boolean;
 }
 
+/** A segment that a shard has sent. */
+interface Submitted {
+  readonly client: Client;
+  readonly events: Buffer;
+  readonly fsync: boolean;
+}
+
 /** Maximum entries per page of forwarded messages. */
 const forwardedPerPage = 512;
 const forwardedBytesMax = 1024 * 1024;
@@ -44,8 +51,8 @@ export class StoreServer implements SharedStore {
   readonly #readers = new Set<Client>();
   /** Number of the last forwarded message. */
   #lastForwarded = 0;
-  #waiting: { readonly client: Client; readonly events: Buffer }[] = [];
-  #writing: { readonly client: Client; readonly events: Buffer }[] | null = null;
+  #waiting: Submitted[] = [];
+  #writing: Submitted[] | null = null;
   /** Shards that wait for the initial scan. */
   readonly #asked: Client[] = [];
   #read: Promise<void> | null = null;
@@ -168,7 +175,7 @@ export class StoreServer implements SharedStore {
         return client.took();
       case "write": {
         const { buffer, byteOffset, length } = message.events;
-        this.#waiting.push({ client, events: Buffer.from(buffer, byteOffset, length) });
+        this.#waiting.push({ client, events: Buffer.from(buffer, byteOffset, length), fsync: message.fsync ?? true });
         return this.#writeNext();
       }
       case "queue":
@@ -185,7 +192,7 @@ export class StoreServer implements SharedStore {
     if (this.#writing !== null || this.#waiting.length === 0) return;
     this.#writing = this.#waiting;
     this.#waiting = [];
-    this.#writer.write(this.#writing.map(({ client, events }) => ({ shardIndex: client.shardIndex, events })));
+    this.#writer.write(this.#writing.map(({ client, ...segment }) => ({ shardIndex: client.shardIndex, ...segment })));
   }
 
   #written(): void {

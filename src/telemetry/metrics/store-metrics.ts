@@ -12,7 +12,7 @@ export const storeMetrics: readonly ReadMetric[] = [
   counter(
     "akasa_store_commits_total",
     "commits",
-    "Batches written to the durable store, each with one fsync.",
+    "Batches written to the durable store, each with at most one fsync.",
     (r) => r.journal.commits,
   ),
   counter(

@@ -20,6 +20,8 @@ export interface InterruptedWrite {
   readonly file: string;
   /** Size of the incomplete record. */
   readonly bytes: number;
+  /** Set if valid but unsynced records follow. The file must be cut to this size, or LevelDB would apply them. */
+  readonly truncateTo?: number;
 }
 
 /**
@@ -84,9 +86,11 @@ async function checkLogExists(
 function checkLogScan(
   path: string,
   bytes: Buffer,
-  { damagedAt, interruptedAt }: Manifest["reading"],
+  { damagedAt, interruptedAt, hasUnsyncedTail = false }: Manifest["reading"],
   interrupted: InterruptedWrite[],
 ): void {
   if (damagedAt >= 0) throw damagedStore(path, `the record at byte ${damagedAt} is corrupt`);
-  if (interruptedAt >= 0) interrupted.push({ file: path, bytes: bytes.length - interruptedAt });
+  if (interruptedAt < 0) return;
+  const write = { file: path, bytes: bytes.length - interruptedAt };
+  interrupted.push(hasUnsyncedTail ? { ...write, truncateTo: interruptedAt } : write);
 }

@@ -1,4 +1,5 @@
 import { maskedCrc32c } from "./crc32c.ts";
+import { hasHole, mayFollowUnsynced } from "./unsynced-tail.ts";
 
 /** A log is divided into blocks; a record that does not fit continues in the next one. */
 const blockBytes = 32 * 1024;
@@ -14,6 +15,8 @@ export interface LogScan {
   readonly damagedAt: number;
   /** Offset of the last record if it is torn or corrupt; -1 if it is intact. */
   readonly interruptedAt: number;
+  /** True if valid records follow {@link interruptedAt}, all written before the next fsync had completed. */
+  readonly hasUnsyncedTail?: boolean;
 }
 
 /**
@@ -27,8 +30,10 @@ export function readLog(bytes: Buffer, take: (piece: Buffer, endsRecord: boolean
   for (let at = log.next(0); at < bytes.length;) {
     const end = log.pieceEnd(at);
     if (end < 0) {
-      if (log.wasComplete(at) || log.hasRecordAfter(at)) return { damagedAt: at, interruptedAt: -1 };
-      return { damagedAt: -1, interruptedAt: recordAt < 0 ? at : recordAt };
+      const interrupted = { damagedAt: -1, interruptedAt: recordAt < 0 ? at : recordAt };
+      if (log.wasComplete(at)) return { damagedAt: at, interruptedAt: -1 };
+      if (log.recordsAfter(at).next().done === true) return interrupted;
+      return log.isUnsyncedTail(at) ? { ...interrupted, hasUnsyncedTail: true } : { damagedAt: at, interruptedAt: -1 };
     }
     const type = bytes[at + 6] as number;
     if (beginsRecord(type)) recordAt = at;
@@ -74,19 +79,25 @@ class LogBytes {
     return at + headBytes < end && this.#hasValidChecksum(at, end);
   }
 
-  /** True if a valid record starts after `at`. */
-  hasRecordAfter(at: number): boolean {
+  /** Yields the offsets of the valid records that start after `at`. */
+  *recordsAfter(at: number): Generator<number> {
     const blockEnd = this.#blockEnd(at);
     for (let next = at + 1; next + headBytes <= blockEnd; next++) {
-      if (beginsRecord(this.#bytes[next + 6] as number) && this.pieceEnd(next) > 0) return true;
+      if (beginsRecord(this.#bytes[next + 6] as number) && this.pieceEnd(next) > 0) yield next;
     }
     for (let block = blockEnd; block < this.#bytes.length; block += blockBytes) {
       for (let next = block, end = 0; (end = this.pieceEnd(next)) > 0; next = this.next(end)) {
-        if (beginsRecord(this.#bytes[next + 6] as number)) return true;
+        if (beginsRecord(this.#bytes[next + 6] as number)) yield next;
         if (this.next(end) % blockBytes === 0) break;
       }
     }
-    return false;
+  }
+
+  /** True if the invalid fragment at `at` is part of a hole, and no later record shows that it had been fsynced. */
+  isUnsyncedTail(at: number): boolean {
+    const later = [...this.recordsAfter(at)];
+    if (!hasHole(this.#bytes, at, later[0] ?? at)) return false;
+    return later.every((next) => mayFollowUnsynced(this.#bytes.subarray(next + headBytes, this.pieceEnd(next))));
   }
 
   #blockEnd(at: number): number {
