@@ -6,7 +6,7 @@ import { tmpdir, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { connectAsync } from "mqtt";
+import { connect, connectAsync } from "mqtt";
 import { freePort } from "../test/kit/mod.ts";
 import { brokerEnvironment } from "./peers.ts";
 
@@ -55,7 +55,9 @@ async function measure(name: string, folder: string): Promise<string> {
   const broker = start(name, folder, port);
   try {
     const url = `mqtt://127.0.0.1:${port}`;
-    const subscriber = await connectAsync(url, { clientId: "home", clean: false }, true);
+    const subscriber = connect(url, { clientId: "home", clean: false });
+    // The client retries until the broker listens.
+    await new Promise((resolve) => void subscriber.on("error", () => {}).once("connect", resolve));
     await subscriber.subscribeAsync("#", { qos: 1 });
     const publisher = await connectAsync(url);
     // Startup writes are not part of the load.

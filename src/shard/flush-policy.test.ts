@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { ManualClock, silentLogger } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { noVisitor, openLocal, testFolder } from "../store/contract/journal-kind.ts";
-import { type FlushPolicy, LevelStore, localFlushPolicy, LocalJournal } from "../store/mod.ts";
+import { type FlushPolicy, LevelStore, localFlushPolicy, LocalJournal, type Publication } from "../store/mod.ts";
 import { MemoryBroker } from "./fuzz/memory-broker.ts";
 import { restoreShard } from "./restore-shard.ts";
 
@@ -51,7 +51,8 @@ async function start(flushPolicy: FlushPolicy) {
       using copy = testFolder();
       cpSync(folder.path, copy.path, { recursive: true });
       const found: string[] = [];
-      const retained = (message: any) => void found.push(`${message.topic.name}=${message.payload}`);
+      const retained = (message: Publication) =>
+        void found.push(`${message.topic.name}=${Buffer.from(message.payload).toString()}`);
       await (await openLocal(copy.path, { ...noVisitor, retained })).close();
       return found;
     },
@@ -135,7 +136,7 @@ describe("durability interval", () => {
     client.connect("c", persistent);
     await test.until(() => client.inbox.length > sent.length);
     assert.deepEqual(
-      client.take().flatMap((packet: any) => (packet.payload === undefined ? [] : [`${Buffer.from(packet.payload)}`])),
+      client.take().flatMap((packet) => ("payload" in packet ? [Buffer.from(packet.payload).toString()] : [])),
       sent,
     );
   });
