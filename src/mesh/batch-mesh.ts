@@ -1,5 +1,5 @@
 import type { HookRunner } from "../hooks/mod.ts";
-import type { TopicFilter, TopicName } from "../protocol/mod.ts";
+import type { TopicFilter } from "../protocol/mod.ts";
 import {
   RemoteInterest,
   type RemoteRoute,
@@ -8,7 +8,7 @@ import {
   type CrossShardGroup,
   type Topic,
 } from "../router/mod.ts";
-import type { Loop, Timer } from "../base/mod.ts";
+import type { Clock, Loop, Timer } from "../base/mod.ts";
 import type { Dispatcher, GroupProgress, SessionClaims, SessionRegistry, Statistics } from "../session/mod.ts";
 import {
   type Journal,
@@ -32,12 +32,9 @@ import { MessageReader, writeMessage } from "./routing/message-record.ts";
 import { MessageSource } from "./routing/message-source.ts";
 import { LimitUpdates } from "./limit-updates.ts";
 import { Record } from "./link/record.ts";
-import { RetainedCopies } from "./retained/retained-copies.ts";
-import { RetainedRecord } from "./retained/retained-record.ts";
-import { RetainedOrder } from "./retained/retained-order.ts";
+import { RetainedReplication } from "./retained/retained-replication.ts";
 import { DurableForwarding, type DurableForwardingDependencies } from "./routing/durable-forwarding.ts";
 import { SpareBatches } from "./link/spare-batches.ts";
-import { replicateRetained } from "./retained/replicate-retained.ts";
 import { readGroupProgress, writeGroupProgress } from "./routing/group-progress-record.ts";
 
 /** Dependencies of a {@link BatchMesh}. */
@@ -53,13 +50,11 @@ export interface MeshDependencies {
   readonly statistics: Statistics;
   readonly hooks: HookRunner;
   readonly loop: Loop;
+  readonly clock: Clock;
 }
 
 /** Larger batches are sent before the turn ends. */
 const batchBytesMax = 1024 * 1024;
-
-/** Ticks between two echo requests, which are sent while retained-message tombstones exist. */
-const ticksPerEcho = 10;
 
 /** How long a shard counts as new after it became ready. Longer than the spread with which nodes learn of a crash. */
 const newMilliseconds = 5000;
@@ -78,15 +73,11 @@ export class BatchMesh implements Mesh {
   readonly #links = new Map<number, Link>();
   readonly #messages: MessageReader;
   readonly #source: MessageSource;
-  readonly #order: RetainedOrder;
+  readonly #retained: RetainedReplication;
   readonly #claims: Claims;
   readonly calls: Calls;
   /** Sends messages through the shared store; null if the shards do not share one. */
   readonly forwarding: DurableForwarding | null;
-  /** Decides which retained messages this shard records in the shared store; null if there is no shared store. */
-  readonly #stored: RetainedRecord | null;
-  /** Null if the shards share no store. */
-  readonly #copies: RetainedCopies | null;
   readonly limitUpdates: LimitUpdates;
   readonly #announcements: Announcements;
   readonly #backPressure: BackPressure;
@@ -110,7 +101,6 @@ export class BatchMesh implements Mesh {
   readonly #recentEvents = new Map<string, number>();
   #lastEvent = 0;
   #isForgettingEvents = false;
-  #ticks = 0;
   /** Starts a turn that sends the coalesced batches; null if no batch is being held back. */
   #coalescing: Timer | null = null;
 
@@ -122,7 +112,6 @@ export class BatchMesh implements Mesh {
     this.#carrier = carrier;
     this.#clock = new MeshClock(carrier.shard);
     this.#claimClock = new ClaimClock(carrier.shard, loop.wallTime);
-    this.#order = new RetainedOrder(retained);
     this.#messages = new MessageReader(router.topics);
     this.#interest = new RemoteInterest(this, (filter) => router.bump(filter));
     this.#source = new MessageSource(carrier.shard);
@@ -140,12 +129,20 @@ export class BatchMesh implements Mesh {
       source: this.#source,
       onMoved,
       onBarrier,
-      onCopy: (copy: ForwardedMessage) => this.#copies?.take(copy),
     };
     const journal = dependencies.journal instanceof SharedJournal ? dependencies.journal : null;
     this.forwarding = journal === null ? null : new DurableForwarding({ ...forwardingDependencies, journal });
-    this.#stored = journal === null ? null : new RetainedRecord(journal, (...change) => this.#keepCopy(...change));
-    this.#copies = this.#makeCopies();
+    this.#retained = new RetainedReplication({
+      retained,
+      journal,
+      levels: dispatcher.levels,
+      links: this.#links,
+      announcements: this.#announcements,
+      meshClock: this.#clock,
+      time: () => (carrier.isDistributed ? loop.wallTime() : dependencies.clock.now()),
+      loop,
+      sendIfLarge: (link) => this.#sendIfLarge(link),
+    });
     // Messages sent before the sender knew of a persistent subscriber came over the mesh, and must not be overtaken.
     if (journal !== null) journal.onForwardedPage = () => carrier.takeArrived();
     const { waitingBytesMax, statistics, hooks } = dependencies;
@@ -174,21 +171,6 @@ export class BatchMesh implements Mesh {
     carrier.onBatch = (from, batch) => this.#receive(from, batch);
     carrier.onJoined = (shard) => this.#joined(shard);
     carrier.onGone = (shard) => this.#gone(shard);
-  }
-
-  #makeCopies(): RetainedCopies | null {
-    const { shard, forwarding } = this;
-    const { retained, loop } = this.#dependencies;
-    if (forwarding === null || this.#stored === null) return null;
-    const parts = { links: this.#links, announcements: this.#announcements, order: this.#order, stored: this.#stored };
-    return new RetainedCopies({ ...parts, shard, clock: this.#clock, forwarding, retained, now: loop.now });
-  }
-
-  /**
-   * Copies are needed only between machines. Within a process, a batch arrives before its turn's events are committed.
-   */
-  #keepCopy(change: Publication, timestamp: number): void {
-    if (this.#carrier.isDistributed && change.qos > 0) this.#copies?.keep(change, timestamp);
   }
 
   get shard(): number {
@@ -235,12 +217,8 @@ export class BatchMesh implements Mesh {
     this.#allReady = null;
   }
 
-  hasRetained(topic: TopicName): boolean {
-    return this.#order.hasChanged(topic);
-  }
-
-  clearedRetained(topic: TopicName): void {
-    if (this.#dependencies.dispatcher.levels.keeps(topic)) this.#stored?.recorded(topic);
+  followRetained(): Promise<void> {
+    return this.#retained.follow();
   }
 
   async met(): Promise<void> {
@@ -259,7 +237,6 @@ export class BatchMesh implements Mesh {
     this.#ready = true;
     for (const shard of this.#restored) this.forwarding?.met(shard);
     this.forwarding?.begin(left);
-    this.#copies?.broadcastFound();
     for (const link of this.#links.values()) link.begin(Record.ready);
     this.#checkAllReady();
   }
@@ -372,11 +349,8 @@ export class BatchMesh implements Mesh {
     this.#sendIfLarge(link);
   }
 
-  retained(publication: Publication): void {
-    const timestamp = this.#clock.tick();
-    this.#order.changed(publication, timestamp);
-    if (publication.durable) this.#stored?.recorded(publication.topic.name);
-    if (this.forwarding?.takesNew(publication) === true) this.#keepCopy(publication, timestamp);
+  retained(publication: Publication, previous: Publication | null): void {
+    const timestamp = this.#retained.changed(publication, previous);
     const persistent = this.#persistentOnOtherShards(publication);
     this.forwarding?.forward(publication, persistent);
     for (const link of this.#links.values()) {
@@ -385,9 +359,9 @@ export class BatchMesh implements Mesh {
         continue;
       }
       const writer = link.begin(Record.retained);
-      writer.number(timestamp);
       writer.byte(this.forwarding?.leadsTo(link.shard, persistent) === true ? 1 : 0);
       writeMessage(writer, publication, this.#dependencies.loop.now());
+      this.#retained.writeOrder(writer, publication, timestamp);
       this.#sendIfLarge(link);
     }
   }
@@ -428,7 +402,7 @@ export class BatchMesh implements Mesh {
       const link = this.#links.get(shard);
       if (link !== undefined && this.#backPressure.isStuck(shard)) continue;
       this.#lagging.delete(shard);
-      if (link !== undefined) this.#sendRetained(link);
+      if (link !== undefined) this.#retained.sendAll(link);
     }
   }
 
@@ -441,26 +415,8 @@ export class BatchMesh implements Mesh {
     this.#backPressure.update();
     if (this.#lagging.size > 0) this.#catchUp();
     if (this.#carrier.isDistributed) this.#sendClock();
-    this.#copies?.onTick();
+    this.#retained.onTick();
     if (this.#recentEvents.size > 0 && !this.#isForgettingEvents) void this.#forgetEvents();
-    this.#ticks = (this.#ticks + 1) % ticksPerEcho;
-    if (this.#ticks > 0) return;
-    if (this.#hearsAll()) this.#stored?.tick();
-    if (this.#order.remembered === 0) return;
-    this.#announcements.ask();
-  }
-
-  /**
-   * False if any shard has been silent since the last call. Cluster shards send heartbeats, so silence means that the
-   * connection is stalled and retained-message changes may still be in flight.
-   */
-  #hearsAll(): boolean {
-    let hearsAll = true;
-    for (const link of this.#links.values()) {
-      if (link.isSilent) hearsAll = false;
-      link.isSilent = this.#carrier.isDistributed;
-    }
-    return hearsAll;
   }
 
   #sendClock(): void {
@@ -491,26 +447,11 @@ export class BatchMesh implements Mesh {
     if (this.#ready) link.begin(Record.ready);
     this.#claims.joined(link);
     this.limitUpdates.receiver?.joined();
-    this.#sendRetained(link);
-  }
-
-  /** Sends all retained messages to a shard, incrementally. */
-  #sendRetained(link: Link): void {
-    const { shard } = link;
-    const { retained, loop } = this.#dependencies;
-    const step = replicateRetained(link, retained, this.#order, loop.now);
-    loop.workLater(() => {
-      // The shard may have left again.
-      if (this.#links.get(shard) !== link) return true;
-      const done = step();
-      this.#sendIfLarge(link);
-      return done;
-    });
+    this.#retained.joined(link);
   }
 
   #gone(shard: number): void {
-    const link = this.#links.get(shard);
-    if (link !== undefined) this.#copies?.gone(link);
+    this.#retained.gone(shard);
     this.#links.delete(shard);
     this.#restored.delete(shard);
     if (this.forwarding === null) {
@@ -531,11 +472,11 @@ export class BatchMesh implements Mesh {
   }
 
   /**
-   * Resends retained messages to new shards. A dead shard may not have known them, and then left no copies for them.
+   * Resends retained messages to new shards. A dead shard may not have known them, and then sent them no changes.
    */
   #syncNewShards(): void {
     const since = this.#dependencies.loop.now() - newMilliseconds;
-    for (const link of this.#links.values()) if (link.readyAt > since) this.#sendRetained(link);
+    for (const link of this.#links.values()) if (link.readyAt > since) this.#retained.sendAll(link);
   }
 
   /** Handles a shard that has restored its slot, and thereby replaces any crashed shard in that slot. */
@@ -548,7 +489,6 @@ export class BatchMesh implements Mesh {
       if (forwarding.shardIndexOf(missing) !== forwarding.shardIndexOf(shard)) continue;
       this.#missing.delete(missing);
       this.#interest.forget(missing);
-      this.#copies?.replaced(missing);
       this.#keepOrder(shard);
       this.#claims.replaced(shard);
     }
@@ -584,9 +524,7 @@ export class BatchMesh implements Mesh {
     const link = this.#links.get(from);
     if (link === undefined) return;
     const reader = new BatchReader(batch);
-    link.heard = reader.number();
-    link.isSilent = false;
-    this.#clock.saw(link.heard);
+    this.#clock.saw(reader.number());
     let hasOnlyMessages = true;
     while (!reader.done) {
       const record = reader.byte() as Record;
@@ -595,10 +533,6 @@ export class BatchMesh implements Mesh {
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.
     if (hasOnlyMessages && !this.#carrier.isDistributed) this.#spare.giveBack(batch.buffer);
-    // Keep tombstones while messages may still be restored from the store or from a crashed shard's copies, because
-    // those messages are older than every deletion.
-    const isRestored = (this.#ready && this.#missing.size === 0) || this.forwarding === null;
-    if (this.#order.remembered > 0 && isRestored) this.#order.forgetBefore(this.#earliestHeard());
     this.#dependencies.loop.wake();
   }
 
@@ -625,9 +559,9 @@ export class BatchMesh implements Mesh {
       case Record.retained:
         return this.#retainedOnOtherShards(link.shard, reader);
       case Record.held:
-      case Record.missed:
-      case Record.stands:
-        return this.#held(record, reader);
+        return this.#held(reader);
+      case Record.retainedVersion:
+        return this.#retained.saw(reader.number());
       case Record.ask:
         return this.#echo(link, reader.number());
       case Record.echo:
@@ -658,22 +592,16 @@ export class BatchMesh implements Mesh {
   }
 
   #retainedOnOtherShards(from: number, reader: BatchReader): void {
-    const timestamp = reader.number();
     const comesByStore = reader.byte() === 1;
     const topic = this.#messages.read(reader, this.#dependencies.loop.now());
-    if (this.#order.apply(this.#messages.publication, timestamp))
-      this.#stored?.lost(this.#messages.publication, timestamp);
+    this.#retained.receive(this.#messages.publication, reader);
     if (!comesByStore) this.#deliver(from, topic);
   }
 
-  #held(record: Record, reader: BatchReader): void {
-    const number = record === Record.missed ? reader.number() : 0;
-    const timestamp = reader.number();
+  #held(reader: BatchReader): void {
+    const version = reader.number();
     this.#messages.read(reader, this.#dependencies.loop.now());
-    const { publication } = this.#messages;
-    if (record === Record.missed) this.#copies?.receiveMissed({ change: publication, timestamp, number });
-    else if (record === Record.stands) this.#copies?.stands(publication, timestamp);
-    else this.#order.apply(publication, timestamp, false);
+    this.#retained.held(this.#messages.publication, version);
   }
 
   #forwarded(from: number, reader: BatchReader): void {
@@ -699,12 +627,5 @@ export class BatchMesh implements Mesh {
     const progress = readGroupProgress(reader);
     this.#setDurability(this.#messages.read(reader, this.#dependencies.loop.now()));
     this.#dependencies.dispatcher.deliverHandedOn(this.#messages.publication, group, progress);
-  }
-
-  /** The timestamp up to which this shard has received everything from all other shards. */
-  #earliestHeard(): number {
-    let earliest = Infinity;
-    for (const link of this.#links.values()) earliest = Math.min(earliest, link.heard);
-    return earliest;
   }
 }

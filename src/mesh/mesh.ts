@@ -1,4 +1,4 @@
-import type { TopicFilter, TopicName } from "../protocol/mod.ts";
+import type { TopicFilter } from "../protocol/mod.ts";
 import type { Calls } from "./calls.ts";
 import type { LimitUpdates } from "./limit-updates.ts";
 import type { OwnInterest } from "../router/mod.ts";
@@ -23,10 +23,8 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
   withdraw(filter: TopicFilter): void;
   /** Requests to and from other shards. */
   readonly calls: Calls;
-  /** True if another shard has reported a change of the topic's retained message, which then overrides the store. */
-  hasRetained(topic: TopicName): boolean;
-  /** This shard has recorded a deletion of the topic's retained message. Others may already have a new one. */
-  clearedRetained(topic: TopicName): void;
+  /** Starts applying committed changes of retained messages. Call directly after the restore; resolves once current. */
+  followRetained(): Promise<void>;
   /**
    * Resolves when this shard knows the subscriptions of the other shards, and they have recorded which sessions of its
    * crashed predecessor they keep. Await it before calling {@link ready} and before accepting clients.

@@ -283,10 +283,13 @@ export class Dispatcher {
 
   /** Returns false if retaining the message would exceed a limit. */
   #retain(publication: Publication): boolean {
+    const otherShards = this.#otherShards;
+    const previous = otherShards === null ? null : this.#retained.get(publication.topic.name);
     // [MQTT-3.3.1-6] [MQTT-3.3.1-7]
     if (publication.isEmpty) {
-      // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced.
-      const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0;
+      // An acknowledged deletion is always recorded, because an earlier deletion may not have been fsynced. Another
+      // shard may also have stored a message that has not arrived here yet.
+      const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
       if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
     } else if (this.#retained.set(publication) !== null) {
       this.#drop(DropReason.retainedLimit, null, publication);
@@ -294,7 +297,7 @@ export class Dispatcher {
     } else if (publication.durable) {
       this.#journal.log?.retained(publication);
     }
-    if (this.#otherShards !== null) this.#otherShards.retained(publication);
+    otherShards?.retained(publication, previous);
     return true;
   }
 

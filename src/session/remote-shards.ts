@@ -31,6 +31,7 @@ export interface RemoteShards {
   /**
    * Replicates a retained message or deletion to all other shards, which also deliver it. Existing subscribers there
    * receive it as a live message, and later subscribers as a retained message.
+   * @param previous the retained message that the publication has replaced
    */
-  retained(publication: Publication): void;
+  retained(publication: Publication, previous: Publication | null): void;
 }

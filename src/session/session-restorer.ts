@@ -1,4 +1,4 @@
-import { parseFilter, type Qos, type TopicName } from "../protocol/mod.ts";
+import { parseFilter, type Qos } from "../protocol/mod.ts";
 import type { Router, Subscriber } from "../router/mod.ts";
 import type {
   EventLog,
@@ -26,8 +26,6 @@ export interface RestorerDependencies {
   readonly router: Router;
   readonly retained: RetainedStore;
   readonly levels: DurabilityLevels;
-  /** Returns true if another shard has sent the topic's retained message, which is newer than the stored one. */
-  readonly isKnownByOthers: (topic: TopicName) => boolean;
   /** Monotonic milliseconds. */
   readonly now: () => number;
   /** Converts a stored timestamp to monotonic milliseconds. */
@@ -241,8 +239,7 @@ export class SessionRestorer implements StoreVisitor {
 
   retained(publication: Publication): void {
     const { topic } = publication;
-    const { retained, levels, now, isKnownByOthers } = this.#dependencies;
-    if (isKnownByOthers(topic.name)) return;
+    const { retained, levels, now } = this.#dependencies;
     // If the topic is no longer durable, updates are not recorded, so the stale message would return on every start.
     if (!levels.keeps(topic.name) || publication.secondsLeft(now()) === 0) this.outdated.push(topic);
     else if (retained.restore(publication) !== null) this.refused++;

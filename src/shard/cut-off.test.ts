@@ -88,7 +88,7 @@ test("a client that comes again is not told of a session that the store does not
   assert.deepEqual(second.words(), []);
 });
 
-test("the store keeps the retained message that stands, also where machines hear of each other's late", async () => {
+test("the retained message that is committed last wins, also if the batches between nodes are late", async () => {
   using folder = testFolder();
   const retainedAt = ({ shards }: DurableCluster): string[] =>
     shards.map(({ retained }) => Buffer.from(retained.get(topicName("t"))?.payload ?? []).toString());
@@ -102,7 +102,7 @@ test("the store keeps the retained message that stands, also where machines hear
     });
     await cluster.settled();
     for (const shard of [0, 1]) cluster.network.setBusy(shard, true);
-    // The later of two changes on the clock of the mesh is the one that the store gets first.
+    // The change with the later mesh timestamp is committed first.
     for (let count = 0; count < 10; count++) clients[0]?.publish("t", "first", { qos: 1, retain: true });
     await cluster.settled();
     clients[1]?.publish("t", "second", { qos: 1, retain: true });
@@ -112,7 +112,7 @@ test("the store keeps the retained message that stands, also where machines hear
     await cluster.settled();
     return retainedAt(cluster);
   };
-  assert.deepEqual(await race(), ["first", "first"]);
+  assert.deepEqual(await race(), ["second", "second"]);
   await using again = await DurableCluster.start({ shards: 2, seed: 3, folder: folder.path });
-  assert.deepEqual(retainedAt(again), ["first", "first"]);
+  assert.deepEqual(retainedAt(again), ["second", "second"]);
 });

@@ -27,20 +27,19 @@ export async function restoreShard(shard: Shard, journal: Journal, logger: Logge
   if (!(journal instanceof LocalJournal || journal instanceof SharedJournal)) return;
   const restorer = shard.restorer();
   await journal.restore(restorer);
+  const retainedIsCurrent = shard.mesh?.followRetained();
   await restorer.dropDuplicates();
   const { router, dispatcher, mesh } = shard;
   const { log } = journal;
   const dependencies = { router, dispatcher, log, restorer, hasOthers: mesh !== null };
   const left = deliverLeft(restorer.left, dependencies);
-  for (const topic of restorer.outdated) {
-    // Keep a newer retained message that another shard may have recorded during the restore.
-    if (mesh?.hasRetained(topic.name) !== true || !dispatcher.levels.keeps(topic.name)) shard.clearRetained(topic);
-  }
+  for (const topic of restorer.outdated) shard.clearRetained(topic);
   restorer.recordShardIndexes(log);
   restorer.removeMarks(log, journal instanceof SharedJournal ? journal.indexCount : 1);
   restorer.finish();
   // Messages that were in flight at the last exit are now either delivered or still in flight.
   await settledUnlessFull(journal);
+  await retainedIsCurrent;
   mesh?.ready(left);
   void recordAbsences(restorer, journal);
   if (restorer.refused > 0) {

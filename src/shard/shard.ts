@@ -186,7 +186,7 @@ export class Shard {
     const { carrier } = services;
     const { shardWaitingBytesMax: waitingBytesMax } = settings;
     const ofMesh = { router, dispatcher, retained, sessions, journal, waitingBytesMax, loop, ...reports };
-    const mesh = carrier === undefined ? null : new BatchMesh({ ...ofMesh, carrier });
+    const mesh = carrier === undefined ? null : new BatchMesh({ ...ofMesh, carrier, clock });
     const { fullQueues } = dispatcher;
     const ofLimits = { statistics, sessions, fullQueues, dispatcher, journal, router, admission, loop };
     this.sharedLimits = mesh === null ? null : new SharedLimits({ ...ofLimits, limitUpdates: mesh.limitUpdates });
@@ -242,7 +242,6 @@ export class Shard {
       router: this.router,
       retained: this.retained,
       levels: this.dispatcher.levels,
-      isKnownByOthers: (topic) => this.mesh?.hasRetained(topic) === true,
       now: () => clock.now(),
       monotonicOf: (stored) => this.journal.log?.time.monotonicOf(stored) ?? clock.now(),
     });
@@ -250,8 +249,9 @@ export class Shard {
 
   /** Deletes a stored retained message that has expired or is no longer durable. */
   clearRetained({ name, bytes }: PublicationTopic): void {
-    this.journal.log?.cleared(bytes);
-    this.mesh?.clearedRetained(name);
+    // Another shard may have stored a newer message in the meantime.
+    if (this.mesh !== null && this.dispatcher.levels.keeps(name)) this.journal.log?.expired(bytes);
+    else this.journal.log?.cleared(bytes);
   }
 
   /** Accepts a new channel from `listener`. Returns null if a limit is reached or the shard is stopping. */

@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ManualClock, SeededRandom } from "../base/mod.ts";
+import { SeededRandom } from "../base/mod.ts";
 import { topicName } from "../protocol/mod.ts";
-import { publicationOf } from "../session/fuzz/test-publication.ts";
-import { type FromStore, SharedJournal, type StorePort, type ToStore } from "../store/mod.ts";
 import { MemoryCluster } from "./fuzz/memory-cluster.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
 
@@ -103,32 +101,4 @@ test("a shard that has gone is not waited for, and what it wanted is forgotten",
   await cluster.settled();
   assert.deepEqual(all[0]?.words(), ["puback #1 0x10", "suback 2"]);
   assert.deepEqual(fresh.words(), ["connack"]);
-});
-
-/** A way to a store that says yes to everything. */
-function agreeablePort(): StorePort<ToStore, FromStore> {
-  const port: StorePort<ToStore, FromStore> = {
-    onMessage: () => {},
-    send: ({ kind }) => {
-      const answer = kind === "write" ? "written" : "closed";
-      if (kind === "write" || kind === "close") setImmediate(() => port.onMessage({ kind: answer }));
-    },
-    close: () => {},
-  };
-  return port;
-}
-
-test("what changes while a shard reads the store stands over what the store has", async () => {
-  const clock = new ManualClock();
-  const journalAt = (shardIndex: number): SharedJournal =>
-    new SharedJournal({ port: agreeablePort(), shardIndex, clock });
-  await using cluster = new MemoryCluster({ shards: 2, seed, clock, journalAt });
-  const restorer = cluster.shards[1]?.restorer();
-  // No client is let in while a shard reads the store: the program publishes.
-  cluster.shards[0]?.mesh?.ready([]);
-  void cluster.actions[0]?.publish({ topic: "t/1", payload: "new", retain: true });
-  void cluster.actions[0]?.publish({ topic: "t/2", payload: "", retain: true });
-  await cluster.settled();
-  for (const topic of topics) restorer?.retained(publicationOf(topic, "old", 1));
-  assert.deepEqual(held(cluster), ["new - -", "new - old"]);
 });

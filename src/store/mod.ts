@@ -21,6 +21,7 @@ export { type EntryVisitor, type LastNumbers, type LogPosition, noEntries, type 
 export type { LocalJournalLimits } from "./level/store-writer.ts";
 export { noListener, type StoreListener, StoreWriter, type TurnEvents } from "./level/store-writer.ts";
 export type { PackedValues } from "./packed-values.ts";
+export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
 export { SharedJournal, type SharedJournalDependencies } from "./ports/shared-journal.ts";
 export type { FromStore, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";

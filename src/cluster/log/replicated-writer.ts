@@ -91,6 +91,7 @@ export class ReplicatedWriter implements SharedWriter {
     });
     options.replica.listener = {
       stretch: (stretch) => this.listener.stretch(stretch),
+      applied: () => this.listener.applied(),
       written: () => this.#applied(),
       forwardedPage: (forwardedMessages) => this.listener.forwardedPage(forwardedMessages),
       failing: () => this.listener.failing(),
@@ -241,6 +242,10 @@ export class ReplicatedWriter implements SharedWriter {
     ...request: Parameters<SharedWriter["readForwardedPage"]>
   ): ReturnType<SharedWriter["readForwardedPage"]> {
     return this.#options.replica.readForwardedPage(...request);
+  }
+
+  readRetainedPage(after: Buffer | null): ReturnType<SharedWriter["readRetainedPage"]> {
+    return this.#options.replica.readRetainedPage(after);
   }
 
   swept(): Promise<void> {

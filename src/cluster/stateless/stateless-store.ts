@@ -53,7 +53,7 @@ export const aheadBytesMax: number = 128 * 1024;
 const askBytes = aheadBytesMax / 4;
 
 /** IDs for requests that carry none. */
-const RequestId = { restore: 0, forwardedMessages: -1 } as const;
+const RequestId = { restore: 0, forwardedMessages: -1, retainedChanges: -2 } as const;
 
 const working = { kind: "state", failing: false, refuses: false, outOfRoom: false, storeBytes: 0 } as const;
 
@@ -163,6 +163,10 @@ export class StatelessStore implements SharedStore {
         return this.#ask(client, message);
       case "forwardedMessages":
         client.requests.set(RequestId.forwardedMessages, message);
+        return this.#ask(client, message);
+      case "retainedChanges":
+        // This request never completes: each new visit has to start the feed again.
+        client.requests.set(RequestId.retainedChanges, message);
         return this.#ask(client, message);
       case "close":
         client.port.send({ kind: "closed" });

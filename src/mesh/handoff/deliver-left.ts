@@ -17,15 +17,14 @@ export interface LeftDependencies {
 /**
  * Delivers the messages that were in transit between shards when the process ended. Call it after all sessions are
  * restored and before anything else happens.
- * @returns the entries that must wait for the other shards: messages for shared groups, and copies of retained messages
+ * @returns the entries that must wait for the other shards: messages for shared groups
  */
 export function deliverLeft(
   left: readonly ForwardedMessage[],
   dependencies: LeftDependencies,
 ): readonly ForwardedMessage[] {
   const { log, restorer, hasOthers } = dependencies;
-  const isLater = ({ what }: ForwardedMessage): boolean =>
-    (what === ForwardedKind.handOn || what === ForwardedKind.copy) && hasOthers;
+  const isLater = ({ what }: ForwardedMessage): boolean => what === ForwardedKind.handOn && hasOthers;
   // In commit order, regardless of the target slot.
   const now = left.filter((forwarded) => !isLater(forwarded)).toSorted((one, other) => one.number - other.number);
   restorer.findMoves();

@@ -21,10 +21,6 @@ export interface LinkOptions {
 export class Link {
   readonly shard: number;
   readonly writer: BatchWriter;
-  /** The latest time on the mesh clock that the other shard has sent. */
-  heard = 0;
-  /** True if nothing has arrived from the shard since the mesh last checked. */
-  isSilent = false;
   /** Local time in milliseconds at which the shard reported that it is ready; infinity until then. */
   readyAt: number = Infinity;
   /** Called when a new batch is begun, which then has to be sent. */

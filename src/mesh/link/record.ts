@@ -17,8 +17,8 @@ export const Record = {
    */
   handOn: 5,
   /**
-   * timestamp(8), 1 if subscribers get it through the store(1), message: the sender has retained the message, or
-   * deleted one if the payload is empty. The receiver does the same, and delivers it to its subscribers.
+   * 1 if subscribers get it through the store(1), message, 1 if it is stored(1), timestamp or version(8): the sender
+   * has retained the message, or deleted one if the payload is empty. The receiver does the same, and delivers it.
    */
   retained: 6,
   /** timestamp(8): asks for an {@link Record.echo}, which confirms that the receiver has everything sent before. */
@@ -44,7 +44,7 @@ export const Record = {
   session: 12,
   /** timestamp(8) of the {@link Record.ask} that it answers. */
   echo: 13,
-  /** timestamp(8), message: an existing retained message or tombstone, for a shard that has joined or recovered. */
+  /** version(8), message: a tombstone or an unstored retained message, for a shard that has joined or recovered. */
   held: 14,
   /** request ID(4), data: a request that needs a {@link Record.reply}. */
   question: 15,
@@ -60,10 +60,8 @@ export const Record = {
   barrier: 20,
   /** timestamp(8): the sender's claim clock. Sent only in a cluster. */
   clock: 21,
-  /** number(8), timestamp(8), message: a retained message from a crashed shard's copy; see `RetainedCopies`. */
-  missed: 22,
-  /** timestamp(8), message: such a message has won on the sender, so all shards must apply it. */
-  stands: 23,
+  /** version(8): the receiver's next changes of unstored retained messages must be later; see `ClockOrder`. */
+  retainedVersion: 22,
 } as const;
 
 /** One of {@link Record}'s values. */

@@ -15,7 +15,7 @@ export const ForwardedKind = {
   handOn: 3,
   /** A barrier without a message; see `Barriers`. Header: sending shard(4), number(4). */
   barrier: 4,
-  /** A copy for the sender's own slot; see `RetainedCopies`. Header: timestamp of the change(8), sending shard(4). */
+  /** A second copy of a retained message, written up to format 2. It is deleted without being delivered. */
   copy: 5,
 } as const;
 
@@ -30,8 +30,6 @@ export interface DurableForwardingDependencies {
   readonly onMoved: (source: number, session: number, timestamp: number) => void;
   /** See {@link ForwardedKind.barrier}. */
   readonly onBarrier: (shard: number, number: number) => void;
-  /** See {@link ForwardedKind.copy}. The copy stays in the store until {@link DurableForwarding.dropCopy}. */
-  readonly onCopy: (copy: ForwardedMessage) => void;
 }
 
 /** Maximum attempts to deliver a message to a shared group in which no member can take it. */
@@ -135,17 +133,6 @@ export class DurableForwarding {
     this.#send([shard], ForwardedKind.handOn, publication);
   }
 
-  /** Stores a copy of a retained-message change, addressed to this shard's own slot. */
-  keepCopy(change: Publication, timestamp: number, shard: number): void {
-    this.#writer.number(timestamp);
-    this.#writer.word(shard);
-    this.#send([shard], ForwardedKind.copy, change);
-  }
-
-  dropCopy(shardIndex: number, number: number): void {
-    this.#dependencies.journal.log.delivered(shardIndex, number);
-  }
-
   /**
    * Writes a handoff marker: this shard's later messages for the session go to its new shard.
    * @param shards the old and the new shard
@@ -217,9 +204,8 @@ export class DurableForwarding {
 
   #take(forwarded: ForwardedMessage): void {
     const { shardIndex, number, from, isMark, what, terms, publication } = forwarded;
-    const { source, journal, onCopy } = this.#dependencies;
-    if (what === ForwardedKind.copy) return onCopy(forwarded);
-    if (publication !== null) {
+    const { source, journal } = this.#dependencies;
+    if (publication !== null && what !== ForwardedKind.copy) {
       const own = source.shard;
       source.shard = storeSource(from);
       this.#deliver(what, terms, publication);

@@ -21,6 +21,8 @@ export interface EventTarget {
   delete(key: Buffer): void;
   /** The session's remaining keys must be deleted, which may happen in the background. */
   sessionEnded(session: number): void;
+  /** The batch has an `expired` event, whose effect depends on the stored message: see `expiredKeys`. */
+  retainedExpired?(): void;
   /** Sets the reference count of a body that has its own key. */
   bodyHeld(body: number, references: number): void;
   /** Releases one reference to a body. Returns true if it was the last. */
@@ -102,6 +104,8 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     }
     case EventType.cleared:
       return target.delete(keys.copied(KeySpace.retained, bytes, rest, end - rest));
+    case EventType.expired:
+      return target.retainedExpired?.();
     case EventType.will:
       return target.put(ofSession(KeySpace.will), bytes, at, end);
     case EventType.willGone:

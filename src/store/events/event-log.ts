@@ -300,6 +300,20 @@ export class EventLog {
     this.#waitForRetained(qos);
   }
 
+  /** Identifies the mesh copy of the change that was just recorded with {@link retained} or {@link cleared}. */
+  previewed(timestamp: number): void {
+    const { bytes, at } = this.#begin(EventType.previewed, 8);
+    this.#buffer.end(bytes.writeDoubleBE(timestamp, at));
+  }
+
+  /** Records the deletion of an expired retained message. A newer message from another shard is not affected. */
+  expired(topic: Buffer): void {
+    const { bytes, at } = this.#begin(EventType.expired, 6 + topic.length);
+    bytes.set(topic, this.#buffer.number(Math.ceil(this.time.now()), at));
+    this.#buffer.end(at + 6 + topic.length);
+    this.#wait();
+  }
+
   will(session: number, publication: Publication, delaySeconds: number): void {
     const at = this.#message(EventType.will, publication, eventHead + 10, 0);
     this.#buffer.number(session, at + eventHead);

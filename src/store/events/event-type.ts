@@ -16,6 +16,8 @@
  *     acknowledged   session, sequence, body: PUBREC seen, only PUBREL is left
  *     retained       message
  *     cleared        topic: its retained message is deleted
+ *     previewed      timestamp (8): identifies the mesh copy of the preceding retained or cleared event. Not stored
+ *     expired        wall clock ms (6), topic: deletes its retained message only if that had expired by then
  *     will           session, delay (4), message
  *     willGone       session
  *     taken          session, packet identifier (2): an incoming QoS 2 message
@@ -73,6 +75,8 @@ export const EventType = {
   lastWill: 22,
   lastWillGone: 23,
   position: 24,
+  previewed: 25,
+  expired: 26,
 } as const;
 
 /** One of {@link EventType}'s values. */

@@ -59,6 +59,8 @@ export type StoredEvent =
     }
   | { readonly kind: "retained"; readonly message: Buffer }
   | { readonly kind: "cleared"; readonly topic: string }
+  | { readonly kind: "previewed"; readonly timestamp: number }
+  | { readonly kind: "expired"; readonly now: number; readonly topic: string }
   | { readonly kind: "will"; readonly session: number; readonly delaySeconds: number; readonly message: Buffer }
   | { readonly kind: "taken" | "released"; readonly session: number; readonly packetId: number }
   | {
@@ -92,7 +94,7 @@ export type StoredEvent =
 
 /** Minimum data length of each event type, indexed by type. */
 const restMin: readonly number[] = [
-  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32,
+  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6,
 ];
 
 const keyedKinds = {
@@ -182,6 +184,10 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
       return { kind: "retained", message: bytes.subarray(rest, end) };
     case EventType.cleared:
       return { kind: "cleared", topic: bytes.toString("utf8", rest, end) };
+    case EventType.previewed:
+      return { kind: "previewed", timestamp: bytes.readDoubleBE(rest) };
+    case EventType.expired:
+      return { kind: "expired", now: numberAt(bytes, rest), topic: bytes.toString("utf8", rest + numberBytes, end) };
     case EventType.will: {
       const delaySeconds = bytes.readUInt32BE(rest + 6);
       return { kind: "will", session: numberAt(bytes, rest), delaySeconds, message: bytes.subarray(rest + 10, end) };

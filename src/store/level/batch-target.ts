@@ -27,6 +27,8 @@ export class BatchTarget implements EventTarget {
   added = 0;
   /** Number of queue entries and bodies deleted. */
   deleted = 0;
+  /** True if the batch has an `expired` event. */
+  hasExpired = false;
   readonly #counts: BodyCounts;
   readonly #batches: WriteBatches;
   readonly #batch: WriteBatch;
@@ -64,6 +66,10 @@ export class BatchTarget implements EventTarget {
 
   sessionEnded(session: number): void {
     this.ended.push(session);
+  }
+
+  retainedExpired(): void {
+    this.hasExpired = true;
   }
 
   bodyHeld(body: number, references: number): void {

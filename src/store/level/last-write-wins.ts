@@ -32,6 +32,10 @@ export class LastWriteWins implements EventTarget {
     this.#target.sessionEnded(session);
   }
 
+  retainedExpired(): void {
+    this.#target.retainedExpired?.();
+  }
+
   bodyHeld(body: number, references: number): void {
     this.#target.bodyHeld(body, references);
   }

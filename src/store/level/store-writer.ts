@@ -32,6 +32,7 @@ import {
 } from "./restore.ts";
 import { ValueChecksummer } from "./sealed-value.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
+import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { readTimeMark, writeTimeMark } from "./time-record.ts";
 import { WriteBatches } from "./write-batch.ts";
 
@@ -57,6 +58,8 @@ export interface TurnEvents {
 export interface StoreListener {
   /** A segment was submitted. */
   readonly stretch: (stretch: TurnEvents) => void;
+  /** Called before `written`: reads now see the submitted segments. */
+  readonly applied: () => void;
   /** The last batch is durable. */
   readonly written: () => void;
   /** Called before `written`, with the messages that the batch forwards to other shards. */
@@ -72,6 +75,7 @@ const nothing = (): void => {};
 /** A listener that ignores everything. Spread it to handle only some notifications. */
 export const noListener: StoreListener = {
   stretch: nothing,
+  applied: nothing,
   written: nothing,
   forwardedPage: nothing,
   failing: nothing,
@@ -331,6 +335,11 @@ export class StoreWriter {
     return this.#readWithRetry(() => readForwardedPage(this.#store.database, request));
   }
 
+  /** Reads stored retained messages: see {@link readRetainedPage}. */
+  readRetainedPage(after: Buffer | null): Promise<RetainedEntries> {
+    return this.#readWithRetry(() => readRetainedPage(this.#store.database, after));
+  }
+
   /** Resolves when no cleanup of ended sessions is running. */
   swept(): Promise<void> {
     return this.#sweeper.settled();
@@ -376,10 +385,16 @@ export class StoreWriter {
     const coalescing = this.#limits.coalesces === true ? new LastWriteWins(target) : null;
     for (const { events } of segments) applyEvents(events, coalescing ?? target);
     coalescing?.finish();
-    this.#write(target).then(
+    (target.hasExpired ? this.#writeWithExpired(segments, target) : this.#write(target)).then(
       () => this.#done(segments, target),
       (error: unknown) => this.#failed(segments, target, error),
     );
+  }
+
+  async #writeWithExpired(segments: readonly TurnEvents[], target: BatchTarget): Promise<void> {
+    const batch = segments.map(({ events }) => events);
+    for (const key of await expiredKeys(this.#store.database, batch)) target.delete(key);
+    await this.#write(target);
   }
 
   #write(target: BatchTarget): Promise<void> {
@@ -413,6 +428,7 @@ export class StoreWriter {
       this.listener.state();
     }
     if (target.ended.length > 0) this.#sweeper.add(target.ended);
+    this.listener.applied();
     if (target.forwardedMessages.length > 0) this.listener.forwardedPage(target.forwardedMessages);
     this.listener.written();
   }

@@ -6,6 +6,7 @@ import type { FlushPolicy } from "../flush-policy.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { unpackValues } from "../packed-values.ts";
 import { errorOf, RemoteSink } from "./remote-sink.ts";
+import { RetainedFollower } from "./retained-follower.ts";
 import type { FromStore, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
 
 /** Dependencies of a {@link SharedJournal}. */
@@ -33,6 +34,8 @@ export class SharedJournal extends EventJournal {
   shardCount = 1;
   /** Upper bound of the indexes in use. Grows when a node joins. */
   indexCount = 1;
+  /** The changes of retained messages by all shards, in commit order. */
+  readonly retainedChanges: RetainedFollower;
   readonly #port: StorePort<ToStore, FromStore>;
   readonly #sink: RemoteSink;
   readonly #lease: Lease | null;
@@ -54,6 +57,10 @@ export class SharedJournal extends EventJournal {
     this.#sink = sink;
     this.#lease = lease;
     this.#port = port;
+    this.retainedChanges = new RetainedFollower(
+      () => port.send({ kind: "retainedChanges" }),
+      (stored) => this.monotonicOf(stored),
+    );
     this.log.shardIndex = shardIndex;
     this.#restored.promise.catch(() => {
       // The caller of `restore` receives the error. Without a caller, it does not matter.
@@ -127,6 +134,8 @@ export class SharedJournal extends EventJournal {
         return this.#askForMore();
       case "forwardedMessages":
         return this.#takePage(message.page);
+      case "retainedChanges":
+        return this.retainedChanges.take(message);
       default:
         return this.#sink.receive(message);
     }

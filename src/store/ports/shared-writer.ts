@@ -16,6 +16,7 @@ export interface SharedWriter extends Pick<
   | "presences"
   | "readQueue"
   | "readForwardedPage"
+  | "readRetainedPage"
   | "swept"
   | "close"
 > {

@@ -10,6 +10,20 @@ export interface ForwardedPage {
   readonly numbers: readonly number[];
 }
 
+/** Changes of retained messages in commit order; see `RetainedFeed`. */
+export interface RetainedFeedPage {
+  readonly kind: "retainedChanges";
+  /** `retained`, `cleared` and `previewed` events. */
+  readonly events: Uint8Array<ArrayBuffer>;
+  /** Marks the first and the last page of a snapshot. The pages in between have every stored message. */
+  readonly snapshot: "begins" | "ends" | null;
+  /** True if no further change was waiting. */
+  readonly isCurrent: boolean;
+}
+
+/** The number of {@link RetainedFeedPage}s that one request allows the store to send. */
+export const pagesPerRequest = 4;
+
 /** Messages from a shard to the store's thread. */
 export type ToStore =
   /** Requests the shard's stored state. */
@@ -20,6 +34,8 @@ export type ToStore =
   | { readonly kind: "queue"; readonly id: number; readonly request: QueueRequest }
   /** Requests the messages forwarded to the shard. */
   | { readonly kind: "forwardedMessages"; readonly after: number }
+  /** Requests more pages of the retained feed. */
+  | { readonly kind: "retainedChanges" }
   | { readonly kind: "close" };
 
 /** Messages from the store's thread to a shard. */
@@ -57,6 +73,7 @@ export type FromStore =
   /** A batch has forwarded `count` messages to the shard; `last` is the number of the last one. */
   | { readonly kind: "waiting"; readonly last: number; readonly count: number }
   | { readonly kind: "forwardedMessages"; readonly page: ForwardedPage }
+  | RetainedFeedPage
   | { readonly kind: "closed" };
 
 /** A channel between a shard and the store's thread. Messages arrive exactly once and in order. */

@@ -4,6 +4,7 @@ import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { Owners } from "./owners.ts";
 import { pageOf, PartWriter } from "./part-writer.ts";
+import { RetainedFeed } from "./retained-feed.ts";
 import type { SharedStore } from "./shared-store.ts";
 import type { SharedWriter } from "./shared-writer.ts";
 import type { FromStore, StorePort, ToStore } from "./store-message.ts";
@@ -46,6 +47,7 @@ export class StoreServer implements SharedStore {
   readonly #shardCount: number;
   readonly #indexCount: () => number;
   readonly #owners: Owners;
+  readonly #retained: RetainedFeed;
   readonly #clients = new Map<number, Client>();
   /** Shards of stateless nodes, which only read from this server. */
   readonly #readers = new Set<Client>();
@@ -75,8 +77,13 @@ export class StoreServer implements SharedStore {
     this.#shardCount = shardCount;
     this.#indexCount = indexCount;
     this.#owners = new Owners(shardCount);
+    this.#retained = new RetainedFeed(writer);
     writer.listener = {
-      stretch: ({ events, shardIndex }) => this.#owners.note(events, shardIndex),
+      stretch: ({ events, shardIndex }) => {
+        this.#owners.note(events, shardIndex);
+        this.#retained.note(events);
+      },
+      applied: () => this.#retained.applied(),
       written: () => this.#written(),
       forwardedPage: (forwardedMessages) => this.#announceForwarded(forwardedMessages),
       failing: () => {},
@@ -129,6 +136,7 @@ export class StoreServer implements SharedStore {
     port.send({ kind: "waiting", last: this.#lastForwarded, count: 0 });
     return () => {
       this.#readers.delete(client);
+      this.#retained.remove(port);
       client.isGone = true;
       client.took();
     };
@@ -139,6 +147,7 @@ export class StoreServer implements SharedStore {
     const client = this.#clients.get(shardIndex);
     if (client === undefined) return;
     this.#clients.delete(shardIndex);
+    this.#retained.remove(client.port);
     client.isGone = true;
     client.took();
     client.port.close();
@@ -182,6 +191,8 @@ export class StoreServer implements SharedStore {
         return void this.#readQueue(client, message.id, message.request);
       case "forwardedMessages":
         return void this.#readForwardedPage(client, message.after);
+      case "retainedChanges":
+        return client.isGone ? undefined : this.#retained.request(client.port);
       case "close":
         client.port.send({ kind: "closed" });
         return this.detach(client.shardIndex);
@@ -270,6 +281,7 @@ export class StoreServer implements SharedStore {
 
   /** The initial shards share one scan. A shard that attaches later gets a scan of its own. */
   #restore(client: Client): void {
+    if (!client.isGone) this.#retained.add(client.port);
     if (this.#read !== null) {
       void this.#read.then(() => this.#restoreSlot(client));
       return;

@@ -9,7 +9,10 @@ export function faultsOf(subscriber: Subscriber, publishers: readonly Publisher[
   const judge = new Judge(subscriber.clientId);
   const prefix = subscriber.filter.slice(0, -1);
   const isOwed = ({ state, at, packet }: Sent): boolean =>
-    state === "acknowledged" && at > subscriber.subscribedAt && packet.topic.startsWith(prefix);
+    state === "acknowledged" &&
+    at > subscriber.subscribedAt &&
+    packet.topic.startsWith(prefix) &&
+    packet.payload.length > 0;
   const missing: string[] = [];
   for (const { clientId, sent } of publishers) {
     // The judge wants numbers without gaps, for each publisher and topic.

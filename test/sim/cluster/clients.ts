@@ -104,12 +104,12 @@ export class Publisher extends PersistentClient {
     return this.#open.size === 0;
   }
 
-  publish(message: Pick<PublishPacket, "topic" | "qos" | "retain">): void {
+  publish(message: Pick<PublishPacket, "topic" | "qos" | "retain">, text?: string): void {
     if (!this.online || this.#open.size === window) return;
     // Few identifiers, so that one which a node wrongly remembers comes again soon.
     let packetId = 1;
     while (this.#open.has(packetId)) packetId++;
-    const payload = Buffer.from(`${this.clientId} ${this.sent.length}`);
+    const payload = Buffer.from(text ?? `${this.clientId} ${this.sent.length}`);
     const packet = { type: "publish", ...message, payload, dup: false, packetId, properties: noProperties } as const;
     const sent: Sent = { packet, at: this.#now(), state: "open", answeredAt: Infinity, isRepeated: false };
     this.sent.push(sent);

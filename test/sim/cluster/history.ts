@@ -2,6 +2,7 @@ import type { TopicName } from "../../../src/protocol/mod.ts";
 import type { PersistentClient } from "../crash/crash-clients.ts";
 import { differencesOf, movesIn, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
+import { retainedFaults, RetainedRelay } from "./retained-order.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
 import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
@@ -77,6 +78,7 @@ class History {
     this.#isLively = true;
     for (const publisher of this.#publishers) this.#keepPublishing(publisher);
     this.#keepRacing(0);
+    new RetainedRelay(timeline, this.#publishers, () => this.#isLively).start();
     this.#keepMoving();
     // Its session begins while things go wrong, and so does its subscription, then or later.
     timeline.after(timeline.random.below(5000), () => this.#present.push(late));
@@ -232,6 +234,8 @@ class History {
     for (const [topic, texts] of this.#retained()) {
       if (new Set(texts).size > 1) wrong.push(`the nodes retain for ${topic}: ${texts.join(", ")}`);
     }
+    const all = this.#publishers.flatMap(({ sent }) => sent);
+    for (const [topic, [text = ""]] of this.#retained()) wrong.push(...retainedFaults(topic, text, all));
     for (const { clientId, sent } of this.#publishers) {
       const topic = `kept/${clientId}`;
       const last = sent.findLastIndex(({ packet, state }) => packet.topic === topic && state === "acknowledged");
