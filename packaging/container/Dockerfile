@@ -2,10 +2,13 @@
 #   docker build -f packaging/container/Dockerfile -t akasa .
 ARG BASE=debian:bookworm-slim
 FROM $BASE
+# A cluster node runs etcd as a child process. policy-rc.d keeps the packages from starting their services.
 RUN --mount=type=bind,source=release,target=/release \
     useradd --system --user-group --uid 1883 --home-dir /var/lib/akasa --shell /usr/sbin/nologin akasa && \
     install -d -o akasa /var/cache/akasa && \
-    apt-get update && apt-get install -y --no-install-recommends /release/akasa_*_$(dpkg --print-architecture).deb && \
+    printf '#!/bin/sh\nexit 101\n' >/usr/sbin/policy-rc.d && chmod +x /usr/sbin/policy-rc.d && \
+    apt-get update && \
+    apt-get install -y --no-install-recommends etcd-server /release/akasa_*_$(dpkg --print-architecture).deb && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt /var/cache/ldconfig/aux-cache
 COPY packaging/container/akasa.yaml /etc/akasa/akasa.yaml
 USER 1883:1883

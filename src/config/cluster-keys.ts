@@ -64,6 +64,40 @@ export const clusterKeys = {
     unit: "seconds",
     description: "Failover timeout. A node that is silent for this long is evicted, and its sessions fail over.",
   },
+  drain_clients_per_second: {
+    type: "integer",
+    minimum: 1,
+    maximum: 1_000_000,
+    default: 500,
+    description: "Rate at which a draining node disconnects its clients, so that they reconnect to other nodes.",
+  },
+  drain_timeout_seconds: {
+    type: "integer",
+    minimum: 0,
+    maximum: 3600,
+    default: 20,
+    unit: "seconds",
+    description: [
+      "Limit for the drain that precedes a shutdown. The node raises the rate if it has too many clients to finish in",
+      "time. 0: shut down without a drain.",
+    ],
+  },
+  drain_will_delay_seconds: {
+    type: "integer",
+    minimum: 0,
+    maximum: 3600,
+    default: 10,
+    unit: "seconds",
+    description: "Time that a client has to reconnect after a drain disconnected it, before its will is published.",
+  },
+  server_reference: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "The address at which clients reach this node, as `host` or `host:port`. Draining nodes send it to MQTT 5.0",
+      "clients. null: this node's host, and the port of the listener that the client used.",
+    ],
+  },
   trusted_network: {
     type: "boolean",
     default: false,

@@ -17,6 +17,9 @@ export function clusterProblems({ cluster, durability, shards }: Config): Proble
   const invalid = nodes.find((name) => parseNodeAddress(name) === null);
   if (invalid !== undefined) refuse("nodes", `expected host or host:port in entry ${nodes.indexOf(invalid) + 1}`);
   if (node !== null && parseNodeAddress(node) === null) refuse("node", "expected host or host:port");
+  if (cluster.server_reference !== null && parseNodeAddress(cluster.server_reference) === null) {
+    refuse("server_reference", "expected host or host:port");
+  }
   if (!levels.includes("quorum") || levels.includes("local") || levels.includes("interval")) {
     problems.push({ path: ["durability"], message: "expected quorum, because there is a cluster" });
   }

@@ -1,42 +1,11 @@
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../../src/config/mod.ts";
-import { SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "../system/scenario.ts";
-
-const chart = join(import.meta.dirname, "../../packaging/helm/akasa");
-
-/** Does with Helm's library for Python what {@link manifests} does with its command. */
-const library = `
-import json, sys, helm_python as helm
-chart, values = sys.argv[1], json.loads(sys.argv[2])
-found = [one for one in helm.lint(chart, values=values, strict=True)["messages"] if one["severity"] > 1]
-if found: sys.exit(json.dumps(found))
-with helm.Chart.load(chart) as loaded:
-    files = loaded.render(values=values, name="mqtt").items()
-    print("\\n---\\n".join(text for path, text in files if path.endswith(".yaml")))
-`;
-
-function run(program: string, words: readonly string[]): string {
-  const { error, status, stdout, stderr } = spawnSync(program, words, { encoding: "utf8" });
-  if (error !== undefined || stderr.includes("No module named")) {
-    throw new SkipTest("helm is missing: go install helm.sh/helm/v4/cmd/helm@latest, or pip install helm-python-sdk");
-  }
-  assert.equal(status, 0, stdout + stderr);
-  return stdout;
-}
-
-/** What Helm makes of the chart with these values; it has nothing to say against them. */
-function manifests(values: string): string {
-  if (spawnSync("helm", ["version"]).error !== undefined) return run("python3", ["-c", library, chart, values]);
-  const file = join(temporaryFolder("helm"), "values.yaml");
-  writeFileSync(file, values);
-  run("helm", ["lint", "--strict", chart, "--values", file]);
-  return run("helm", ["template", "mqtt", chart, "--kube-version", "1.30.0", "--values", file]);
-}
+import { manifests } from "./helm.ts";
 
 interface Resource {
   readonly kind: string;
@@ -64,6 +33,23 @@ scenario("the Helm chart gives each Secret a valid and distinct volume name", ()
   const names = new Set(Array.from(text.matchAll(/name: (secret-[^,]*),/g), ([, name = ""]) => name));
   assert.equal(names.size, secrets.length);
   for (const name of names) assert.match(name, /^[a-z0-9][a-z0-9-]{0,61}[a-z0-9]$/);
+  return Promise.resolve();
+});
+
+scenario("the Helm chart generates a certificate only if the values do not say how the nodes trust each other", () => {
+  const auth = { enable: false };
+  const hasSecret = (values: object): boolean => rendered({ replicas: 3, config: { auth }, ...values }).has("Secret");
+  assert.equal(hasSecret({}), true);
+  assert.equal(hasSecret({ cluster: { tlsSecret: "own.example.com" } }), false);
+  assert.equal(hasSecret({ config: { auth, cluster: { trusted_network: true } } }), false);
+  return Promise.resolve();
+});
+
+scenario("the Helm chart restarts no pod for scaling, and leaves time for the drain", () => {
+  const podOf = (replicas: number, cluster: object = {}): string =>
+    JSON.stringify(rendered({ replicas, config: { auth: { enable: false }, cluster } }).get("StatefulSet")?.spec.template);
+  assert.equal(podOf(3), podOf(4));
+  assert.match(podOf(3, { drain_timeout_seconds: 100 }), /"terminationGracePeriodSeconds":110/);
   return Promise.resolve();
 });
 

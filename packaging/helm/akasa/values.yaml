@@ -5,9 +5,18 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# More than one replica forms a cluster and requires config.cluster.etcd. To add a node to a running cluster, see
-# docs/guide/service.md#kubernetes.
+# More than one replica forms a cluster; use three or five. Change the number with `helm upgrade`, which adds or removes
+# the nodes, and not with `kubectl scale`. See docs/guide/kubernetes.md.
 replicas: 1
+
+cluster:
+  # Forms a cluster even with one replica, so that the release can grow later.
+  enabled: false
+  # A Secret with ca.crt, tls.crt and tls.key for mutual TLS between the nodes. If empty, the chart generates one,
+  # unless config.cluster sets tls or trusted_network.
+  tlsSecret: ""
+  # The hook that adds and removes nodes before an upgrade or a rollback.
+  resizeJob: true
 
 # The content of akasa.yaml (docs/reference/config.md). Overrides the chart's settings: listeners, data directory
 # and, in a cluster, durability and the node list. Either auth or authenticators is required:

@@ -41,6 +41,15 @@ export function addCluster(program: Command): void {
     .argument("<node>", "name of the node, as shown by akasa cluster status");
   addApiOptions(leave).action(leaveNode);
   cluster
+    .command("resize")
+    .description("Add and remove nodes until the cluster matches cluster.nodes. Needs no API key.")
+    .requiredOption("-c, --config <file>", "a node's configuration file, with the new list of nodes")
+    .option("--if-running", "succeed without a change if the cluster is not running")
+    .action(async (options: { readonly config: string; readonly ifRunning?: boolean }) => {
+      const { resizeTo } = await import("./resize-cluster.ts");
+      await resizeTo(options);
+    });
+  cluster
     .command("recover")
     .description("Rebuild the cluster from this node after a permanent loss of quorum. Stop its broker first.")
     .requiredOption("-c, --config <file>", "the configuration file of this machine's broker")

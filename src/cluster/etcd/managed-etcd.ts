@@ -1,9 +1,8 @@
-import { pause, type Timer, AkasaError } from "../../base/mod.ts";
+import { pause, type Timer } from "../../base/mod.ts";
 import { RestartBackoff } from "../../runtime/mod.ts";
 import {
   clientUrlsOf,
   listMembers,
-  majorityOf,
   type NumberedMember,
   peerUrlOf,
   promoteMember,
@@ -15,6 +14,7 @@ import { readClusterState } from "../node/membership.ts";
 import { storageNodeNames } from "../node/node-list.ts";
 import { memberOf } from "../../config/mod.ts";
 import { planMemberStartup, type MemberOptions } from "./member-startup.ts";
+import { leaveCheck } from "./leave-check.ts";
 import { hasMemberData } from "./member-config.ts";
 import { retryUntilAvailable } from "../node/retry.ts";
 
@@ -118,26 +118,9 @@ export class ManagedEtcd {
     }
   }
 
-  /**
-   * Returns a function that takes the names of the remaining running nodes, and throws AkasaError `usage` if etcd would
-   * lose its quorum without the member of node `name`.
-   * @throws EtcdUnavailable, EtcdError
-   */
-  async leaveCheck(name: string): Promise<(staying: readonly string[]) => void> {
-    const { client, config } = this.#options;
-    const voters = votersOf(await listMembers(client)).map(peerUrlOf);
-    const isVoter = voters.includes(memberOf(config.cluster, name).peer);
-    // In a cluster of two, the leaving member votes on its own removal.
-    const needed = Math.min(majorityOf(voters.length), voters.length - 1);
-    return (staying) => {
-      const peers = this.#peersOf(staying);
-      if (!isVoter || voters.filter((peer) => peers.has(peer)).length >= needed) return;
-      const advice = "start the stopped nodes, or wait until they have been removed";
-      throw new AkasaError(
-        "usage",
-        `removing ${name} would leave too few running storage nodes for a quorum: ${advice}`,
-      );
-    };
+  /** See {@link leaveCheck}. */
+  leaveCheck(name: string): Promise<(staying: readonly string[]) => void> {
+    return leaveCheck(this.#options.client, this.#options.config.cluster, name);
   }
 
   /** Stops and removes the local member after this node was removed from the cluster. */

@@ -30,13 +30,13 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- range dig "spec" "volumeClaimTemplates" list (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "akasa.name" .)) }}
 {{- $size = .spec.resources.requests.storage }}
 {{- end }}
-{{- .Values.persistence.size | default $size | default (gt (int .Values.replicas) 1 | ternary "4Gi" "1Gi") }}
+{{- .Values.persistence.size | default $size | default (include "akasa.isCluster" . | empty | ternary "1Gi" "4Gi") }}
 {{- end }}
 
 {{- define "akasa.resources" -}}
 {{- $resources := deepCopy (.Values.resources | default dict) }}
 {{- if and (hasKey $resources "requests") (not (dig "requests" "memory" "" $resources)) }}
-{{- $isDefault := and (gt (int .Values.replicas) 1) (eq (dig "limits" "memory" "" $resources | toString) "1Gi") }}
+{{- $isDefault := and (include "akasa.isCluster" . | empty | not) (eq (dig "limits" "memory" "" $resources | toString) "1Gi") }}
 {{- $_ := set $resources.requests "memory" ($isDefault | ternary "768Mi" "128Mi") }}
 {{- end }}
 {{- toYaml $resources }}

@@ -1,4 +1,6 @@
 {{- $name := include "akasa.name" . }}
+{{- $isCluster := include "akasa.isCluster" . }}
+{{- $node := include "akasa.node" (dict "root" . "pod" "$(POD_NAME)") }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -14,41 +16,38 @@ spec:
     metadata:
       labels: {{- include "akasa.labels" . | nindent 8 }}
       annotations:
-        checksum/config: {{ include (print $.Template.BasePath "/config.yaml") . | sha256sum }}
+        checksum/config: {{ include "akasa.configChecksum" . }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      enableServiceLinks: false
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 30
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      terminationGracePeriodSeconds: {{ include "akasa.graceSeconds" . }}
+      {{- include "akasa.podSettings" . | nindent 6 }}
+      {{- if $isCluster }}
+      initContainers:
+        # A node listens on the address of its DNS name, which is missing or stale for a few seconds in a new pod.
+        - name: wait-for-dns
+          {{- include "akasa.containerSettings" . | nindent 10 }}
+          command:
+            - sh
+            - -c
+            - until getent ahosts "$NODE_HOST" | grep -qwF "$POD_IP"; do echo "waiting for $NODE_HOST"; sleep 1; done
+          env:
+            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+            - { name: NODE_HOST, value: {{ trimSuffix ":7883" $node | quote }} }
+          resources: {{- include "akasa.resources" . | nindent 12 }}
       {{- end }}
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1883
-        runAsGroup: 1883
-        fsGroup: 1883
-        # Otherwise Kubernetes checks the ownership of every file on the volume at each start.
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: akasa
-          image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "akasa.containerSettings" . | nindent 10 }}
           args: [start, --config, /etc/akasa/config/akasa.yaml]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           env:
-            {{- if gt (int .Values.replicas) 1 }}
+            {{- if $isCluster }}
             - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - name: AKASA_CLUSTER_NODE
-              value: {{ include "akasa.node" (dict "root" . "pod" "$(POD_NAME)") | quote }}
+            - { name: AKASA_CLUSTER_NODE, value: {{ quote $node }} }
+            # etcd still verifies a peer's certificate, but not its source address: reverse DNS is unreliable for pods.
+            - { name: ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION, value: "true" }
             {{- end }}
-            {{- range $key, $value := .Values.env }}
-            - { name: {{ $key }}, value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }} }
-            {{- end }}
+            {{- include "akasa.env" . | nindent 12 }}
           ports:
             {{- range $port, $number := .Values.service.ports }}
             - { name: {{ $port }}, containerPort: {{ $number }} }
@@ -66,20 +65,10 @@ spec:
           volumeMounts:
             - { name: config, mountPath: /etc/akasa/config }
             - { name: data, mountPath: /var/lib/akasa }
-            {{- range .Values.secrets }}
-            - { name: {{ include "akasa.secretVolume" . }}, mountPath: /etc/akasa/secrets/{{ . }}, readOnly: true }
-            {{- end }}
+            {{- include "akasa.secretMounts" . | nindent 12 }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
-        {{- range .Values.secrets }}
-        - { name: {{ include "akasa.secretVolume" . }}, secret: { secretName: {{ toString . | quote }} } }
-        {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- include "akasa.secretVolumes" . | nindent 8 }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
       {{- else }}

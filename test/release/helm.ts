@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { SkipTest, temporaryFolder } from "../kit/mod.ts";
+
+const chart = join(import.meta.dirname, "../../packaging/helm/akasa");
+
+/** The equivalent of {@link manifests} for Helm's Python library. */
+const library = `
+import json, sys, helm_python as helm
+chart, values = sys.argv[1], json.loads(sys.argv[2])
+found = [one for one in helm.lint(chart, values=values, strict=True)["messages"] if one["severity"] > 1]
+if found: sys.exit(json.dumps(found))
+with helm.Chart.load(chart) as loaded:
+    files = loaded.render(values=values, name="mqtt").items()
+    print("\\n---\\n".join(text for path, text in files if path.endswith(".yaml")))
+`;
+
+function run(program: string, words: readonly string[]): string {
+  const { error, status, stdout, stderr } = spawnSync(program, words, { encoding: "utf8" });
+  if (error !== undefined || stderr.includes("No module named")) {
+    throw new SkipTest("helm is missing: go install helm.sh/helm/v4/cmd/helm@latest, or pip install helm-python-sdk");
+  }
+  assert.equal(status, 0, stdout + stderr);
+  return stdout;
+}
+
+/** Lints the chart with these values, and returns the rendered manifests. */
+export function manifests(values: string): string {
+  if (spawnSync("helm", ["version"]).error !== undefined) return run("python3", ["-c", library, chart, values]);
+  const file = join(temporaryFolder("helm"), "values.yaml");
+  writeFileSync(file, values);
+  run("helm", ["lint", "--strict", chart, "--values", file]);
+  return run("helm", ["template", "mqtt", chart, "--kube-version", "1.30.0", "--values", file]);
+}
+
