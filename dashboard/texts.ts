@@ -244,6 +244,7 @@ const english = {
     noPeers: "this node is waiting for other nodes.",
     copying: "this node is copying a snapshot.",
     starting: "this node is starting.",
+    draining: "this node is draining.",
   },
   unreadyHelp: {
     dead: "It rejoins automatically.",
@@ -255,6 +256,7 @@ const english = {
     noPeers: "Start them, and check the network between the nodes.",
     copying: "It rejoins when it has copied the data of a running storage node.",
     starting: "It joins the cluster automatically.",
+    draining: "Run akasa cluster drain --cancel to accept clients again.",
   },
   couldNotJoin: "Could not join",
   lag: "Replication lag",
@@ -526,6 +528,7 @@ const chinese: Texts = {
     noPeers: "此节点正在等待其他节点。",
     copying: "此节点正在复制快照。",
     starting: "此节点正在启动。",
+    draining: "此节点正在排空客户端。",
   },
   unreadyHelp: {
     dead: "它会自动重新加入。",
@@ -537,6 +540,7 @@ const chinese: Texts = {
     noPeers: "请启动这些节点，并检查节点之间的网络。",
     copying: "从运行中的存储节点复制完数据后，它会重新加入。",
     starting: "它会自动加入集群。",
+    draining: "运行 akasa cluster drain --cancel 可重新接受客户端。",
   },
   couldNotJoin: "无法加入",
   lag: "落后的变更",

@@ -24,6 +24,8 @@ import {
   ClientMethods,
   type ClusterAddresses,
   type ClusterChange,
+  type DrainChange,
+  type DrainStatus,
 } from "../shard/mod.ts";
 import { startBroker } from "./start-broker.ts";
 
@@ -84,6 +86,10 @@ class StartedOnce extends ClientMethods implements EmbeddedBroker {
 
   changeCluster(change: ClusterChange): Promise<ClusterAddresses> {
     return this.#running.changeCluster(change);
+  }
+
+  changeDrain(change: DrainChange): Promise<DrainStatus> {
+    return this.#running.changeDrain(change);
   }
 
   changeClusterBans(change: BanChange): Promise<boolean> {

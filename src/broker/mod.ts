@@ -8,6 +8,8 @@ export type {
   ClusterAddresses,
   ClusterChange,
   ClusterStatus,
+  DrainChange,
+  DrainStatus,
   EmbeddedGauges,
   EmbeddedStats,
   LoopStats,

@@ -115,21 +115,28 @@ function mayRespond(connection: Connection, reasonCode: ReasonCode): boolean {
   return connection.version === 5 || reasonCode !== ReasonCode.malformedPacket;
 }
 
+/** A reason for closing a connection, with the server that the client should use instead (MQTT 5.0 section 4.11). */
+export interface Redirect {
+  readonly reason: string;
+  readonly serverReference: string | undefined;
+}
+
 /** Closes a connection. If `reasonCode` is null, no DISCONNECT is sent. `received` is the client's own DISCONNECT. */
 export function closeConnection(
   connection: Connection,
   reasonCode: ReasonCode | null,
-  reason?: string,
+  cause?: string | Redirect,
   received?: DisconnectPacket,
 ): void {
   if (connection.isOver) return;
+  const reason = typeof cause === "object" ? cause.reason : cause;
   // [MQTT-3.14.0-1] DISCONNECT is sent only after a successful CONNACK, and only in MQTT 5.0.
   const accepted = connection.phase === "open" && !connection.connackWaits;
   if (accepted && connection.version === 5 && reasonCode !== null) {
-    sendDisconnect(connection, reasonCode, reason);
+    sendDisconnect(connection, reasonCode, cause);
   }
   if (connection.phase === "open" && received === undefined && reasonCode !== null && isFailure(reasonCode)) {
-    if (reasonCode !== ReasonCode.serverShuttingDown)
+    if (reasonCode !== ReasonCode.serverShuttingDown && typeof cause !== "object")
       logClosedByBroker(connection, reasonCode, reason ?? "no reason given");
   }
   const session = connection.session;
@@ -143,13 +150,18 @@ export function closeConnection(
   connection.beginClosing();
 }
 
-function sendDisconnect(connection: Connection, reasonCode: ReasonCode, reason: string | undefined): void {
-  const properties: Properties = reason === undefined ? noProperties : { reasonString: reason };
+function sendDisconnect(connection: Connection, reasonCode: ReasonCode, cause: string | Redirect | undefined): void {
+  const { reason, serverReference } = typeof cause === "object" ? cause : { reason: cause, serverReference: undefined };
+  const explained: Properties = reason === undefined ? noProperties : { reasonString: reason };
+  const properties = serverReference === undefined ? explained : { ...explained, serverReference };
   const whole: DisconnectPacket = { type: "disconnect", reasonCode, properties };
   const packet = trimProperties(whole, limitsOf(connection));
   const size = disconnectSize(packet, 5);
   // [MQTT-3.1.2-24]
-  if (size > connection.clientPacketSizeMax) return;
+  if (size > connection.clientPacketSizeMax) {
+    if (serverReference !== undefined) sendDisconnect(connection, reasonCode, reason);
+    return;
+  }
   sendPacket(connection, PacketType.disconnect, size, (target, at) => encodeDisconnect(target, at, packet, 5));
 }
 

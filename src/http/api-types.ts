@@ -35,6 +35,7 @@ export interface ApiSchemas {
   readonly ClusterNode: {
     readonly name: string;
     readonly state: "running" | "joining" | "leaving" | "gone";
+    readonly isDraining: boolean;
     readonly role: "storage" | "stateless";
     /** @deprecated */
     readonly stores: boolean;
@@ -58,15 +59,21 @@ export interface ApiSchemas {
   readonly Cluster: {
     readonly node: string;
     readonly unreadyMessage: string | null;
-    readonly unreadyReason: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | null;
+    readonly unreadyReason: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | null;
     /** @deprecated */
     readonly obstacle: string | null;
     /** @deprecated */
-    readonly obstacleCause: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | null;
+    readonly obstacleCause: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | null;
     readonly leader: string | null;
     readonly etcdRestarts: number;
     readonly nodes: readonly ApiSchemas["ClusterNode"][];
     readonly refused: readonly ApiSchemas["RefusedNode"][];
+  };
+  readonly ClusterDrain: {
+    readonly node: string;
+    readonly isDraining: boolean;
+    readonly clientsPerSecond: number | null;
+    readonly remainingClients: number;
   };
   readonly ClusterAddresses: {
     readonly nodes: readonly string[];

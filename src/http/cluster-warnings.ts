@@ -10,6 +10,7 @@ const storageNodesMin = 3;
 const conditions: readonly (readonly [text: string, applies: (node: NodeStatus) => boolean])[] = [
   ["is down", ({ state }) => state === "gone"],
   ["is still joining", ({ state }) => state === "joining"],
+  ["is draining", ({ isDraining }) => isDraining === true],
   ["is unreachable from this node", ({ state, isReachable }) => state !== "gone" && !isReachable],
   ["has clock skew", ({ clockAheadSeconds }) => Math.abs(clockAheadSeconds ?? 0) > clockSecondsMax],
 ];

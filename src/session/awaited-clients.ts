@@ -1,6 +1,7 @@
 import type { TimerWheel } from "../base/mod.ts";
 import type { Journal, StoredDelayed } from "../store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
+import { recordNoWill } from "./session-records.ts";
 import { Session } from "./session.ts";
 
 /** Dependencies of {@link AwaitedClients}. */
@@ -13,7 +14,7 @@ export interface AwaitedClientsOptions {
 
 /**
  * Clients without a stored session that were connected when the process stopped. Only their wills are stored. A will is
- * published unless its client reconnects in time.
+ * published unless its client reconnects in time. The same applies to clients that a drain has disconnected.
  */
 export class AwaitedClients {
   readonly #options: AwaitedClientsOptions;
@@ -43,6 +44,24 @@ export class AwaitedClients {
     placeholder.waitFor(Infinity, context.now() + graceMilliseconds);
     this.#placeholders.set(clientId, placeholder);
     placeholder.schedule(wheel);
+  }
+
+  /**
+   * Takes over the will of a client that is about to be disconnected, unless the will is delayed for that long anyway.
+   * The will is stored, so the next owner of this slot publishes it if this shard stops first.
+   */
+  hold(session: Session, graceMilliseconds: number): void {
+    const { will, clientId, expirySeconds, permissions } = session;
+    const { log } = this.#options.journal;
+    if (will === null || log === null) return;
+    if (Math.min(will.delaySeconds, expirySeconds) * 1000 >= graceMilliseconds) return;
+    const { publication } = will;
+    session.will = null;
+    recordNoWill(session);
+    this.add({ ...log.lastWill(publication, graceMilliseconds), due: graceMilliseconds, publication });
+    // The access rules are checked again when the will is published.
+    const placeholder = this.#placeholders.get(clientId);
+    if (placeholder !== undefined) placeholder.permissions = permissions;
   }
 
   /** Cancels the old will of a client that has reconnected. */

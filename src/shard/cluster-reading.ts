@@ -9,6 +9,8 @@ export interface NodeStatus {
    * declared dead.
    */
   readonly state: "running" | "joining" | "leaving" | "gone";
+  /** True if the node accepts no new clients and moves its clients to other nodes. Default: false. */
+  readonly isDraining?: boolean;
   /** True for a storage node; false for a stateless node, which reads from a storage node. */
   readonly stores: boolean;
   /** False if the reporting node has no connection to this node. */
@@ -40,7 +42,7 @@ export interface RefusedNode {
  * Reasons why a node is not ready for new clients. `dead`: it was evicted. `full`: its disk writes fail. `cutOff`: it
  * cannot reach etcd. `noData`: it is stateless and no storage node is available. `noQuorum`: etcd has no quorum.
  * `noSpace`: etcd is full. `noPeers`: it waits for other nodes. `copying`: it needs a snapshot. `starting`: it is
- * joining.
+ * joining. `draining`: it moves its clients to other nodes.
  */
 export const obstacleCauses = [
   "dead",
@@ -52,6 +54,7 @@ export const obstacleCauses = [
   "noPeers",
   "copying",
   "starting",
+  "draining",
 ] as const;
 
 /** One of {@link obstacleCauses}. */
@@ -91,6 +94,23 @@ export interface ClusterAddresses {
    * minute, or handled the request itself.
    */
   readonly heir: string | null;
+}
+
+/**
+ * `start` makes this node reject new clients and move its clients to other nodes, until `cancel`. `shutdown` is the
+ * drain before the broker stops, and resolves when it has ended. `read` changes nothing.
+ */
+export type DrainChange =
+  | { readonly kind: "start"; readonly clientsPerSecond?: number | undefined }
+  | { readonly kind: "cancel" | "shutdown" | "read" };
+
+/** The state of this node's drain. */
+export interface DrainStatus {
+  readonly isDraining: boolean;
+  /** Null unless clients are being moved. */
+  readonly clientsPerSecond: number | null;
+  /** Clients that the drain has yet to disconnect. */
+  readonly remainingClients: number;
 }
 
 /** Rejects a cluster change on a standalone broker. */

@@ -15,6 +15,8 @@ export {
   type ClusterAddresses,
   type ClusterChange,
   type ClusterStatus,
+  type DrainChange,
+  type DrainStatus,
   noCluster,
   type NodeStatus,
   type ObstacleCause,
@@ -23,6 +25,7 @@ export {
 } from "./cluster-reading.ts";
 export { problemsInFiles, settleStore } from "./check-files.ts";
 export { ClientMethods } from "./client-methods.ts";
+export type { DrainProgress, DrainStep } from "./drain-shard.ts";
 export { type BrokerState, Lifetime } from "./lifetime.ts";
 export { isLiveKey, renewedConfig } from "./live-config.ts";
 export { type ListenerStats, readListener } from "./listener-reading.ts";

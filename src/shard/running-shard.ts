@@ -37,6 +37,7 @@ export class RunningShard extends ClientMethods implements OneShard {
   readonly cluster = null;
   readonly changeCluster: Broker["changeCluster"] = noCluster;
   readonly changeClusterBans: Broker["changeClusterBans"] = noCluster;
+  readonly changeDrain: Broker["changeDrain"] = noCluster;
   readonly #dependencies: RunningShardDependencies;
 
   constructor(dependencies: RunningShardDependencies) {
@@ -60,6 +61,12 @@ export class RunningShard extends ClientMethods implements OneShard {
   drain(): boolean {
     return this.#dependencies.sources.shard.mesh?.drain() ?? true;
   }
+
+  readonly moveClients: OneShard["moveClients"] = async (step) => {
+    // Loaded on demand, because only cluster nodes are drained.
+    const { drainShard } = await import("./drain-shard.ts");
+    return drainShard(this.#dependencies.sources.shard, step);
+  };
 
   async setClusterBans(text: string): Promise<void> {
     await this.#dependencies.bans?.setOfCluster(text);

@@ -105,6 +105,8 @@ export class Shard {
   readonly mesh: Mesh | null;
   /** Null if this is the only shard. */
   readonly sharedLimits: SharedLimits | null;
+  /** True while new connections are rejected because the node is draining. */
+  isDraining = false;
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #wheel: TimerWheel;
@@ -266,10 +268,12 @@ export class Shard {
     const refused =
       full ||
       !this.#accepting ||
+      this.isDraining ||
       !this.admission.acceptsConnections() ||
       !limiter.enter(limiter.countsAddresses ? channel.peer.address : "");
     if (refused) {
       this.statistics.connectionsRefused++;
+      if (this.isDraining) return null;
       this.context.denials.report("connection refused: a limit is reached", () => ({
         action: "connect",
         clientId: null,

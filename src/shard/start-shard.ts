@@ -21,7 +21,8 @@ import type { OperatorBans } from "./kept-bans.ts";
 import type { BrokerActions } from "./broker-actions.ts";
 import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
 import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
-import type { ClusterAddresses, ClusterChange, ClusterStatus } from "./cluster-reading.ts";
+import type { ClusterAddresses, ClusterChange, ClusterStatus, DrainChange, DrainStatus } from "./cluster-reading.ts";
+import type { DrainProgress, DrainStep } from "./drain-shard.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
 import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { ListenerSet } from "./listener-set.ts";
@@ -102,6 +103,11 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws AkasaError `usage`: the change is not possible; `broker_unreachable`: etcd does not respond
    */
   changeClusterBans(change: BanChange): Promise<boolean>;
+  /**
+   * Starts or cancels the drain of this cluster node. To shut down as SIGTERM does, await `shutdown` before `stop`.
+   * @throws AkasaError `usage`: no other node can take the clients, or this broker is not a cluster node
+   */
+  changeDrain(change: DrainChange): Promise<DrainStatus>;
   /** The transport of plaintext listeners, and why it was chosen. */
   readonly transport: Pick<TransportChoice, "name" | "wanted" | "reason">;
   /** Returns a snapshot of all counters and gauges, without pausing the broker. */
@@ -145,6 +151,8 @@ export interface OneShard extends Broker {
   readCounters(): Promise<BrokerStats>;
   /** Replaces the cluster's bans: see {@link OneShardDependencies.clusterBans}. */
   setClusterBans(text: string): Promise<void>;
+  /** See `drainShard`. */
+  moveClients(step: DrainStep | null): Promise<DrainProgress>;
   /** Prepares to move the shard's slot to another node. Returns false while a session handoff is in flight. */
   drain(): boolean;
 }

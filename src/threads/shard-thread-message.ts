@@ -3,7 +3,7 @@ import type { PortEnd } from "../mesh/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
 import type { ObservingPoint, SubscribeOptions } from "../hooks/mod.ts";
 import type { OperationName } from "../operations/mod.ts";
-import type { Broker, BrokerListener, BrokerStats, StoreConnection } from "../shard/mod.ts";
+import type { Broker, BrokerListener, BrokerStats, DrainProgress, DrainStep, StoreConnection } from "../shard/mod.ts";
 import type { PlainEvent } from "./plain-event.ts";
 import type { PlainMessage } from "./plain-message.ts";
 
@@ -32,6 +32,7 @@ export interface ThreadCalls {
   reload(): Promise<void>;
   setClusterBans(text: string): Promise<void>;
   drain(): Promise<boolean>;
+  moveClients(step: DrainStep | null): Promise<DrainProgress>;
   applyConfig(config: Config): Promise<readonly BrokerListener[]>;
   reloadHooks(modules?: readonly HookReference[]): Promise<void>;
   subscribe(subscription: number, filter: string, options?: SubscribeOptions): Promise<void>;

@@ -38,6 +38,8 @@ export interface ClusterPeers {
   readonly cluster: ClusterStatus;
   /** Adds or removes a node. @throws AkasaError `usage`, `broker_unreachable` */
   change(change: ClusterChange): Promise<ClusterAddresses>;
+  /** See `Broker.changeDrain`. */
+  readonly changeDrain: Broker["changeDrain"];
   /** The cluster-wide bans. */
   readonly bans: { readonly text: string; change(change: BanChange): Promise<boolean> };
   /** The counters of the other nodes. */

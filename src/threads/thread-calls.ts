@@ -42,6 +42,7 @@ export class ShardCalls implements ThreadCalls {
   readonly reload: ThreadCalls["reload"] = () => this.#broker.reload();
   readonly setClusterBans: ThreadCalls["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
   readonly drain: ThreadCalls["drain"] = () => Promise.resolve(this.#broker.drain());
+  readonly moveClients: ThreadCalls["moveClients"] = (step) => this.#broker.moveClients(step);
   readonly applyConfig: ThreadCalls["applyConfig"] = (config) => {
     this.#onConfig(config);
     return this.#broker.applyConfig(config);

@@ -90,6 +90,8 @@ export class ThreadedBroker extends ClientMethods implements Broker {
     return this.#peers === null ? noCluster() : this.#peers.bans.change(change);
   }
 
+  readonly changeDrain: Broker["changeDrain"] = (change) => this.#peers?.changeDrain(change) ?? noCluster();
+
   get transport(): Broker["transport"] {
     const { transport } = this.#threads;
     assert(transport !== null, "a running broker has a transport");

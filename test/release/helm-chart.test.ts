@@ -47,7 +47,9 @@ scenario("the Helm chart generates a certificate only if the values do not say h
 
 scenario("the Helm chart restarts no pod for scaling, and leaves time for the drain", () => {
   const podOf = (replicas: number, cluster: object = {}): string =>
-    JSON.stringify(rendered({ replicas, config: { auth: { enable: false }, cluster } }).get("StatefulSet")?.spec.template);
+    JSON.stringify(
+      rendered({ replicas, config: { auth: { enable: false }, cluster } }).get("StatefulSet")?.spec.template,
+    );
   assert.equal(podOf(3), podOf(4));
   assert.match(podOf(3, { drain_timeout_seconds: 100 }), /"terminationGracePeriodSeconds":110/);
   return Promise.resolve();

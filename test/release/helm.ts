@@ -34,4 +34,3 @@ export function manifests(values: string): string {
   run("helm", ["lint", "--strict", chart, "--values", file]);
   return run("helm", ["template", "mqtt", chart, "--kube-version", "1.30.0", "--values", file]);
 }
-

@@ -94,6 +94,9 @@ async function tryAll<Request>(
 const impossible = [
   "POST /session",
   "GET /cluster",
+  "GET /cluster/drain",
+  "POST /cluster/drain",
+  "DELETE /cluster/drain",
   "POST /cluster/nodes",
   "DELETE /cluster/nodes/{name}",
   "GET /backup",

@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
+import type { DrainOptions } from "./drain-node.ts";
 import { nodeName } from "../../config/mod.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 
@@ -16,6 +17,7 @@ Examples:
   akasa cluster                                      list the nodes and the session slots that they own
   akasa cluster join mqtt-4.example.com              add a node and print its configuration
   akasa cluster leave mqtt-2.example.com             remove a node permanently; its sessions fail over
+  akasa cluster drain --url http://mqtt-2:8881       move the clients of a node to the other nodes
   akasa cluster recover --config /etc/akasa/akasa.yaml    rebuild from this node after losing quorum
   akasa cluster restore --config /etc/akasa/akasa.yaml akasa.ndjson    create a new cluster from a backup
 `;
@@ -40,6 +42,16 @@ export function addCluster(program: Command): void {
     .description("Remove a node permanently. Another node takes over its sessions.")
     .argument("<node>", "name of the node, as shown by akasa cluster status");
   addApiOptions(leave).action(leaveNode);
+  const drain = cluster
+    .command("drain")
+    .description("Make the node at --url reject new clients, and move its clients to the other nodes.")
+    .option("--rate <clients>", "clients to disconnect per second (default: cluster.drain_clients_per_second)")
+    .option("--no-wait", "return without waiting until all clients have been disconnected")
+    .option("--cancel", "end the drain and accept clients again");
+  addApiOptions(drain).action(async (options: DrainOptions) => {
+    const { drainNode } = await import("./drain-node.ts");
+    await drainNode(options);
+  });
   cluster
     .command("resize")
     .description("Add and remove nodes until the cluster matches cluster.nodes. Needs no API key.")
@@ -74,7 +86,8 @@ async function showStatus(options: ApiOptions): Promise<void> {
   if (options.json === true) return void process.stdout.write(`${JSON.stringify(response)}\n`);
   const rows = response.nodes.map((node) => {
     const { name, state, stores, isReachable, sessionsOf, behind, clients, version } = node;
-    const shown = state === "gone" || isReachable ? state : `${state}, no connection`;
+    const activity = node.isDraining && state === "running" ? "draining" : state;
+    const shown = state === "gone" || isReachable ? activity : `${activity}, no connection`;
     return [
       name,
       shown,

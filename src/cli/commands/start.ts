@@ -40,6 +40,7 @@ AKASA_LISTENERS_MQTT_ADDR=127.0.0.1:2883.
 SIGHUP reloads the configuration, hook modules and changed files, which are otherwise checked every second.
 SIGUSR2 logs broker statistics.
 Ctrl-C (SIGINT) or SIGTERM shuts the broker down cleanly; a second one stops it immediately.
+A cluster node first moves its clients to the other nodes, for at most cluster.drain_timeout_seconds.
 Exit codes: 0 stopped on request; 78 invalid configuration, nothing was started; 1 any other error.
 `;
 
@@ -99,6 +100,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const signal = await Promise.race([stop, left.promise]);
   logger.info("stopping", { signal });
   await manager?.stopping();
+  if (broker.cluster !== null) await broker.changeDrain({ kind: "shutdown" });
   const deadline = systemClock.now() + config.shutdown_timeout_seconds * 1000;
   telemetry.stop();
   await broker.stop();

@@ -1,7 +1,7 @@
 import { deserialize, serialize } from "node:v8";
 import { assert, pause } from "../../base/mod.ts";
 import { shardsMax } from "../../mesh/mod.ts";
-import type { BrokerStats, ClusterAddresses, ClusterChange, ClusterStatus } from "../../shard/mod.ts";
+import type { BrokerStats, ClusterAddresses, ClusterChange, ClusterStatus, DrainStep } from "../../shard/mod.ts";
 import type { SharedStore } from "../../store/mod.ts";
 import {
   type ClusterPeers,
@@ -14,6 +14,7 @@ import {
 } from "../../threads/mod.ts";
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
+import { ClusterDrain, drainTargets } from "../lifecycle/cluster-drain.ts";
 import { ClusterBans } from "./cluster-bans.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -81,6 +82,7 @@ export class ClusterNode implements ClusterPeers {
   readonly #etcd: ManagedEtcd | null;
   readonly #changes: NodeChanges;
   readonly #disk: DiskHealth;
+  readonly #drain: ClusterDrain;
   readonly #partitions: PartitionResolver;
   readonly #status: StatusRefresh;
   readonly #warnings: PeerWarnings;
@@ -113,6 +115,19 @@ export class ClusterNode implements ClusterPeers {
     this.bans = new ClusterBans(options.client, options.clock);
     this.#changes = new NodeChanges(this.#options, etcd, () => this.#latest);
     this.#disk = new DiskHealth(options);
+    this.#drain = new ClusterDrain({
+      ...options,
+      settings: options.config.cluster,
+      shards: () => {
+        const started = [...this.#threads].filter(([, thread]) => thread.isStarted);
+        return new Map(
+          started.map(([shard, thread]) => [shard, (step: DrainStep | null) => thread.call("moveClients", step)]),
+        );
+      },
+      targets: () =>
+        this.#latest === null ? [] : drainTargets(this.#latest, this.#current?.run.relay.connected ?? []),
+      onChanged: () => this.#reconcileNow(),
+    });
     this.#partitions = new PartitionResolver(this.#options);
     this.#status = new StatusRefresh(options, etcd);
     this.#warnings = new PeerWarnings(this.#options);
@@ -169,7 +184,8 @@ export class ClusterNode implements ClusterPeers {
     if (this.#state !== "running" && this.#state !== "stopped" && cause !== "removed") {
       return rejoinObstacle(cause, this.#steps.current);
     }
-    return this.#current === null ? null : runningObstacle(this.#current.run);
+    const obstacle = this.#current === null ? null : runningObstacle(this.#current.run);
+    return obstacle ?? (this.#drain.isDraining ? { cause: "draining", message: "this node is draining" } : null);
   }
 
   /** Call when the first shards have started. Starts the reconcile loop, which manages the shards from now on. */
@@ -207,12 +223,15 @@ export class ClusterNode implements ClusterPeers {
     return this.#changes.apply(change);
   }
 
+  readonly changeDrain: ClusterPeers["changeDrain"] = (change) => keepProcessAlive(() => this.#drain.change(change));
+
   async readCounters(): Promise<readonly BrokerStats[]> {
     return ((await this.#current?.run.relay.askAll()) ?? []).map((answer) => deserialize(answer) as BrokerStats);
   }
 
   async leave(): Promise<void> {
     this.#on("stop");
+    this.#drain.close();
     // A node that is rejoining keeps the data directory open until it notices the shutdown.
     await keepProcessAlive(() => this.#reconcileLoop);
     await this.#startingLoop;
@@ -314,6 +333,7 @@ export class ClusterNode implements ClusterPeers {
     if (!isListed(state, this.#options)) return this.#removed();
     if (this.#disk.shouldStepDown(run.data, state)) return this.#lost("full", "store writes failed");
     if (!own.isReady) await run.membership.publishStatus({ isReady: true, unreached: [] });
+    await run.membership.publishDraining(this.#drain.isDraining, own);
     run.log.checkProgress(state.end);
     run.meet(state);
     run.relay.onQuestion = async () => serialize(await threads.readCounters());

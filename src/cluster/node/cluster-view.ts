@@ -23,6 +23,7 @@ export function readNodes(
       {
         name,
         state: entry === undefined ? "gone" : hasLeft ? "leaving" : entry.isReady ? "running" : "joining",
+        isDraining: entry?.isDraining === true,
         stores: servesOnly !== true,
         isReachable: node === index || relay?.connected.includes(node) === true,
         sessionsOf: slots.map(([slot]) => state.list[slot]?.name ?? ""),

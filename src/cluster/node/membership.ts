@@ -28,6 +28,8 @@ export interface NodeEntry extends NodeInfo {
   readonly unreached: readonly number[];
   /** True while the node's disk writes fail, so that other nodes should own its sessions. Default: false. */
   readonly storeFails?: boolean;
+  /** True while the node moves its clients to other nodes. Default: false. */
+  readonly isDraining?: boolean;
   /** The node's lease ID. Other nodes revoke the lease to evict the node. */
   readonly lease: string;
 }
@@ -115,6 +117,7 @@ export class Membership {
   #lease = "";
   /** True once this incarnation is registered. */
   #hasEntered = false;
+  #isDraining = false;
   #renewal: LeaseRenewal | null = null;
 
   constructor(options: MembershipOptions) {
@@ -148,6 +151,13 @@ export class Membership {
     // Also covers a registration whose response was lost.
     this.#hasEntered = true;
     await this.#call("/v3/kv/txn", { success: [this.#entry(update)] });
+  }
+
+  /** Publishes whether this node is draining, if its entry says otherwise. */
+  async publishDraining(isDraining: boolean, own: NodeEntry): Promise<void> {
+    this.#isDraining = isDraining;
+    if ((own.isDraining === true) === isDraining) return;
+    await this.publishStatus({ isReady: true, unreached: own.unreached, storeFails: own.storeFails === true });
   }
 
   /**
@@ -234,7 +244,7 @@ export class Membership {
 
   #entry(update: NodeUpdate): { readonly request_put: object } {
     const { index, about } = this.#options;
-    const entry: NodeEntry = { ...about, ...update, run: this.run, lease: this.#lease };
+    const entry: NodeEntry = { ...about, ...update, isDraining: this.#isDraining, run: this.run, lease: this.#lease };
     return putOf(this.#nodeKey(index), entry, this.#lease);
   }
 

@@ -11,6 +11,8 @@ export interface NodeInfo {
    * unknown.
    */
   readonly machine: string;
+  /** Where clients reach the node, by listener name. Draining nodes hand these addresses out. Default: none. */
+  readonly clientAddresses?: Readonly<Record<string, string>>;
   /** The Akasa version. */
   readonly version: string;
   /** The {@link wireFormat} that the node writes. */

@@ -3,6 +3,7 @@ import { etcdUrls } from "../../config/mod.ts";
 import type { ClusterStatus } from "../../shard/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { ManagedEtcd } from "../etcd/managed-etcd.ts";
+import { clientAddresses } from "../lifecycle/client-addresses.ts";
 import { isNewlyRestored } from "../restore/restore-folder.ts";
 import { awaitRestoredMajority, checkNoOtherCluster } from "../restore/restored-startup.ts";
 import { listedAs, ownName, readClusterTls } from "./cluster-connection.ts";
@@ -42,7 +43,7 @@ export async function connectNode<Node>(
   const isRestored = isNewlyRestored(config.data_dir);
   const tls = readClusterTls(cluster);
   const name = await ownName(cluster);
-  const about = localNodeInfo(clock);
+  const about = { ...localNodeInfo(clock), clientAddresses: clientAddresses(config, name) };
   const client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls });
   const steps = new JoinSteps();
   const onWait = (step: Obstacle): Disposable => steps.begin(step);

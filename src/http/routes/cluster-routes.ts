@@ -1,6 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
-import { type Broker, obstacleCauses } from "../../broker/mod.ts";
+import { type Broker, type DrainChange, obstacleCauses } from "../../broker/mod.ts";
 import { Problem } from "../problem.ts";
 import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
 
@@ -10,6 +10,7 @@ const ClusterNode = Type.Object(
     state: Type.Enum(["running", "joining", "leaving", "gone"], {
       description: "joining: cannot own sessions yet. leaving: removed, but still running. gone: down.",
     }),
+    isDraining: Type.Boolean({ description: "True if the node rejects new clients and moves its clients away." }),
     role: oneOf(["storage", "stateless"], {
       description: "A storage node holds a full replica; a stateless node holds no data.",
     }),
@@ -48,7 +49,7 @@ const Cluster = Type.Object(
     }),
     unreadyReason: orNull(oneOf(obstacleCauses), {
       description:
-        "Machine-readable reason. dead: the node was evicted. full: disk writes fail. cutOff: etcd is unreachable. noData: the node is stateless and no storage node is available. noQuorum: etcd has no quorum. noSpace: etcd is full. noPeers: the node waits for other nodes. copying: the node needs a snapshot. starting: the node is joining.",
+        "Machine-readable reason. dead: the node was evicted. full: disk writes fail. cutOff: etcd is unreachable. noData: the node is stateless and no storage node is available. noQuorum: etcd has no quorum. noSpace: etcd is full. noPeers: the node waits for other nodes. copying: the node needs a snapshot. starting: the node is joining. draining: the node moves its clients to other nodes.",
     }),
     obstacle: deprecatedField(orNull(Type.String()), "unreadyMessage"),
     obstacleCause: deprecatedField(orNull(oneOf(obstacleCauses)), "unreadyReason"),
@@ -75,6 +76,23 @@ const ClusterAddresses = Type.Object(
   { $id: "ClusterAddresses" },
 );
 
+const ClusterDrain = Type.Object(
+  {
+    node: Type.String({ description: "The responding node." }),
+    isDraining: Type.Boolean(),
+    clientsPerSecond: orNull(Type.Integer(), { description: "Null unless the node is draining." }),
+    remainingClients: Type.Integer({ description: "Clients that the drain has yet to disconnect." }),
+  },
+  { $id: "ClusterDrain" },
+);
+
+const clientsPerSecond = Type.Integer({
+  minimum: 1,
+  maximum: 1_000_000,
+  description: "Default: cluster.drain_clients_per_second.",
+});
+const newDrain = Type.Object({ clientsPerSecond: Type.Optional(clientsPerSecond) }, { additionalProperties: false });
+
 const name = Type.String({ minLength: 1, maxLength: 300, description: "host or host:port" });
 const newNode = Type.Object({ name }, { additionalProperties: false });
 const oneNode = Type.Object({ name });
@@ -92,6 +110,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
       const { refused, ...cluster } = clusterOf(broker);
       const nodes = cluster.nodes.map((node) => ({
         ...node,
+        isDraining: node.isDraining === true,
         role: node.stores ? "storage" : "stateless",
         ownedSlots: node.sessionsOf,
         lag: node.behind,
@@ -110,6 +129,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
 /** Registers the /cluster routes. */
 export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
   addClusterStatusRoute(api, broker);
+  addDrainRoutes(api, broker);
   api.addSchema(ClusterAddresses);
   api.post<{ Body: Static<typeof newNode> }>(
     "/cluster/nodes",
@@ -136,6 +156,41 @@ export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     ({ params }) => changeCluster(broker, "leave", params.name),
+  );
+}
+
+function addDrainRoutes(api: FastifyInstance, broker: Broker): void {
+  api.addSchema(ClusterDrain);
+  const response = { 200: Type.Ref("ClusterDrain") };
+  const respond = async (change: DrainChange): Promise<object> => ({
+    node: clusterOf(broker).node,
+    ...(await broker.changeDrain(change)),
+  });
+  api.get(
+    "/cluster/drain",
+    { config: { role: "viewer" }, schema: { summary: "Get the progress of this node's drain", response } },
+    () => respond({ kind: "read" }),
+  );
+  api.post<{ Body: Static<typeof newDrain> | undefined }>(
+    "/cluster/drain",
+    {
+      config: { role: "admin" },
+      // A request without a body uses the defaults.
+      preValidation: async (request) => void (request.body ??= {}),
+      schema: {
+        summary: "Drain this node",
+        description:
+          "The node rejects new clients, fails its readiness check, and disconnects its clients at the given rate. Repeat the request to change the rate.",
+        body: newDrain,
+        response,
+      },
+    },
+    ({ body }) => respond({ kind: "start", clientsPerSecond: body?.clientsPerSecond }),
+  );
+  api.delete(
+    "/cluster/drain",
+    { config: { role: "admin" }, schema: { summary: "Cancel the drain of this node", response } },
+    () => respond({ kind: "cancel" }),
   );
 }
 

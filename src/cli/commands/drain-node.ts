@@ -1,0 +1,46 @@
+import { pause, systemClock } from "../../base/mod.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { type ApiOptions, callApi } from "../api-connection.ts";
+import { ExitCode } from "../exit-code.ts";
+import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
+
+type DrainResponse = ApiSchemas["ClusterDrain"];
+
+/** Options of `akasa cluster drain`. */
+export interface DrainOptions extends ApiOptions {
+  readonly rate?: string;
+  readonly cancel?: boolean;
+  readonly wait: boolean;
+}
+
+const pollMilliseconds = 250;
+
+/** `akasa cluster drain`: starts or cancels the drain of the node that serves the API. */
+export async function drainNode(options: DrainOptions): Promise<void> {
+  const { rate, cancel = false, wait, json = false } = options;
+  if (rate !== undefined && (cancel || !/^\s*[1-9]\d*\s*$/.test(rate))) {
+    const problem = cancel ? "cannot be combined with --cancel" : "expected a positive integer";
+    throw new CommandError(ExitCode.usage, `--rate: ${problem}`);
+  }
+  const ask = async (request?: Parameters<typeof callApi>[2]): Promise<DrainResponse> =>
+    (await (await callApi(options, "/cluster/drain", request)).json()) as DrainResponse;
+  const print = (line: string): void => void (json || process.stdout.write(`${safeText(line)}\n`));
+  const body = rate === undefined ? {} : { clientsPerSecond: Number(rate) };
+  let status = await ask(cancel ? { method: "DELETE" } : { method: "POST", json: body });
+  const { node, remainingClients, clientsPerSecond } = status;
+  if (cancel) print(`${node} accepts clients`);
+  else print(`${node} is draining: ${remainingClients} clients, ${clientsPerSecond} per second`);
+  if (!cancel && wait) {
+    // The clock's timers do not keep the process alive, but a referenced port does.
+    using stack = new DisposableStack();
+    stack.adopt(new MessageChannel().port1, (port) => port.close()).ref();
+    while (status.remainingClients > 0) {
+      await pause(systemClock, pollMilliseconds);
+      status = await ask();
+    }
+    if (!status.isDraining) throw new CommandError(ExitCode.failure, `the drain of ${safeText(node)} was cancelled`);
+    print(`${node} has no clients; stop it, or run akasa cluster drain --cancel`);
+  }
+  if (json) process.stdout.write(`${JSON.stringify(status)}\n`);
+}
