@@ -1,7 +1,7 @@
 /** Authorization: access rules from a file (in Akasa's or mosquitto's format) and from the client's credentials. */
 export type { Fallback } from "./client-rules.ts";
 export { explain, type Explanation } from "./explain.ts";
-export { RuleAuthorizer, type RuleAuthorizerOptions } from "./rule-authorizer.ts";
+export { RuleAuthorizer, type RuleAuthorizerOptions, ruleOptionsOf } from "./rule-authorizer.ts";
 export { parseRules, readRuleFile, type RuleFormat } from "./rule-file.ts";
 export { type Rule } from "./rule.ts";
 export type { RuleSet } from "./rule-set.ts";

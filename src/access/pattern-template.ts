@@ -7,10 +7,12 @@ import type { TopicPattern } from "./topic-pattern.ts";
 export interface ClientNames {
   readonly clientId: string;
   readonly userName: string | null;
+  /** True: allow rules also accept names that contain `/`. */
+  readonly allowsSlash?: boolean;
 }
 
 /** A segment of a topic level: literal text or a placeholder. */
-type Segment = { readonly text: string } | { readonly name: keyof ClientNames };
+type Segment = { readonly text: string } | { readonly name: "clientId" | "userName" };
 
 /** A topic level of a rule: `+` or a sequence of segments. */
 type LevelTemplate = "+" | readonly Segment[];
@@ -73,7 +75,7 @@ function parseSegments(part: string, syntax: TemplateSyntax): Segment[] | null {
 
 /**
  * Substitutes the client's names for an allow rule. Returns null if a name is missing or contains `/`, `+` or `#`,
- * which would let the client reach the topics of other clients.
+ * which would let the client reach the topics of other clients. `names.allowsSlash` permits `/`.
  */
 export function fillToAllow(template: PatternTemplate, names: ClientNames): TopicPattern | null {
   if (template.constant !== null) return template.constant;
@@ -82,7 +84,7 @@ export function fillToAllow(template: PatternTemplate, names: ClientNames): Topi
     for (const segment of level) {
       if (!("name" in segment)) continue;
       const name = names[segment.name];
-      if (name === null || name === "" || /[/+#]/.test(name)) return null;
+      if (name === null || name === "" || (names.allowsSlash === true ? /[+#]/ : /[/+#]/).test(name)) return null;
     }
   }
   return fill(template, names);

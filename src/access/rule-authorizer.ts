@@ -2,6 +2,7 @@
 
 import type { AccessAnswer, AccessQuestion, Authorizer, Permissions, Principal } from "../auth/mod.ts";
 import { type Clock, finishInSlices, type Logger, WatchedFile } from "../base/mod.ts";
+import type { RulesConfig } from "../config/mod.ts";
 import { ClientPermissions, type RuleSource } from "./client-permissions.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
 import { judge, withoutRule } from "./explain.ts";
@@ -20,6 +21,18 @@ export interface RuleAuthorizerOptions {
   readonly format: RuleFormat;
   /** The decision if no rule matches. Null: deny, except for clients that have no rules at all. */
   readonly fallback: Fallback | null;
+  /** True: `%c` and `%u` in allow rules also stand for names that contain `/`. */
+  readonly allowsSlash?: boolean;
+}
+
+interface Services {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Converts the `acl` section of the broker or of a listener. */
+export function ruleOptionsOf(acl: RulesConfig): RuleAuthorizerOptions {
+  return { file: acl.file, format: acl.format, fallback: acl.default, allowsSlash: acl.allow_slash_in_names };
 }
 
 const none = noRules();
@@ -35,17 +48,23 @@ export class RuleAuthorizer implements Authorizer {
   readonly #fallback: Fallback;
   /** True if clients without any rules may do everything. */
   readonly #open: boolean;
-  readonly #logger: Logger;
+  readonly #allowsSlash: boolean;
+  readonly #services: Services;
   readonly #source: RuleSource;
+  /** The authorizers of listeners that have their own rules, by listener name. */
+  readonly #byListener = new Map<string, RuleAuthorizer>();
+  /** By options. An authorizer stays open after its listener has changed, because connected clients still use it. */
+  readonly #byOptions = new Map<string, RuleAuthorizer>();
 
-  private constructor(file: WatchedFile<RuleSet> | null, options: RuleAuthorizerOptions, logger: Logger) {
+  private constructor(file: WatchedFile<RuleSet> | null, options: RuleAuthorizerOptions, services: Services) {
     const { fallback: wanted } = options;
     const fallback = wanted ?? "deny";
     this.#file = file;
     this.#path = options.file;
     this.#fallback = fallback;
     this.#open = file === null && wanted !== "deny";
-    this.#logger = logger;
+    this.#allowsSlash = options.allowsSlash ?? false;
+    this.#services = services;
     this.#source = {
       get rules(): RuleSet {
         return file === null ? none : file.content;
@@ -59,13 +78,10 @@ export class RuleAuthorizer implements Authorizer {
    *
    * @throws AkasaError `file_missing`, `file_unreadable`, or `file_malformed` with the number of the bad line
    */
-  static async open(
-    wanted: RuleAuthorizerOptions,
-    services: { readonly clock: Clock; readonly logger: Logger },
-  ): Promise<RuleAuthorizer> {
+  static async open(wanted: RuleAuthorizerOptions, services: Services): Promise<RuleAuthorizer> {
     const { file, format, fallback } = wanted;
     const { logger } = services;
-    if (file === null) return new RuleAuthorizer(null, wanted, logger);
+    if (file === null) return new RuleAuthorizer(null, wanted, services);
     let current: RuleSet | null = null;
     const read = async (path: string): Promise<RuleSet> => {
       const next = await loadRuleFile(path, { format, fallback, logger });
@@ -75,18 +91,37 @@ export class RuleAuthorizer implements Authorizer {
     };
     const fields = ({ size }: RuleSet): { rules: number } => ({ rules: size });
     const options = { path: file, name: "access file", read, fields, stays: "the previous rules" };
-    return new RuleAuthorizer(await WatchedFile.open(options, services), wanted, logger);
+    return new RuleAuthorizer(await WatchedFile.open(options, services), wanted, services);
+  }
+
+  /**
+   * Sets the rules for a listener's future clients.
+   *
+   * @param options null: the listener has no rules of its own
+   * @throws AkasaError as {@link RuleAuthorizer.open}
+   */
+  async setListenerRules(listener: string, options: RuleAuthorizerOptions | null): Promise<void> {
+    if (options === null) {
+      this.#byListener.delete(listener);
+      return;
+    }
+    const key = JSON.stringify(options);
+    const authorizer = this.#byOptions.get(key) ?? (await RuleAuthorizer.open(options, this.#services));
+    this.#byOptions.set(key, authorizer);
+    this.#byListener.set(listener, authorizer);
   }
 
   permissionsOf(principal: Principal): Permissions | null {
+    const ofListener = this.#byListener.get(principal.listener);
+    if (ofListener !== undefined) return ofListener.permissionsOf(principal);
     const { identity } = principal;
     const grants = identity.acl;
     if (this.#open && grants === undefined) return null;
-    const subject = subjectOf(principal);
+    const subject = this.#subjectOf(principal);
     const own = grants === undefined ? [] : grantRules(grants, subject);
     if (typeof own !== "string") return new ClientPermissions(this.#source, { subject, own });
     // Deny everything: applying only some of the client's rules could grant too much or too little.
-    this.#logger.warn("invalid access rules in the client's credentials", {
+    this.#services.logger.warn("invalid access rules in the client's credentials", {
       clientId: principal.clientId,
       problem: own,
     });
@@ -94,9 +129,11 @@ export class RuleAuthorizer implements Authorizer {
   }
 
   explain(principal: Principal, question: AccessQuestion): AccessAnswer {
+    const ofListener = this.#byListener.get(principal.listener);
+    if (ofListener !== undefined) return ofListener.explain(principal, question);
     const grants = principal.identity.acl;
     if (this.#open && grants === undefined) return { allowed: true, explanation: "there are no access rules" };
-    const subject = subjectOf(principal);
+    const subject = this.#subjectOf(principal);
     const own = grants === undefined ? [] : grantRules(grants, subject);
     if (typeof own === "string") {
       return { allowed: false, explanation: `the rules in the client's credentials are invalid: ${own}` };
@@ -111,19 +148,20 @@ export class RuleAuthorizer implements Authorizer {
     return { allowed, explanation: `${summary}: ${text}`, summary };
   }
 
-  /** Checks the file immediately, and reloads it if it has changed. */
+  /** Checks the files immediately, and reloads those that have changed. */
   async reload(): Promise<void> {
-    await this.#file?.reload();
+    await Promise.all([this.#file?.reload(), ...Array.from(this.#byOptions.values(), (one) => one.reload())]);
   }
 
   close(): void {
     this.#file?.close();
+    for (const authorizer of this.#byOptions.values()) authorizer.close();
   }
-}
 
-function subjectOf({ clientId, identity, peer, listener }: Principal): Subject {
-  const { userName, groups = [] } = identity;
-  return { clientId, userName, groups, address: peer.address, listener };
+  #subjectOf({ clientId, identity, peer, listener }: Principal): Subject {
+    const { userName, groups = [] } = identity;
+    return { clientId, userName, groups, address: peer.address, listener, allowsSlash: this.#allowsSlash };
+  }
 }
 
 const denyAll: BoundRule = {

@@ -8,6 +8,8 @@ const unknown: Verdict = { kind: "unknown" };
 export type Anonymity =
   /** All clients. A user name is unverified and therefore discarded. */
   | "everyone"
+  /** All clients, with the user name that they send. */
+  | "trusted"
   /** Clients whose user name and password are absent or empty. All other clients must authenticate. */
   | "nameless";
 
@@ -20,6 +22,7 @@ export class AnonymousAuthenticator implements Authenticator {
   }
 
   authenticate({ userName, password }: AuthenticationRequest): Verdict {
+    if (this.#anonymity === "trusted") return { kind: "accepted", userName };
     const hasNoCredentials = (userName === null || userName === "") && (password === null || password.length === 0);
     return this.#anonymity === "everyone" || hasNoCredentials ? accepted : unknown;
   }

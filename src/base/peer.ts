@@ -18,8 +18,8 @@ export interface Peer {
   /** The client's certificate; null unless one was sent and is valid. */
   readonly certificate: PeerCertificate | null;
   /**
-   * The user name from the certificate field that the listener's `use_identity_as_username` selects. Null if the option
-   * is unset or the certificate lacks the field.
+   * The user name from the certificate field or TLS-PSK identity that the listener's `use_identity_as_username`
+   * selects. Null if the option is unset or the certificate lacks the field.
    */
   readonly identity: string | null;
 }

@@ -11,7 +11,9 @@ export async function checkRuntime(config: Config): Promise<void> {
   if (runtime === "Node.js") return checkNextTick();
   for (const { name, tls } of tlsListeners(config.listeners)) {
     // Deno's TLS sockets stall under backpressure. A runtime that ignored a CRL would admit revoked clients.
-    const feature = runtime === "Deno" ? "TLS" : tls.files.crlFile === null ? null : "crl_file";
+    const keys = { crl_file: tls.files.crlFile, psk_file: tls.files.pskFile, ciphers: tls.ciphers };
+    const feature =
+      runtime === "Deno" ? "TLS" : (Object.entries(keys).find(([, value]) => value !== null)?.[0] ?? null);
     if (feature === null) continue;
     throw new AkasaError("config_invalid", `listener ${name}: ${feature} is not supported on ${runtime}; use Node.js`);
   }

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { closeSync, openSync, readSync } from "node:fs";
 import { createServer, type ListenOptions, type Server } from "node:net";
 import { cannotListen, isError } from "../base/mod.ts";
-import { clientListeners, type Config, parseListenerAddress } from "../config/mod.ts";
+import { boundAddresses, clientListeners, type Config, parseListenerAddress } from "../config/mod.ts";
 
 /** Chunk size for reading the kernel's socket table. */
 const chunkBytes = 16 * 1024;
@@ -30,11 +30,13 @@ export async function checkAddresses(config: Config): Promise<void> {
       const address = parseListenerAddress(settings.addr);
       if (address === null || address.kind !== "tcp" || address.port === 0 || settings.reuse_port) continue;
       if (!mayBeTaken(address.port)) continue;
-      held.push(
-        await listenAt(address).catch((error: unknown) => {
-          throw cannotListen(codeOf(error), settings.addr, { cause: error });
-        }),
-      );
+      for (const bound of boundAddresses(address, settings.interface)) {
+        held.push(
+          await listenAt(bound).catch((error: unknown) => {
+            throw cannotListen(codeOf(error), settings.addr, { cause: error });
+          }),
+        );
+      }
     }
   } finally {
     await Promise.all(held.map(closed));

@@ -1,5 +1,5 @@
-/** The keys of `acl`. */
-export const accessKeys = {
+/** The keys that select access rules, for the broker or for one listener. */
+export const ruleKeys = {
   file: {
     type: ["string", "null"],
     default: null,
@@ -24,6 +24,18 @@ export const accessKeys = {
       "otherwise allow. Has to be null or deny for a mosquitto file.",
     ],
   },
+  allow_slash_in_names: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Apply allow rules with %u or %c also to names that contain `/`, as mosquitto does. The topics of the user",
+      "`hall/3` then lie inside the topics of the user `hall`.",
+    ],
+  },
+} as const;
+
+/** Additional keys of the top-level `acl`. */
+export const accessKeys = {
   check_rewritten_topics: {
     type: "boolean",
     default: false,

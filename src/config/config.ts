@@ -2,7 +2,7 @@
 
 import type { Static } from "typebox";
 
-import type { accessKeys } from "./access-keys.ts";
+import type { accessKeys, ruleKeys } from "./access-keys.ts";
 import type {
   authenticationLimitKeys,
   authenticatorKeys,
@@ -42,16 +42,21 @@ type Absent<Key> = Key extends { readonly default: null } ? null : never;
 /** `limits` of a listener. */
 export type ListenerLimitsConfig = Values<typeof listenerLimitKeys>;
 
+/** The access rules of the broker or of one listener. */
+export type RulesConfig = Values<typeof ruleKeys>;
+
 /** The settings of `mqtt`, which all MQTT listeners share. */
 export type PlainListenerConfig = Values<
   typeof addressKeys & typeof listenerKeys & typeof clientListenerKeys & typeof listenerAccessKeys
 > & {
+  readonly acl: RulesConfig | null;
   readonly limits: ListenerLimitsConfig;
 };
 /** TLS of a listener. */
 export type CertificateConfig = Values<typeof certificateKeys>;
 /** `mqtts` */
-export type TlsListenerConfig = PlainListenerConfig & Values<typeof tlsKeys & typeof certificateKeys>;
+export type TlsListenerConfig = PlainListenerConfig &
+  Values<typeof tlsKeys & Omit<typeof certificateKeys, keyof typeof tlsKeys>>;
 /** `ws` */
 export type WebSocketListenerConfig = PlainListenerConfig & Values<typeof webSocketKeys>;
 /** `wss` */
@@ -91,7 +96,10 @@ type Loose<Given> = Given extends readonly (infer Item)[]
   ? readonly Loose<Item>[]
   : Given extends HttpListenerConfig
     ? Partial<Omit<Given, "tls">> & { readonly tls?: Partial<CertificateConfig> | null }
-    : Partial<Omit<Given, "limits">> & { readonly limits?: Partial<ListenerLimitsConfig> };
+    : Partial<Omit<Given, "limits" | "acl">> & {
+        readonly limits?: Partial<ListenerLimitsConfig>;
+        readonly acl?: Partial<RulesConfig> | null;
+      };
 
 type TopLevel = Values<typeof protocolKeys> &
   Values<typeof limitKeys> &
@@ -116,7 +124,7 @@ export interface Config extends ConfigInput {
 export interface ConfigInput extends TopLevel {
   readonly listeners: ListenersConfig;
   readonly auth: Values<typeof passwordKeys> & { readonly jwt: Values<typeof tokenKeys> };
-  readonly acl: Values<typeof accessKeys>;
+  readonly acl: Values<typeof ruleKeys & typeof accessKeys>;
   readonly scram_users: Readonly<Record<string, Values<typeof scramUserKeys>>>;
   readonly group_limits: Readonly<Record<string, Partial<Values<typeof groupLimitKeys>>>>;
   readonly sasl_mechanisms: Static<typeof saslMechanisms>;

@@ -86,14 +86,51 @@ export const clientListenerKeys = {
     default: null,
     description: 'Permissions of a Unix socket, such as "660". null: determined by the umask of the process.',
   },
+  interface: {
+    type: ["string", "null"],
+    pattern: "^\\S",
+    expects: "the name of a network interface",
+    default: null,
+    description: [
+      "Listen only on the addresses of this network interface, such as eth0. addr sets the port, and limits the",
+      "addresses: `0.0.0.0` to IPv4, `[::]` to IPv4 and IPv6. null: addr alone decides.",
+    ],
+  },
+  require_client_id: {
+    type: "boolean",
+    default: false,
+    description: "Refuse clients with an empty client identifier, instead of assigning an identifier.",
+  },
+  client_id_prefixes: {
+    type: "array",
+    items: { type: "string", pattern: "^[^\\u0000]", expects: "a prefix", description: "A prefix such as sensor-." },
+    default: [],
+    description: "Refuse clients whose identifier in CONNECT begins with none of these prefixes. Empty: no check.",
+  },
+  trust_user_name: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Treat the user name in CONNECT as authenticated if the client is accepted without a check (auth.enable: false,",
+      "or an authenticator of kind anyone). A client can then claim every user name. false: such clients are anonymous.",
+    ],
+  },
+  use_user_name_as_client_id: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Replace the client identifier with the authenticated user name, so that each user has one session and cannot",
+      "take over the session of another user. Anonymous clients are refused.",
+    ],
+  },
   use_identity_as_username: {
-    enum: [null, "cn", "dn", "san"],
+    enum: [null, "cn", "dn", "san", "psk"],
     default: null,
     description: [
       "Take the user name from the client certificate, so that the client needs no password: cn (common name), dn",
       "(distinguished name in the format of RFC 4514) or san (from the alternative names: the first host name, else",
       "e-mail address, else URI). Ignored for certificates without that part. Needs verify_peer, or proxy_mode",
-      "TlsTermination.",
+      "TlsTermination. psk: take the user name from the identity in psk_file.",
     ],
   },
 } as const;
@@ -147,8 +184,43 @@ export const certificateKeys = {
   },
 } as const;
 
-/** Additional keys of `mqtts` and `wss`. */
+/** Additional keys of `mqtts` and `wss`. Their certificate is optional, because they may use pre-shared keys. */
 export const tlsKeys = {
+  key_file: {
+    type: "string",
+    default: "",
+    description: "PEM file with the server's private key. Required unless psk_file is set.",
+  },
+  cert_file: {
+    type: "string",
+    default: "",
+    description: "PEM file with the server's certificate chain. Required unless psk_file is set.",
+  },
+  psk_file: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "File with pre-shared keys (TLS-PSK), used instead of certificates. Each line is `IDENTITY:HEXADECIMAL-KEY`, as",
+      "in mosquitto. Reloaded when it changes.",
+    ],
+  },
+  psk_hint: {
+    type: ["string", "null"],
+    pattern: "^[ -~]{1,128}$",
+    expects: "1 to 128 ASCII characters",
+    default: null,
+    description: "Text that helps a TLS 1.2 client to choose its pre-shared key. Needs psk_file.",
+  },
+  ciphers: {
+    type: ["string", "null"],
+    pattern: "^\\S",
+    expects: "an OpenSSL cipher list",
+    default: null,
+    description: [
+      "Accepted ciphers, as an OpenSSL cipher list. Names that begin with TLS_ select the suites of TLS 1.3, which are",
+      "otherwise unchanged. null: the defaults of Node.js, or with psk_file the PSK ciphers with AES or ChaCha20.",
+    ],
+  },
   proxy: {
     type: "boolean",
     default: false,

@@ -36,6 +36,7 @@ type ListenerLimit =
   | "total_bytes_out_per_second"
   | "max_packet_size"
   | "max_inflight"
+  | "max_qos"
   | "max_topic_levels"
   | "max_topic_bytes"
   | "max_subscriptions"
@@ -76,6 +77,7 @@ export const listenerLimitKeys: Readonly<Record<ListenerLimit, LimitOverride>> =
     protocolKeys.max_inflight_server,
     "Overrides max_inflight_server, and limits max_inflight_client.",
   ),
+  max_qos: limit({ minimum: 0, maximum: 2 }, "Overrides max_allowed_qos."),
   max_topic_levels: limit(limitKeys.max_topic_levels, "Overrides max_topic_levels."),
   max_topic_bytes: limit(limitKeys.max_topic_bytes, "Overrides max_topic_bytes."),
   max_subscriptions: limit(limitKeys.max_subscriptions_per_session, "Overrides max_subscriptions_per_session."),

@@ -1,7 +1,9 @@
 import type {
   CertificateConfig,
+  Config,
   ListenersConfig,
   PlainListenerConfig,
+  RulesConfig,
   TlsListenerConfig,
   TlsWebSocketListenerConfig,
   WebSocketListenerConfig,
@@ -45,6 +47,11 @@ export function clientListeners(listeners: ListenersConfig): ClientListener[] {
   });
 }
 
+/** Returns the top-level access rules, followed by the rules of each listener that has its own. */
+export function ruleConfigsOf({ acl, listeners }: Pick<Config, "acl" | "listeners">): RulesConfig[] {
+  return [acl, ...clientListeners(listeners).flatMap(({ settings }) => settings.acl ?? [])];
+}
+
 /** The TLS settings of a listener. */
 export interface TlsConfig {
   readonly files: {
@@ -52,7 +59,12 @@ export interface TlsConfig {
     readonly certificates: readonly { readonly certFile: string; readonly keyFile: string }[];
     readonly caFile: string | null;
     readonly crlFile: string | null;
+    /** If set, there are no certificates. */
+    readonly pskFile: string | null;
   };
+  readonly pskHint: string | null;
+  /** An OpenSSL cipher list; null: the default. */
+  readonly ciphers: string | null;
   readonly versionMin: CertificateConfig["tls_version_min"];
   /** Request a client certificate, and refuse clients whose certificate is invalid. */
   readonly verify: boolean;
@@ -60,11 +72,15 @@ export interface TlsConfig {
   readonly required: boolean;
 }
 
-export function tlsConfigOf(settings: CertificateConfig): TlsConfig {
+export function tlsConfigOf(settings: CertificateConfig | TlsListenerConfig): TlsConfig {
   const all = [settings, ...settings.certificates];
-  const certificates = all.map(({ cert_file: certFile, key_file: keyFile }) => ({ certFile, keyFile }));
+  const mqtt = "psk_file" in settings ? settings : null;
+  const pskFile = mqtt?.psk_file ?? null;
+  const certificates = pskFile === null ? all.map((one) => ({ certFile: one.cert_file, keyFile: one.key_file })) : [];
   return {
-    files: { certificates, caFile: settings.ca_file, crlFile: settings.crl_file },
+    files: { certificates, caFile: settings.ca_file, crlFile: settings.crl_file, pskFile },
+    pskHint: mqtt?.psk_hint ?? null,
+    ciphers: mqtt?.ciphers ?? null,
     versionMin: settings.tls_version_min,
     verify: settings.verify_peer,
     required: settings.fail_if_no_peer_cert,

@@ -444,8 +444,8 @@ describe("an environment variable", () => {
     const yaml = "listeners:\n  mqtt:\n    addr: 127.0.0.1:0\n";
     const found = problems(() => load(yaml, { AKASA_LISTENERS_MQTTS_ADDR: "127.0.0.1:0" }));
     assert.deepEqual(found, [
-      "environment AKASA_LISTENERS_MQTTS_KEY_FILE: listeners.mqtts.key_file: missing; expected text",
-      "environment AKASA_LISTENERS_MQTTS_CERT_FILE: listeners.mqtts.cert_file: missing; expected text",
+      "environment AKASA_LISTENERS_MQTTS_KEY_FILE: listeners.mqtts.key_file: missing; expected a file (or psk_file, for pre-shared keys)",
+      "environment AKASA_LISTENERS_MQTTS_CERT_FILE: listeners.mqtts.cert_file: missing; expected a file (or psk_file, for pre-shared keys)",
     ]);
   });
 

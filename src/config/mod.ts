@@ -3,7 +3,7 @@
  * docs.
  */
 export { addressMatcher, matchAddresses, parseAddressRange } from "./address-range.ts";
-export { isLocal, type ListenerAddress, parseListenerAddress } from "./address.ts";
+export { boundAddresses, isLocal, type ListenerAddress, parseListenerAddress } from "./address.ts";
 export type {
   ChangedConfig,
   ClusterConfig,
@@ -15,6 +15,7 @@ export type {
   ListenerLimitsConfig,
   ListenersConfig,
   PlainListenerConfig,
+  RulesConfig,
   TlsListenerConfig,
   TlsWebSocketListenerConfig,
   WebSocketListenerConfig,
@@ -34,6 +35,7 @@ export {
   type ClientListener,
   type ClientListenerKind,
   clientListeners,
+  ruleConfigsOf,
   type TlsConfig,
   tlsConfigOf,
   tlsListeners,

@@ -3,7 +3,7 @@
 import { isLocal, parseListenerAddress } from "./address.ts";
 import { durabilityProblems } from "./durability.ts";
 import { clusterProblems } from "./cluster-problems.ts";
-import type { CertificateConfig, Config } from "./config.ts";
+import type { CertificateConfig, Config, RulesConfig, TlsListenerConfig } from "./config.ts";
 import { authenticatorProblems, namedAuthenticators } from "./authenticators.ts";
 import { type ClientListener, clientListeners } from "./listeners.ts";
 import { dotted, type Problem } from "./problem.ts";
@@ -13,7 +13,7 @@ import { valueAt } from "./validate.ts";
 export function ruleProblems(config: Config, given: unknown): Problem[] {
   return [
     ...listenerProblems(config),
-    ...accessProblems(config),
+    ...accessProblems(config.acl, []),
     ...authenticationProblems(config, given),
     ...rangeProblems(config),
     ...durabilityProblems(config),
@@ -33,7 +33,9 @@ function listenerProblems({ listeners }: Config): Problem[] {
   for (const [index, { settings, path }] of all.entries()) {
     const { addr } = settings;
     // Port 0 picks a free port, so it cannot conflict.
-    if (addr.endsWith(":0") || all.findIndex((other) => other.settings.addr === addr) === index) continue;
+    if (addr.endsWith(":0")) continue;
+    const first = all.findIndex(({ settings: other }) => other.addr === addr && other.interface === settings.interface);
+    if (first === index) continue;
     problems.push({ path: [...path, "addr"], message: `${addr} is the address of another listener` });
   }
   for (const [index, { name, path }] of all.entries()) {
@@ -54,17 +56,48 @@ function singleProblems(listener: ClientListener): Problem[] {
   const unix = settings.addr.startsWith("unix:");
   if (unix && settings.reuse_port) refuse("reuse_port", "expected false: a Unix socket has no port");
   if (!unix && settings.unix_mode !== null) refuse("unix_mode", "expected null: addr is not a Unix socket");
+  if (unix && settings.interface !== null) refuse("interface", "expected null: addr is a Unix socket");
+  if (settings.acl !== null) problems.push(...accessProblems(settings.acl, listener.path));
   const proxied = settings.proxy_mode !== null || ("proxy" in settings && settings.proxy);
   if (settings.trusted_proxies !== null && !proxied && !("path" in settings)) {
     refuse("trusted_proxies", "expected null: it has no effect without proxy_mode");
   }
   const verifies = "verify_peer" in settings && settings.verify_peer;
-  if (settings.use_identity_as_username !== null && !verifies && settings.proxy_mode !== "TlsTermination") {
+  if (settings.use_identity_as_username === "psk") {
+    const hasKeys = "psk_file" in settings && settings.psk_file !== null;
+    if (!hasKeys) refuse("use_identity_as_username", "psk needs a TLS listener with psk_file");
+  } else if ("psk_file" in settings && settings.psk_file !== null && settings.use_identity_as_username !== null) {
+    refuse("use_identity_as_username", "expected psk or null, because psk_file is set");
+  } else if (settings.use_identity_as_username !== null && !verifies && settings.proxy_mode !== "TlsTermination") {
     const reason = "this listener does not verify client certificates (verify_peer, or proxy_mode TlsTermination)";
     refuse("use_identity_as_username", `expected null: ${reason}`);
   }
   if (!("verify_peer" in settings)) return problems;
-  return [...problems, ...certificateProblems(settings, listener.path)];
+  return [...problems, ...keyProblems(settings, listener.path), ...certificateProblems(settings, listener.path)];
+}
+
+/**
+ * A listener has either certificates or pre-shared keys. With both, a TLS 1.3 client could name an identity and then
+ * finish a certificate handshake without proving that it has the key.
+ */
+function keyProblems(settings: TlsListenerConfig, path: readonly string[]): Problem[] {
+  const problem = (key: string, message: string): Problem => ({ path: [...path, key], message });
+  if (settings.psk_file === null) {
+    const missing = (["key_file", "cert_file"] as const).filter((key) => settings[key] === "");
+    return [
+      ...missing.map((key) => problem(key, "missing; expected a file (or psk_file, for pre-shared keys)")),
+      ...(settings.psk_hint === null ? [] : [problem("psk_hint", "expected null: it has no effect without psk_file")]),
+    ];
+  }
+  const isSet = {
+    cert_file: settings.cert_file !== "",
+    key_file: settings.key_file !== "",
+    certificates: settings.certificates.length > 0,
+    verify_peer: settings.verify_peer,
+  };
+  return Object.entries(isSet)
+    .filter(([, value]) => value)
+    .map(([key]) => problem(key, "not allowed with psk_file; use a second listener for certificates"));
 }
 
 function certificateProblems(settings: CertificateConfig, path: readonly string[]): Problem[] {
@@ -79,9 +112,11 @@ function certificateProblems(settings: CertificateConfig, path: readonly string[
   return problems;
 }
 
-function accessProblems({ acl }: Config): Problem[] {
+function accessProblems(acl: RulesConfig, path: readonly string[]): Problem[] {
   if (acl.format !== "mosquitto" || acl.default !== "allow") return [];
-  return [{ path: ["acl", "default"], message: 'expected "deny": that is what a file in mosquitto\'s format means' }];
+  return [
+    { path: [...path, "acl", "default"], message: 'expected "deny": that is what a file in mosquitto\'s format means' },
+  ];
 }
 
 function authenticationProblems(config: Config, given: unknown): Problem[] {

@@ -1,6 +1,6 @@
 // Assembles the schema of the whole configuration from the `*-keys.ts` files.
 
-import { accessKeys } from "./access-keys.ts";
+import { accessKeys, ruleKeys } from "./access-keys.ts";
 import { passwordKeys, saslMechanisms, scramUserKeys, tokenKeys } from "./authentication-keys.ts";
 import {
   anyoneKeys,
@@ -43,7 +43,8 @@ function clientListener(description: string, address: KeySchemas, more: KeySchem
     "Limits for this listener and its clients. null: the value for all listeners.",
     listenerLimitKeys,
   );
-  const keys = { ...address, ...listenerKeys, ...clientListenerKeys, ...listenerAccessKeys, ...more, limits };
+  const acl = kind("Access rules that replace the top-level acl on this listener. null: the top-level acl.", ruleKeys);
+  const keys = { ...address, ...listenerKeys, ...clientListenerKeys, ...listenerAccessKeys, ...more, acl, limits };
   return { ...section(description, keys), type: ["object", "null"], default: null, several: true };
 }
 
@@ -65,11 +66,11 @@ const httpListener: KeySchema = {
 const listeners: KeySchema = {
   ...section("Network listeners. If this section is present, listeners that it omits are disabled.", {
     mqtt: clientListener("MQTT over TCP or a Unix socket.", addressKeys),
-    mqtts: clientListener("MQTT over TLS.", socketAddressKeys, { ...tlsKeys, ...certificateKeys }),
+    mqtts: clientListener("MQTT over TLS.", socketAddressKeys, { ...certificateKeys, ...tlsKeys }),
     ws: clientListener("MQTT over WebSocket.", addressKeys, webSocketKeys),
     wss: clientListener("MQTT over WebSocket and TLS.", socketAddressKeys, {
-      ...tlsKeys,
       ...certificateKeys,
+      ...tlsKeys,
       ...webSocketKeys,
     }),
     http: httpListener,
@@ -141,7 +142,7 @@ export const chapters: readonly Chapter[] = [
       ...authenticationLimitKeys,
     },
   },
-  { title: "Access control", keys: { acl: section("Access rules.", accessKeys) } },
+  { title: "Access control", keys: { acl: section("Access rules.", { ...ruleKeys, ...accessKeys }) } },
   { title: "Protocol", keys: protocolKeys },
   { title: "Limits", keys: { ...limitKeys, group_limits: groupLimits } },
   { title: "Process", keys: processKeys },

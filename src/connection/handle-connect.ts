@@ -22,7 +22,13 @@ import type { Connection } from "./connection.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
 import { authenticateByHooks, authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
 import { setIdentity } from "./identity.ts";
-import { type ConnectParameters, negotiate, applyClientLimits } from "./negotiate.ts";
+import {
+  type ConnectParameters,
+  negotiate,
+  applyClientLimits,
+  claimedClientId,
+  withUserNameAsClientId,
+} from "./negotiate.ts";
 import { permissionsOf } from "./principal.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 
@@ -51,16 +57,17 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
 
   // 1. Hooks may change the request. CONNACK reports the values that differ from the original `packet`.
   const wanted = hooks.beforeConnect === null ? packet : yield* changedByHooks(connection, packet, hooks.beforeConnect);
-  const terms = negotiate(connection, wanted, packet.clientId === "");
+  const requested = negotiate(connection, wanted, packet.clientId === "");
 
   // 2. Limits that apply before authentication.
   checkConnectRate(connection);
   checkBan(connection);
 
   // 3. Authentication. If the address is banned meanwhile, do not reveal whether the credentials were valid.
-  const { verdict, data } = yield* authenticate(connection, wanted, terms.clientId);
+  const { verdict, data } = yield* authenticate(connection, wanted, claimedClientId(connection, wanted, requested));
   checkBan(connection);
   const identity = checkLogin(connection, verdict);
+  const terms = withUserNameAsClientId(connection, wanted, requested, identity.userName);
 
   // 4. Access rules, and hooks that authorize the will.
   connection.permissions = permissionsOf(connection, terms.clientId, identity);

@@ -2,6 +2,16 @@ import type { ConnectionLimiter } from "../admission/mod.ts";
 import type { Authenticator } from "../auth/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 
+/** The client identifiers that a listener accepts. */
+export interface ClientIdRules {
+  /** Refuse an empty identifier. */
+  readonly isRequired: boolean;
+  /** The identifier in CONNECT must begin with one of these prefixes. Empty: no check. */
+  readonly prefixes: readonly string[];
+  /** What names the session. `any user name` is for listeners that do not authenticate. */
+  readonly source: "client" | "authenticated user name" | "any user name";
+}
+
 /** Settings shared by all connections of one listener. */
 export interface ListenerContext {
   /** Name of the listener. */
@@ -11,4 +21,6 @@ export interface ListenerContext {
   readonly limits: ClientLimits;
   /** Enforces the listener's connection limits. */
   readonly limiter: ConnectionLimiter;
+  /** Absent: clients choose their identifiers freely. */
+  readonly clientIds?: ClientIdRules;
 }

@@ -12,7 +12,7 @@ export {
 } from "./client-actions.ts";
 export { Connection } from "./connection.ts";
 export { type ClientEvents, ConnectionContext, type ConnectionDependencies, type ConnectionEnd } from "./context.ts";
-export type { ListenerContext } from "./listener-context.ts";
+export type { ClientIdRules, ListenerContext } from "./listener-context.ts";
 export { announcedOf, type ClientLimits } from "./client-limits.ts";
 export { closeConnection } from "./close.ts";
 export { reserveConnectBytes } from "./connect-memory.ts";

@@ -30,6 +30,7 @@ export function negotiate(connection: Connection, packet: ConnectPacket, assigne
   checkClientId(packet, settings);
   const clientId = packet.clientId === "" ? `auto-${randomToken()}` : packet.clientId;
   connection.clientId = clientId;
+  checkListenerRules(connection, packet, clientId);
   const impliedExpiry = packet.version === 5 || packet.cleanStart ? 0 : neverExpires;
   const wanted = packet.properties.sessionExpiryInterval ?? impliedExpiry;
   return {
@@ -40,6 +41,48 @@ export function negotiate(connection: Connection, packet: ConnectPacket, assigne
     expirySeconds: Math.min(wanted, settings.sessionExpirySecondsMax),
     will: packet.will === null ? null : armWill(connection, clientId, packet.will),
   };
+}
+
+/** @param clientId the identifier in CONNECT, or the assigned identifier */
+function checkListenerRules({ listener }: Connection, packet: ConnectPacket, clientId: string): void {
+  const { clientIds } = listener;
+  if (clientIds === undefined) return;
+  if (clientIds.isRequired && packet.clientId === "") {
+    throw new ProtocolError(ReasonCode.clientIdentifierNotValid, "MQTT-3.1.3-8", "an empty client identifier");
+  }
+  if (clientIds.prefixes.length === 0 || clientIds.prefixes.some((prefix) => clientId.startsWith(prefix))) return;
+  throw new ProtocolError(ReasonCode.notAuthorized, "MQTT-3.1.4-2", "a client identifier without an allowed prefix");
+}
+
+/** The client identifier that authenticators check: the identifier that the client will have if it is accepted. */
+export function claimedClientId(connection: Connection, packet: ConnectPacket, terms: ConnectParameters): string {
+  if ((connection.listener.clientIds?.source ?? "client") === "client") return terms.clientId;
+  return connection.channel.peer.identity ?? packet.userName ?? terms.clientId;
+}
+
+/**
+ * Replaces the client identifier with the user name, if the listener is configured to.
+ * @param userName the authenticated user name
+ * @throws ProtocolError if the client has no user name, or the name is not a valid identifier
+ */
+export function withUserNameAsClientId(
+  connection: Connection,
+  packet: ConnectPacket,
+  terms: ConnectParameters,
+  userName: string | null,
+): ConnectParameters {
+  const { listener, context } = connection;
+  const source = listener.clientIds?.source ?? "client";
+  if (source === "client") return terms;
+  // If anything verifies names, an unverified name could take over the session of a verified user.
+  const isUnverifiable = source === "any user name" && context.dependencies.hooks.authenticate === null;
+  const clientId = userName ?? (isUnverifiable ? packet.userName : null) ?? "";
+  if (clientId === "") throw new ProtocolError(ReasonCode.notAuthorized, "MQTT-3.1.4-2", "a user name is required");
+  // The length limit of MQTT 3.1 applies to the identifier in CONNECT only.
+  checkClientId({ version: 5, clientId, cleanStart: terms.cleanStart }, context.settings);
+  connection.clientId = clientId;
+  if (terms.will !== null) terms.will.publication.publisherId = clientId;
+  return { ...terms, clientId };
 }
 
 /** Applies the client's own limits. They also apply to a CONNACK that rejects the client. */

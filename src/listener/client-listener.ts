@@ -92,7 +92,7 @@ export interface ClientListener extends ListeningSocket {
 export async function openClientListener(options: ClientListenerOptions): Promise<ClientListener> {
   const { tls, turn, transport, clock } = options;
   const { newTlsServer: newServer } = transport;
-  const isNative = tls === null ? transport.sink !== null : newServer !== null;
+  const isNative = transport.sink !== null;
   const { admit, enter } = await afterHandshakes(options);
   if (tls === null) {
     const open = isNative ? openChannelListener(options, countedBy(admit)) : openSocketListener(options, enter);
@@ -102,7 +102,7 @@ export async function openClientListener(options: ClientListenerOptions): Promis
   warnAboutTlsFiles(material, options);
   let stage: Pick<TlsStage, "use">;
   let listener: ListeningSocket;
-  if (newServer !== null) {
+  if (newServer !== null && material.suitsAddon) {
     const native = new NativeTls(material, { newServer, clients: tls, turn, next: admit });
     listener = await openChannelListener(options, countedBy(native.admit));
     stage = native;

@@ -1,5 +1,6 @@
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readPemFile, type Steps, AkasaError } from "../base/mod.ts";
+import { type PreSharedKeys, readPskFile } from "./psk-file.ts";
 import { type ListedAuthority, listedAuthorities } from "./revocation-lists.ts";
 
 /** The files of a TLS listener. */
@@ -10,6 +11,8 @@ export interface TlsFiles {
   readonly caFile: string | null;
   /** The CRLs of those CAs. */
   readonly crlFile: string | null;
+  /** The pre-shared keys of a listener without certificates. */
+  readonly pskFile?: string | null;
 }
 
 /** A certificate chain as it was read and checked. */
@@ -29,6 +32,8 @@ export interface LoadedTlsFiles {
   readonly revocations: readonly string[];
   /** The CAs that need CRLs; empty if no CRL file is configured. */
   readonly listedAuthorities: readonly ListedAuthority[];
+  /** By identity; null for a listener with certificates. */
+  readonly preSharedKeys: PreSharedKeys | null;
   /** A hash of all files, to detect changes. */
   readonly digest: string;
 }
@@ -38,7 +43,7 @@ export interface LoadedTlsFiles {
  * in steps because a CA bundle can be large.
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`
  */
-export function* loadTlsFiles({ certificates, caFile, crlFile }: TlsFiles): Steps<LoadedTlsFiles> {
+export function* loadTlsFiles({ certificates, caFile, crlFile, pskFile = null }: TlsFiles): Steps<LoadedTlsFiles> {
   const digest = createHash("sha256");
   const read = (file: string): string => {
     const text = readPemFile(file);
@@ -59,12 +64,20 @@ export function* loadTlsFiles({ certificates, caFile, crlFile }: TlsFiles): Step
   yield;
   const revocations = crlFile === null ? [] : blocksOf(read(crlFile), "X509 CRL", crlFile);
   const listed = crlFile === null ? [] : listedAuthorities(trusted, revocations);
-  return { certificates: loaded, authorities, revocations, listedAuthorities: listed, digest: digest.digest("hex") };
+  const preSharedKeys = pskFile === null ? null : yield* readPskFile(pskFile, digest);
+  return {
+    certificates: loaded,
+    authorities,
+    revocations,
+    listedAuthorities: listed,
+    preSharedKeys,
+    digest: digest.digest("hex"),
+  };
 }
 
 /** All files, each once. */
-export function pathsOf({ certificates, caFile, crlFile }: TlsFiles): string[] {
-  const all = [...certificates.flatMap(({ certFile, keyFile }) => [certFile, keyFile]), caFile, crlFile];
+export function pathsOf({ certificates, caFile, crlFile, pskFile = null }: TlsFiles): string[] {
+  const all = [...certificates.flatMap(({ certFile, keyFile }) => [certFile, keyFile]), caFile, crlFile, pskFile];
   return [...new Set(all.filter((path) => path !== null))];
 }
 

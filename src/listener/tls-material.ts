@@ -1,4 +1,4 @@
-import { hkdfSync } from "node:crypto";
+import { constants, hkdfSync } from "node:crypto";
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
 import { finishInSlices, finishNow, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
@@ -8,6 +8,8 @@ import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFile
 export interface TlsSettings {
   readonly files: TlsFiles;
   readonly versionMin: "TLSv1.2" | "TLSv1.3";
+  /** An OpenSSL cipher list, in which names that begin with `TLS_` are TLS 1.3 suites. Absent or null: the default. */
+  readonly ciphers?: string | null;
   /** A secret shared by listeners that resume each other's TLS sessions; null if sessions are not shared. */
   readonly ticketSecret: string | null;
 }
@@ -17,6 +19,8 @@ export class TlsMaterial {
   /** For `tls.createServer` and `setSecureContext`: the first certificate. */
   readonly options: SecureContextOptions;
   readonly certificates: readonly LoadedCertificate[];
+  /** See {@link LoadedTlsFiles.preSharedKeys}. */
+  readonly preSharedKeys: LoadedTlsFiles["preSharedKeys"];
   readonly digest: string;
   /** See {@link LoadedTlsFiles.listedAuthorities}. */
   readonly listedAuthorities: LoadedTlsFiles["listedAuthorities"];
@@ -29,6 +33,7 @@ export class TlsMaterial {
     this.#settings = settings;
     this.options = contexts.options;
     this.certificates = loaded.certificates;
+    this.preSharedKeys = loaded.preSharedKeys;
     this.digest = loaded.digest;
     this.listedAuthorities = loaded.listedAuthorities;
     this.#contexts = contexts.all;
@@ -53,10 +58,16 @@ export class TlsMaterial {
     try {
       return new TlsMaterial(loaded, settings, yield* contextsOf(loaded, settings));
     } catch (cause) {
-      const names = files.certificates.map(({ certFile }) => certFile).join(", ");
+      const names = files.pskFile ?? files.certificates.map(({ certFile }) => certFile).join(", ");
+      const what = (settings.ciphers ?? null) === null ? "files" : "files or the ciphers";
       const reason = cause instanceof Error ? cause.message : String(cause);
-      throw new AkasaError("file_malformed", `${names}: OpenSSL rejected the files: ${reason}`, { cause });
+      throw new AkasaError("file_malformed", `${names}: OpenSSL rejected the ${what}: ${reason}`, { cause });
     }
+  }
+
+  /** False if only node:tls supports the settings: the addon has no pre-shared keys, and fixed TLS 1.3 suites. */
+  get suitsAddon(): boolean {
+    return this.preSharedKeys === null && !(this.#settings.ciphers ?? "").includes("TLS_");
   }
 
   /** Returns the equivalent settings for the native addon. */
@@ -68,7 +79,8 @@ export class TlsMaterial {
       authorities: authorities.join("\n"),
       revocations: revocations.join("\n"),
       // Node.js includes the TLS 1.3 suites in this list, but OpenSSL enables them separately by default.
-      ciphers: DEFAULT_CIPHERS.split(":")
+      ciphers: (this.#settings.ciphers ?? DEFAULT_CIPHERS)
+        .split(":")
         .filter((name) => !name.startsWith("TLS_"))
         .join(":"),
       versionMin,
@@ -95,13 +107,19 @@ interface Contexts {
   readonly all: readonly SecureContext[];
 }
 
-function* contextsOf(loaded: LoadedTlsFiles, { versionMin, ticketSecret }: TlsSettings): Steps<Contexts> {
+function* contextsOf(loaded: LoadedTlsFiles, settings: TlsSettings): Steps<Contexts> {
+  const { versionMin, ticketSecret, ciphers = null } = settings;
+  if (loaded.preSharedKeys !== null) {
+    const options = pskOptions(settings);
+    return { options, all: [createSecureContext(options)] };
+  }
   // The keys depend on the files, so a reload invalidates earlier session tickets on all listeners.
   const ticketKeys =
     ticketSecret === null ? {} : { ticketKeys: ticketKeysOf(ticketSecret, loaded.digest, nodeTicketBytes) };
   const options = loaded.certificates.map((certificate) => ({
     ...optionsFor(certificate, loaded, versionMin),
     ...ticketKeys,
+    ...(ciphers === null ? {} : { ciphers }),
   }));
   const all: SecureContext[] = [];
   for (const one of options) {
@@ -109,6 +127,26 @@ function* contextsOf(loaded: LoadedTlsFiles, { versionMin, ticketSecret }: TlsSe
     all.push(createSecureContext(one));
   }
   return { options: options[0] as SecureContextOptions, all };
+}
+
+/** Ciphers with forward secrecy come first. DHE is slow, so it is only for clients that offer nothing else. */
+const pskCiphers = "kECDHEPSK:kPSK:kDHEPSK:!eNULL:!3DES:!RC4:!ARIA:!CAMELLIA:!AESCCM";
+/** In TLS 1.3, OpenSSL ties these keys to SHA-256. A suite with another hash would fail the handshake. */
+const pskSuites = ["TLS_AES_128_GCM_SHA256", "TLS_CHACHA20_POLY1305_SHA256"];
+
+function pskOptions({ versionMin, ciphers }: TlsSettings): SecureContextOptions {
+  const names = (ciphers ?? pskCiphers).split(":");
+  const suites = names.filter((name) => name.startsWith("TLS_"));
+  const usable = suites.length === 0 ? pskSuites : suites.filter((name) => name.endsWith("SHA256"));
+  return {
+    minVersion: versionMin,
+    ...(usable.length === 0 ? { maxVersion: "TLSv1.2" } : {}),
+    ciphers: [...usable, ...names.filter((name) => !suites.includes(name))].join(":"),
+    honorCipherOrder: true,
+    dhparam: "auto",
+    // A resumed session would have no identity, and would outlive the removal of its key.
+    secureOptions: constants.SSL_OP_NO_TICKET,
+  };
 }
 
 /** Ticket key sizes for node:tls and for OpenSSL. */

@@ -58,7 +58,9 @@ export class TlsReload {
     if (this.#closed || material.digest === this.#material.digest) return;
     this.#material = material;
     onChange(material);
-    logger.info("TLS files reloaded", { listener: name, expires_in_days: daysLeft(material, clock) });
+    const keys = material.preSharedKeys;
+    const fields = keys === null ? { expires_in_days: daysLeft(material, clock) } : { keys: keys.size };
+    logger.info("TLS files reloaded", { listener: name, ...fields });
     warnAboutTlsFiles(material, this.#options);
   }
 

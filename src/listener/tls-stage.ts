@@ -11,6 +11,10 @@ export interface ClientCertificates {
   /** Refuse clients that have none. */
   readonly required: boolean;
   readonly identityPart: IdentityPart | null;
+  /** Sent to TLS 1.2 clients of a listener with pre-shared keys. */
+  readonly pskHint?: string | null;
+  /** The identity of the pre-shared key is the client's user name. */
+  readonly usesPskIdentity?: boolean;
 }
 
 /**
@@ -23,6 +27,8 @@ export class TlsStage {
   readonly #next: Stage;
   /** Associates server events with their connection, which `tlsClientError` does not identify. */
   readonly #incoming = new AsyncLocalStorage<IncomingConnection>();
+  /** The identity whose key OpenSSL requested last. A finished handshake proves that the client has that key. */
+  readonly #pskIdentities = new WeakMap<TLSSocket, string>();
   #material: TlsMaterial;
 
   constructor(material: TlsMaterial, clients: ClientCertificates, next: Stage) {
@@ -36,6 +42,10 @@ export class TlsStage {
       // connection without reporting why. The drawback is that the client gets no alert.
       rejectUnauthorized: false,
       SNICallback: (serverName, callback) => callback(null, this.#material.contextFor(serverName) ?? undefined),
+      ...(material.preSharedKeys === null
+        ? {}
+        : { pskCallback: (socket: TLSSocket, identity: string) => this.#keyOf(socket, identity) }),
+      ...(typeof clients.pskHint === "string" ? { pskIdentityHint: clients.pskHint } : {}),
     });
     this.#server.on("secureConnection", (socket) => this.#secured(socket));
     this.#server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
@@ -56,13 +66,26 @@ export class TlsStage {
     this.#incoming.run(connection, () => this.#server.emit("connection", connection.socket));
   };
 
+  #keyOf(socket: TLSSocket, identity: string): Buffer | null {
+    const key = this.#material.preSharedKeys?.get(identity) ?? null;
+    if (key === null) this.#pskIdentities.delete(socket);
+    else this.#pskIdentities.set(socket, identity);
+    return key;
+  }
+
   #secured(socket: TLSSocket): void {
     const connection = this.#incoming.getStore();
     if (connection === undefined) {
       socket.destroy();
       return;
     }
-    const { verify, required, identityPart } = this.#clients;
+    const { verify, required, identityPart, usesPskIdentity = false } = this.#clients;
+    const pskIdentity = this.#pskIdentities.get(socket) ?? null;
+    // A custom cipher list can contain anonymous ciphers, which need no key.
+    if (this.#material.preSharedKeys !== null && pskIdentity === null) {
+      connection.handshake.refuse("tls", "the client used no pre-shared key");
+      return;
+    }
     const certificate = verify ? socket.getPeerX509Certificate() : undefined;
     if (required && certificate === undefined) {
       connection.handshake.refuse("certificate", "the client sent no certificate");
@@ -77,7 +100,7 @@ export class TlsStage {
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.
     const peer = connection.peer.tls === null ? { ...connection.peer, tls, ...proven } : connection.peer;
     socket.on("error", () => {});
-    this.#next({ ...connection, socket, peer });
+    this.#next({ ...connection, socket, peer: usesPskIdentity ? { ...peer, identity: pskIdentity } : peer });
   }
 }
 

@@ -90,7 +90,9 @@ export class Authenticators {
     const placed = chain.some((link) => link instanceof CertificateAuthenticator);
     if (settings.use_identity_as_username !== null && !placed)
       chain.unshift(new CertificateAuthenticator({ matchClientId: false }));
-    if (!enable) chain.push(new AnonymousAuthenticator("everyone"));
+    const everyone = new AnonymousAuthenticator(settings.trust_user_name ? "trusted" : "everyone");
+    for (const [index, link] of chain.entries()) if (link instanceof AnonymousAuthenticator) chain[index] = everyone;
+    if (!enable) chain.push(everyone);
     else if (settings.allow_anonymous ?? allow_anonymous) chain.push(new AnonymousAuthenticator("nameless"));
     return new AuthenticatorChain(chain);
   }

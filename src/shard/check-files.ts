@@ -1,7 +1,7 @@
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { readRuleFile } from "../access/mod.ts";
 import { type Logger, systemClock, randomToken, AkasaError } from "../base/mod.ts";
-import { type Config, tlsListeners } from "../config/mod.ts";
+import { type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { loadHookModules } from "../builtins/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
@@ -15,12 +15,13 @@ import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targe
  * @returns the errors that would prevent the broker or a flow from starting
  */
 export async function problemsInFiles(config: Config, logger: Logger): Promise<readonly AkasaError[]> {
-  const { acl } = config;
   const services = { clock: systemClock, logger };
   const modules: HookModule[] = [];
   const checks: readonly (() => unknown)[] = [
     async () => (await Authenticators.open(config, { ...services, counters: new AuthenticationCounters() })).close(),
-    () => acl.file !== null && readRuleFile(acl.file, { format: acl.format, fallback: acl.default, logger }),
+    ...ruleConfigsOf(config).map(({ file, format, default: fallback }) => () => {
+      return file !== null && readRuleFile(file, { format, fallback, logger });
+    }),
     async () => config.bans_file !== null && (await import("./kept-bans.ts")).readBans(config.bans_file),
     ...tlsListeners(config.listeners).map(({ name, tls }) => () => {
       return checkTlsFiles({ ...tls, ticketSecret: null }, { ...services, name });

@@ -9,7 +9,7 @@ export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): Clien
     connectTimeoutMilliseconds: (own.connect_timeout_seconds ?? config.connect_timeout_seconds) * 1000,
     packetSizeMax: own.max_packet_size ?? config.max_packet_size_server,
     receiveMaximum: inflight ?? config.max_inflight_server,
-    maximumQos: config.max_allowed_qos,
+    maximumQos: ([0, 1, 2] as const).find((qos) => qos === own.max_qos) ?? config.max_allowed_qos,
     retainAvailable: config.retain_available,
     wildcardSubscriptionAvailable: config.wildcard_subscription_available,
     subscriptionIdentifierAvailable: config.subscription_id_available,

@@ -1,6 +1,7 @@
+import { type RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
 import type { Clock, Logger } from "../base/mod.ts";
 import { type ClientListener, clientListeners, type Config } from "../config/mod.ts";
-import { type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
+import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
@@ -11,6 +12,7 @@ import type { Shard } from "./shard.ts";
 export interface ListenerSetDependencies {
   readonly shard: Shard;
   readonly authenticators: Authenticators;
+  readonly authorizer: RuleAuthorizer;
   readonly transport: Transport;
   readonly ticketSecret: string | null;
   readonly clock: Clock;
@@ -87,8 +89,10 @@ export class ListenerSet {
   }
 
   async #open(client: ClientListener, config: Config): Promise<OpenListener> {
-    const { shard, authenticators, ...others } = this.#dependencies;
+    const { shard, authenticators, authorizer, ...others } = this.#dependencies;
     const { name } = client;
+    const { acl } = client.settings;
+    await authorizer.setListenerRules(name, acl === null ? null : ruleOptionsOf(acl));
     const gate = this.#gateOf(client, config);
     const context: ListenerContext = {
       name,
@@ -97,6 +101,7 @@ export class ListenerSet {
         return gate.limits;
       },
       limiter: gate.limiter,
+      clientIds: clientIdRulesOf(client, config),
     };
     const open = await openListener(client, {
       ...others,
@@ -121,6 +126,16 @@ export class ListenerSet {
     shard.sharedLimits?.add(name, gate.limiter);
     return gate;
   }
+}
+
+function clientIdRulesOf({ settings }: ClientListener, { auth }: Config): ClientIdRules {
+  const canVerifyNames = auth.enable || settings.use_identity_as_username !== null;
+  const userName = canVerifyNames ? "authenticated user name" : "any user name";
+  return {
+    isRequired: settings.require_client_id,
+    prefixes: settings.client_id_prefixes,
+    source: settings.use_user_name_as_client_id ? userName : "client",
+  };
 }
 
 /** Returns the settings whose change requires reopening a listener. */

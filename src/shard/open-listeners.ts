@@ -1,7 +1,14 @@
 import { assert, type Clock, type Denials, type Logger } from "../base/mod.ts";
-import { addressMatcher, type ClientListener, parseListenerAddress, tlsConfigOf } from "../config/mod.ts";
+import {
+  addressMatcher,
+  boundAddresses,
+  type ClientListener,
+  parseListenerAddress,
+  tlsConfigOf,
+} from "../config/mod.ts";
 import {
   type CertificateStatus,
+  type IdentityPart,
   type ListenerOptions,
   type HandshakeCounters,
   type ReserveConnectBytes,
@@ -53,9 +60,37 @@ const messageHeadroom = 64 * 1024;
  * @throws AkasaError an address is unavailable, or a TLS file is invalid
  */
 export async function openListener(client: ClientListener, dependencies: ListenerDependencies): Promise<OpenListener> {
-  const { name } = client;
   const options = listenerOptions(client, dependencies);
-  const { counters } = options;
+  const { interface: name } = client.settings;
+  if (name === null) return openAt(client, options, dependencies);
+  const opened: OpenListener[] = [];
+  const close = async (): Promise<void> => void (await Promise.all(opened.map(({ listener }) => listener.close())));
+  try {
+    for (const bound of boundAddresses(options.address, name)) {
+      // All addresses use the port of the first, because the configured port may be 0.
+      const port = opened[0]?.listener.port;
+      const address = port === undefined ? bound : { ...bound, port };
+      opened.push(await openAt(client, { ...options, address }, dependencies));
+    }
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  const [first] = opened;
+  assert(first !== undefined, "a usable interface has an address");
+  return {
+    ...first,
+    listener: { address: first.listener.address, port: first.listener.port, close },
+    reload: async () => void (await Promise.all(opened.map((one) => one.reload()))),
+  };
+}
+
+async function openAt(
+  client: ClientListener,
+  options: ListenerOptions,
+  dependencies: ListenerDependencies,
+): Promise<OpenListener> {
+  const { name, counters } = options;
   if (client.kind === "mqtt") {
     return {
       name,
@@ -138,7 +173,12 @@ function tlsOf(
   settings: Extract<ClientListener, { kind: "mqtts" }>["settings"],
   ticketSecret: string | null,
 ): NonNullable<BeforeMqtt["tls"]> {
-  return { ...tlsConfigOf(settings), ticketSecret, identityPart: settings.use_identity_as_username };
+  const usesPskIdentity = settings.use_identity_as_username === "psk";
+  return { ...tlsConfigOf(settings), ticketSecret, identityPart: identityPartOf(settings), usesPskIdentity };
+}
+
+function identityPartOf({ use_identity_as_username: part }: ClientListener["settings"]): IdentityPart | null {
+  return part === "psk" ? null : part;
 }
 
 function proxySettings(settings: ClientListener["settings"]): ListenerOptions["proxy"] {
@@ -146,7 +186,7 @@ function proxySettings(settings: ClientListener["settings"]): ListenerOptions["p
   const mode = settings.proxy_mode ?? short;
   if (mode === null) return null;
   const trusted = addressMatcher(settings.trusted_proxies ?? loopback);
-  return { mode, trusted, identityPart: settings.use_identity_as_username };
+  return { mode, trusted, identityPart: identityPartOf(settings) };
 }
 
 function listenAddress({ addr, unix_mode: mode }: ClientListener["settings"]): ListenAddress {

@@ -1,4 +1,4 @@
-import { RuleAuthorizer } from "../access/mod.ts";
+import { RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
 import {
   type Clock,
   type Logger,
@@ -194,7 +194,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     if (warns) warnOfUncheckedRewrites(applied, hooks.modules, logger);
   });
   const { ticketSecret = null } = services;
-  const listenerSet = new ListenerSet({ shard, authenticators, transport, ticketSecret, clock, logger });
+  const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ticketSecret, clock, logger });
   const listeners = listenerSet.open;
   let flows: Flows | null = null;
   let bans: OperatorBans | null = null;
@@ -288,8 +288,7 @@ function transportOf(config: Config, connectionsMax: number, logger: Logger): Tr
 }
 
 function openAuthorizer(config: Config, services: { clock: Clock; logger: Logger }): Promise<RuleAuthorizer> {
-  const { file, format, default: fallback } = config.acl;
-  return RuleAuthorizer.open({ file, format, fallback }, services);
+  return RuleAuthorizer.open(ruleOptionsOf(config.acl), services);
 }
 
 /**

@@ -1,15 +1,14 @@
 // Warnings about hooks, rules and flows through which a client can publish to a topic that access rules deny.
 import type { Logger } from "../base/mod.ts";
-import type { Config } from "../config/mod.ts";
+import { type Config, ruleConfigsOf } from "../config/mod.ts";
 import { clientControlledTopics, type HookModule } from "../hooks/mod.ts";
 import { disabledPoints } from "./hook-set.ts";
 
 /** True if the configuration or a hook can deny a PUBLISH. Tokens and HTTP authenticators can supply rules too. */
-function restrictsPublishing({ acl, authenticators }: Config, modules: readonly HookModule[]): boolean {
+function restrictsPublishing(config: Config, modules: readonly HookModule[]): boolean {
   return (
-    acl.file !== null ||
-    acl.default === "deny" ||
-    authenticators.some(({ jwt, http }) => jwt !== null || http !== null) ||
+    ruleConfigsOf(config).some((acl) => acl.file !== null || acl.default === "deny") ||
+    config.authenticators.some(({ jwt, http }) => jwt !== null || http !== null) ||
     modules.some(({ hooks }) => hooks.authorizePublish !== undefined)
   );
 }

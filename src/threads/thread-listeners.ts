@@ -20,7 +20,10 @@ export const sharedPorts: ThreadListeners = {
       // Unix sockets cannot be shared this way, so only the first shard listens on them.
       if (isUnix(settings)) return shardIndex === 0 ? settings : null;
       // Use the address that the first shard bound, because the configured port may be 0.
-      const addr = open.find((listener) => listener.name === name)?.address ?? settings.addr;
+      const bound = open.find((listener) => listener.name === name)?.address ?? settings.addr;
+      // A listener on an interface has several addresses and reports only the first, so only its port is taken.
+      const port = bound.slice(bound.lastIndexOf(":"));
+      const addr = settings.interface === null ? bound : settings.addr.replace(/:\d+$/, port);
       return { ...settings, name, reuse_port: true, addr };
     });
   },

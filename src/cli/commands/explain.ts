@@ -127,8 +127,9 @@ async function explainFromConfig(
   if (brokerOnlyOption !== undefined)
     throw new AkasaError("usage", `--${brokerOnlyOption} is for a running broker, not --config`);
   const { config } = loadConfigFile(file);
-  const { acl } = config;
   const listener = listenerOf(config, options.listener);
+  const own = clientListeners(config.listeners).find(({ name }) => name === listener)?.settings.acl;
+  const acl = { ...config.acl, ...own };
   const question = questionOf(action, options.topic);
   if (question.action === "publish" && isReservedTopic(question.topic)) {
     return { allowed: false, explanation: "topics that begin with $SYS are reserved for the broker" };
@@ -142,6 +143,7 @@ async function explainFromConfig(
     groups: options.group,
     address: options.address ?? "127.0.0.1",
     listener,
+    allowsSlash: acl.allow_slash_in_names,
   };
   const rules = rulesOf(acl);
   const evaluate = (request: AccessQuestion): ExplainResult => {
