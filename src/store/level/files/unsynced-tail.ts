@@ -4,7 +4,7 @@
  */
 export const unsyncedMarker: Buffer = Buffer.of(0, 0x55);
 
-/** A batch starts with a sequence number (8) and a count (4). A deletion is the type 0, the key's length and the key. */
+/** A batch starts with a sequence number (8) and a count (4). A deletion is type 0, the key's length and the key. */
 const markerAt = 12;
 const markerBytes = Buffer.concat([Buffer.of(0, unsyncedMarker.length), unsyncedMarker]);
 
