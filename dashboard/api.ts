@@ -26,6 +26,9 @@ export class ApiError extends Error {
 
 type ErrorBody = Partial<ApiSchemas["Problem"]>;
 
+/** Marks a request as coming from this page, for the broker's CSRF check. */
+const ownPage = { "x-akasa-dashboard": "1" } as const;
+
 /** Sends an API request with the session cookie. */
 export async function call<Result>(
   path: string,
@@ -35,7 +38,8 @@ export async function call<Result>(
 ): Promise<Result> {
   const response = await fetch(`api/v1/${path}`, {
     method,
-    ...(body === undefined ? {} : { headers: { "content-type": "application/json" }, body: JSON.stringify(body) }),
+    headers: body === undefined ? ownPage : { ...ownPage, "content-type": "application/json" },
+    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
   if (response.status === 204) return undefined as Result;
   const result = (await response
@@ -47,11 +51,11 @@ export async function call<Result>(
   throw new ApiError(response.status, result ?? { detail: response.statusText });
 }
 
-export { nameInPath } from "../src/base/path-name.ts";
+export { nameInProxiedPath as nameInPath } from "../src/base/path-name.ts";
 
 /** Replaces a file. */
 export async function putFile(path: string, body: string | Blob): Promise<void> {
-  const headers = { "content-type": "application/octet-stream" };
+  const headers = { ...ownPage, "content-type": "application/octet-stream" };
   const response = await fetch(`api/v1/${path}`, { method: "PUT", headers, body });
   if (!response.ok) throw await errorOf(response);
 }
@@ -71,7 +75,7 @@ export async function readText(path: string): Promise<SharedText> {
 
 /** Replaces the version with the given ETag, and returns the new ETag. */
 export async function writeText(path: string, { text, tag }: SharedText): Promise<string> {
-  const headers = { "content-type": "text/plain", "if-match": tag };
+  const headers = { ...ownPage, "content-type": "text/plain", "if-match": tag };
   const response = await fetch(`api/v1/${path}`, { method: "PUT", headers, body: text });
   if (!response.ok) throw await errorOf(response);
   return response.headers.get("etag") ?? "";
@@ -117,7 +121,9 @@ export async function begin(): Promise<void> {
     );
     if (account.value) return;
   }
-  await findAccount().catch(() => {
+  await findAccount().catch((error: unknown) => {
+    // An authenticating proxy has named a user who has no role.
+    if (error instanceof ApiError && error.status === 403) linkProblem.value = error.message;
     account.value = null;
   });
 }

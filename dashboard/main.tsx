@@ -2,6 +2,7 @@ import { signal } from "@preact/signals";
 import { render } from "preact";
 import { useEffect } from "preact/hooks";
 import { Access } from "./access.tsx";
+import { Problem, useRequest } from "./answer.tsx";
 import { account, begin, logOut, tokenInLink } from "./api.ts";
 import { Clients } from "./clients.tsx";
 import { dropAllDrafts } from "./drafts.ts";
@@ -64,6 +65,7 @@ function App() {
     // On a phone, the navigation bar is wider than the screen.
     document.querySelector("nav [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   }, [isIn, page.value, language.value]);
+  const [, logOutProblem, request] = useRequest<void>();
   const Page = pages[page.value];
   return (
     <>
@@ -90,12 +92,12 @@ function App() {
                 {languages[one]}
               </button>
             ))}
-          {isIn && (
+          {isIn && who.viaProxy !== true && (
             <button
               type="button"
               onClick={() => {
                 dropAllDrafts();
-                void logOut();
+                request(logOut());
               }}
             >
               {labels.logOut}
@@ -103,6 +105,7 @@ function App() {
           )}
         </div>
       </header>
+      <Problem text={logOutProblem} />
       <main>{isIn ? <Page /> : who === null && <LogIn />}</main>
     </>
   );

@@ -31,6 +31,11 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/sbin/haproxy"),
   },
   {
+    debianPackage: "nginx",
+    usedFor: "tests of the dashboard behind a reverse proxy",
+    isInstalled: () => existsSync("/usr/sbin/nginx"),
+  },
+  {
     debianPackage: "chromium",
     usedFor: "tests with a browser",
     isInstalled: () => existsSync("/usr/bin/chromium"),

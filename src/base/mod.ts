@@ -23,7 +23,7 @@ export { networkOf, unmappedAddress } from "./network-of.ts";
 export { nextTurn } from "./next-turn.ts";
 export { ownText } from "./own-text.ts";
 export { packageVersion, wireFormat } from "./package-version.ts";
-export { nameInPath, nameOfPart } from "./path-name.ts";
+export { nameInPath, nameInProxiedPath, nameOfPart } from "./path-name.ts";
 export { type Peer, type PeerCertificate, type PeerTls, peerText } from "./peer.ts";
 export { fileSignature, pollFiles } from "./poll-files.ts";
 export { type Random, SeededRandom, randomToken, unpredictableRandom } from "./random.ts";

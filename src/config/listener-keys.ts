@@ -248,6 +248,8 @@ export const webSocketKeys = {
   },
 } as const;
 
+const headerName = { type: "string", pattern: "^[A-Za-z0-9-]+$" } as const;
+
 /** Additional keys of `http`. */
 export const httpKeys = {
   prometheus: { type: "boolean", default: true, description: "Serve metrics at /metrics, in addition to /health." },
@@ -281,6 +283,61 @@ export const httpKeys = {
     description: [
       "Host headers that a loopback listener accepts, in addition to localhost, names without a dot, and IP",
       "addresses. Other hosts are rejected to prevent DNS rebinding attacks.",
+    ],
+  },
+  base_path: {
+    type: "string",
+    pattern: "^((/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+/?|/)$",
+    expects: "a path such as /akasa",
+    default: "/",
+    description: [
+      "Path under which a reverse proxy publishes this listener. Cookies are limited to it. Requests work with and",
+      "without it, so the proxy may keep or remove it.",
+    ],
+  },
+  frame_ancestors: {
+    type: "array",
+    items: {
+      type: "string",
+      pattern: "^(self|https?://(\\*\\.)?[A-Za-z0-9.-]+(:\\d+)?)$",
+      expects: "self, or an origin such as https://portal.example.org",
+      description: "An origin such as https://portal.example.org, or self.",
+    },
+    default: [],
+    description: "Origins whose pages may show the dashboard in a frame. Empty: none.",
+  },
+  proxy_user_header: {
+    anyOf: [headerName, { type: "array", items: headerName, minItems: 1 }, { type: "null" }],
+    expects: "a header name, a list of header names, or null",
+    default: null,
+    description: [
+      "Header in which an authenticating proxy from trusted_proxies names the user, such as Remote-User; from a list,",
+      "the first header that is present. null: no single sign-on.",
+    ],
+  },
+  proxy_groups_header: {
+    anyOf: [headerName, { type: "null" }],
+    expects: "a header name, or null",
+    default: null,
+    description: "Header in which that proxy lists the user's groups, separated by commas or vertical bars.",
+  },
+  proxy_roles: {
+    type: "array",
+    items: {
+      type: "object",
+      properties: {
+        user: { type: "string", minLength: 1, description: "A user name." },
+        group: { type: "string", minLength: 1, description: "A group name." },
+        role: { enum: ["viewer", "operator", "admin"], description: "The role." },
+      },
+      description: "The role of the users that match.",
+      required: ["role"],
+      additionalProperties: false,
+    },
+    default: [],
+    description: [
+      "Roles of that proxy's users: a list of {user, role}, {group, role}, or {role} for every user. The highest",
+      "matching role applies, and a user without one is rejected.",
     ],
   },
   emqx_routes: {

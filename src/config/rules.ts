@@ -2,6 +2,7 @@
 
 import { isLocal, parseListenerAddress } from "./address.ts";
 import { durabilityProblems } from "./durability.ts";
+import { httpProxyProblems } from "./http-problems.ts";
 import { clusterProblems } from "./cluster-problems.ts";
 import type { CertificateConfig, Config, RulesConfig, TlsListenerConfig } from "./config.ts";
 import { authenticatorProblems, namedAuthenticators } from "./authenticators.ts";
@@ -28,6 +29,7 @@ function listenerProblems({ listeners }: Config): Problem[] {
     return [{ path: ["listeners"], message }];
   }
   const problems = all.flatMap(singleProblems);
+  if (listeners.http !== null) problems.push(...httpProxyProblems(listeners.http));
   const tls = listeners.http?.tls ?? null;
   if (tls !== null) problems.push(...certificateProblems(tls, ["listeners", "http", "tls"]));
   for (const [index, { settings, path }] of all.entries()) {

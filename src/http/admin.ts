@@ -100,7 +100,7 @@ export function startAdmin(options: AdminOptions): Promise<Admin> {
       metrics: listener.prometheus ? new Metrics({ read: readNow, clock }) : null,
       async addApi(server, callers) {
         await addApi(server, { ...api, ...callers });
-        await addDashboard(server);
+        await addDashboard(server, listener.frame_ancestors);
       },
     };
   });
@@ -153,17 +153,26 @@ async function serve(
   const isLoopback = isLocalListener(listener);
   const isSecure = listener.tls !== null || listener.proxy_mode === "TlsTermination";
   const isSafe = isSecure || isLoopback || listener.allow_plaintext;
-  const sessions = new BrowserSessions(clock, { secure: isSecure });
+  const basePath = listener.base_path.replace(/\/$/, "");
+  const sessions = new BrowserSessions(clock, { secure: isSecure, path: `${basePath}/` });
   const isTrustedProxy = addressMatcher(listener.trusted_proxies ?? []);
-  const callers = { logger, clock, isSafe, isSecure, isTrustedProxy, sessions, users };
+  const callers = {
+    logger,
+    clock,
+    isSafe,
+    isTrustedProxy,
+    sessions,
+    users,
+    ...(await singleSignOn(listener, isTrustedProxy)),
+  };
   const extend = async (server: FastifyInstance): Promise<void> => {
-    if (keys === null && users === null && !offersLink) return;
+    if (keys === null && users === null && listener.proxy_user_header === null && !offersLink) return;
     await routes.addApi(server, { ...callers, keys: () => keys?.content ?? noKeys });
   };
   // DNS rebinding cannot reach the listener through a proxy or over TLS.
   const isExposed = isLoopback && !isSecure && listener.proxy_mode === null;
   const isForeign = (request: IncomingMessage): boolean => isExposed && isRebound(request, listener.allowed_hosts);
-  const app = await createHttpApp({ health, metrics, logger, clock, isForeign, extend });
+  const app = await createHttpApp({ health, metrics, logger, clock, basePath, isForeign, extend });
   const close = async (timeoutMilliseconds: number): Promise<void> => {
     const deadline = clock.after(timeoutMilliseconds, () => app.server.closeAllConnections());
     handshakes?.close();
@@ -231,6 +240,16 @@ async function openUsers(
   // Loaded lazily, because most brokers have no user file.
   const { DashboardUsers: Opened } = await import("./auth/dashboard-users.ts");
   return Opened.open(path, services);
+}
+
+/** Loads the login by proxy, if it is configured. */
+async function singleSignOn(
+  listener: HttpListenerConfig,
+  isTrustedProxy: (address: string) => boolean,
+): Promise<Pick<CallerDependencies, "proxyLogin">> {
+  if (listener.proxy_user_header === null) return {};
+  const { proxyLogin } = await import("./auth/proxy-login.ts");
+  return { proxyLogin: proxyLogin(listener, isTrustedProxy) };
 }
 
 function isLocalListener({ addr }: HttpListenerConfig): boolean {

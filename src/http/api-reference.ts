@@ -17,7 +17,6 @@ export async function apiReference(): Promise<object> {
     clock: systemClock,
     keys: () => new Map(),
     isSafe: true,
-    isSecure: true,
     isTrustedProxy: () => false,
     log: null,
     control: null,

@@ -15,6 +15,7 @@ export interface ApiSchemas {
   readonly Account: {
     readonly name: string;
     readonly role: "viewer" | "operator" | "admin";
+    readonly viaProxy?: boolean;
   };
   readonly Node: {
     readonly nodeId: string;

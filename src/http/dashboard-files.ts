@@ -6,19 +6,23 @@ import type { FastifyInstance } from "fastify";
 /** The built dashboard is next to the compiled sources in a package, or in dist/ in a checkout after `npm ci`. */
 const folders = ["../dashboard", "../../dist/dashboard"].map((folder) => join(import.meta.dirname, folder));
 
-const headers = {
-  // The charts use inline styles for positioning.
-  "content-security-policy":
-    "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; connect-src 'self'; " +
-    "img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
-  "referrer-policy": "no-referrer",
-  "x-content-type-options": "nosniff",
-} as const;
+function securityHeaders(frameAncestors: readonly string[]): Readonly<Record<string, string>> {
+  const ancestors = frameAncestors.map((origin) => (origin === "self" ? "'self'" : origin)).join(" ") || "'none'";
+  return {
+    // The charts use inline styles for positioning.
+    "content-security-policy":
+      "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; connect-src 'self'; " +
+      `img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors ${ancestors}`,
+    "referrer-policy": "no-referrer",
+    "x-content-type-options": "nosniff",
+  };
+}
 
 const notBuilt = "The dashboard is not built. In a clone, run: npm run build:dashboard\n";
 
-/** Serves the dashboard at `/`. */
-export async function addDashboard(app: FastifyInstance): Promise<void> {
+/** Serves the dashboard at `/`. Only pages from `frameAncestors` may show it in a frame. */
+export async function addDashboard(app: FastifyInstance, frameAncestors: readonly string[] = []): Promise<void> {
+  const headers = securityHeaders(frameAncestors);
   const root = folders.find((folder) => existsSync(join(folder, "index.html")));
   if (root === undefined) {
     app.get("/", { schema: { hide: true } }, async (_request, reply) =>

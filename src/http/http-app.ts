@@ -13,6 +13,8 @@ export interface HttpAppDependencies {
   readonly metrics: Metrics | null;
   readonly logger: Logger;
   readonly clock: Clock;
+  /** A prefix such as `/akasa` that is removed from the paths that have it. Default: none. */
+  readonly basePath?: string;
   /** Returns true for a request that must be rejected regardless of its path. */
   readonly isForeign?: (request: IncomingMessage) => boolean;
   /** Adds further routes. */
@@ -37,10 +39,12 @@ export async function createHttpApp({
   metrics,
   logger,
   clock,
+  basePath = "",
   isForeign = () => false,
   extend,
 }: HttpAppDependencies): Promise<FastifyInstance> {
   const app = fastify({
+    rewriteUrl: ({ url = "/" }) => (url.startsWith(`${basePath}/`) ? url.slice(basePath.length) : url),
     bodyLimit: bodyBytesMax,
     connectionTimeout: requestMilliseconds,
     requestTimeout: uploadMilliseconds,
@@ -71,6 +75,8 @@ export async function createHttpApp({
   app.addHook("onSend", async (_request, reply) => {
     if (!reply.hasHeader("cache-control")) reply.header("cache-control", "no-store");
   });
+  // The dashboard's relative URLs need the trailing slash.
+  if (basePath !== "") app.get(basePath, async (_request, reply) => reply.redirect(`${basePath}/`));
   app.get("/health", async (_request, reply) => {
     const report = await health();
     return reply.code(report.status === "ok" ? 200 : 503).send(report);

@@ -8,6 +8,7 @@ import { cookieIn, cookieText } from "./cookies.ts";
 import { FailureLimit } from "./failure-limit.ts";
 import type { DashboardUsers } from "./dashboard-users.ts";
 import { Problem } from "../problem.ts";
+import type { ProxyLogin } from "./proxy-login.ts";
 import { covers, type Role } from "./role.ts";
 
 declare module "fastify" {
@@ -39,8 +40,8 @@ export interface AccessDependencies {
   readonly audit: AuditLog;
   /** False if credentials would cross a network in plaintext. */
   readonly isSafe: boolean;
-  /** Whether cookies get the Secure attribute. */
-  readonly isSecure: boolean;
+  /** Default: no single sign-on. */
+  readonly proxyLogin?: ProxyLogin;
   readonly sessions: BrowserSessions;
   /** The dashboard users, or null if password login is disabled. */
   readonly users: DashboardUsers | null;
@@ -75,8 +76,8 @@ export class ApiAccess {
     // Any role may learn that a path does not exist.
     const { role = request.is404 ? "viewer" : "admin", isLogIn = false } = request.routeOptions.config;
     if (isLogIn) return;
-    const key = this.#keyOf(request.headers);
-    const owner = key === null ? this.#ownerOfCookie(request) : this.#ownerOf(request, key);
+    const key = this.#keyOf(request);
+    const owner = key === null ? this.#ownerOfBrowser(request) : this.#ownerOf(request, key);
     if (!covers(owner.role, role)) {
       const fields = { user: owner.name, role: owner.role, address: request.clientAddress, route: routeOf(request) };
       this.#dependencies.audit.failure("API request denied", fields);
@@ -87,8 +88,8 @@ export class ApiAccess {
 
   /** Returns the caller's account on a public route, or null if its credentials are missing or invalid. */
   ownerIfKnown(request: FastifyRequest): KeyOwner | null {
-    const key = this.#keyOf(request.headers);
-    if (key === null) return this.#ownerByCookie(request.headers);
+    const key = this.#keyOf(request);
+    if (key === null) return this.#ownerByCookie(request.headers) ?? this.#ownerByProxy(request);
     try {
       return this.#ownerOf(request, key);
     } catch (error) {
@@ -102,8 +103,11 @@ export class ApiAccess {
    * Revalidates a long-running request. Returns false once its key is removed or changes role, or its session has
    * ended.
    */
-  stillKnows({ headers, owner }: FastifyRequest): boolean {
-    const key = this.#keyOf(headers);
+  stillKnows(request: FastifyRequest): boolean {
+    const { headers, owner } = request;
+    // The proxy's settings cannot change while the listener is open.
+    if (owner?.viaProxy === true) return true;
+    const key = this.#keyOf(request);
     if (key !== null) return owner !== null && this.#isKnown(hashOfKey(key.secret), owner);
     // Require the same session, not a cookie that merely accompanied a key that has since been removed.
     return owner !== null && this.#ownerByCookie(headers) === owner;
@@ -111,12 +115,23 @@ export class ApiAccess {
 
   /**
    * Returns the request's API key, or null. Unknown Basic credentials are ignored if the browser has a session, because
-   * an authenticating proxy forwards its own.
+   * an authenticating proxy forwards its own. If that proxy names the user, an unknown token is ignored too.
    */
-  #keyOf(headers: FastifyRequest["headers"]): Key | null {
+  #keyOf({ headers, raw }: FastifyRequest): Key | null {
+    const { keys, proxyLogin } = this.#dependencies;
     const key = keyIn(headers.authorization);
-    if (key === null || key.name === null || this.#dependencies.keys().has(hashOfKey(key.secret))) return key;
-    return this.#ownerByCookie(headers) === null ? key : null;
+    if (key === null || keys().has(hashOfKey(key.secret))) return key;
+    if ((proxyLogin?.(raw) ?? null) !== null) return null;
+    return key.name === null || this.#ownerByCookie(headers) === null ? key : null;
+  }
+
+  /** @throws Problem if the proxy names a user who has no role */
+  #ownerByProxy(request: FastifyRequest): KeyOwner | null {
+    const user = this.#dependencies.proxyLogin?.(request.raw) ?? null;
+    if (user === null || user.ok) return user?.owner ?? null;
+    const fields = { user: user.name, address: request.clientAddress, method: "proxy", reason: "no role" };
+    this.#dependencies.audit.failure("API login failed", fields);
+    throw new Problem("not-allowed", `${user.name} has no role; see listeners.http.proxy_roles`);
   }
 
   /** Returns true if the key or password that started a session is still valid, with the same role. */
@@ -184,7 +199,7 @@ export class ApiAccess {
     if (account === null) throw new Problem("no-key", "wrong user name or password");
     takeBack();
     const { owner, proof: credential, token: value } = account;
-    const known = cookieText({ ...knownBrowser, value, secure: this.#dependencies.isSecure }, headers);
+    const known = cookieText({ ...knownBrowser, value, ...sessions.cookieScope }, headers);
     return { owner, cookies: [sessions.begin(owner, credential, headers), known] };
   }
 
@@ -220,8 +235,9 @@ export class ApiAccess {
     throw new Problem("no-key", detail);
   }
 
-  #ownerOfCookie(request: FastifyRequest): KeyOwner {
-    const owner = this.#ownerByCookie(request.headers);
+  /** Browsers attach a cookie or a proxy's login to any request, so changes must come from the dashboard itself. */
+  #ownerOfBrowser(request: FastifyRequest): KeyOwner {
+    const owner = this.#ownerByCookie(request.headers) ?? this.#ownerByProxy(request);
     if (owner === null) throw new Problem("no-key", "send the header Authorization: Bearer KEY");
     if (request.method !== "GET" && request.method !== "HEAD" && !isFromOwnPage(request)) {
       throw new Problem("not-allowed", "cross-site request rejected");
@@ -261,10 +277,14 @@ function refuseTooMany(failures: FailureLimit, origin: string): void {
   if (wait > 0) throw new Problem("too-many-failures", `try again in ${wait} s`, { retryAfterSeconds: wait });
 }
 
-/** CSRF check. Current browsers send Sec-Fetch-Site; older browsers send only Origin, and only for some requests. */
+/**
+ * CSRF check. Browsers send Sec-Fetch-Site only over HTTPS or to localhost, and a proxy may replace Host. So the
+ * dashboard also sends a custom header, which another site could only send after a CORS preflight that always fails.
+ */
 function isFromOwnPage({ headers }: FastifyRequest): boolean {
   const site = headers["sec-fetch-site"];
   if (site !== undefined) return site === "same-origin";
+  if (headers["x-akasa-dashboard"] !== undefined) return true;
   return headers.origin !== undefined && URL.parse(headers.origin)?.host === headers.host;
 }
 

@@ -6,6 +6,8 @@ import { isRole, type Role, roles } from "./role.ts";
 export interface KeyOwner {
   readonly name: string;
   readonly role: Role;
+  /** True if an authenticating proxy has logged the user in. */
+  readonly viaProxy?: boolean;
 }
 
 /** API keys by SHA-256 hash, as stored in the key file. */

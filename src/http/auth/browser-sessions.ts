@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import type { Clock } from "../../base/mod.ts";
 import { hashOfKey, type KeyOwner } from "./api-keys.ts";
-import { type BrowserHeaders, cookieIn, cookieText } from "./cookies.ts";
+import { type BrowserHeaders, cookieIn, type CookieScope, cookieText } from "./cookies.ts";
 
 /** Maximum concurrent sessions. The oldest session is evicted first. */
 const sessionsMax = 1000;
@@ -19,15 +19,14 @@ interface Entry {
 
 /** Dashboard sessions. Each cookie has 256 random bits, and only its hash is kept. */
 export class BrowserSessions {
+  readonly cookieScope: CookieScope;
   readonly #clock: Clock;
-  /** Whether cookies get the Secure attribute. */
-  readonly #secure: boolean;
   readonly #entries = new Map<string, Entry>();
   #token: { readonly hash: string; readonly endsAt: number } | null = null;
 
-  constructor(clock: Clock, { secure }: { readonly secure: boolean }) {
+  constructor(clock: Clock, cookieScope: CookieScope) {
     this.#clock = clock;
-    this.#secure = secure;
+    this.cookieScope = cookieScope;
   }
 
   /** Issues a one-time admin login token that is valid for an hour. It invalidates the previous token. */
@@ -50,7 +49,7 @@ export class BrowserSessions {
     if (this.#entries.size >= sessionsMax && oldest !== undefined) this.#entries.delete(oldest);
     const secret = randomBytes(32).toString("base64url");
     this.#entries.set(hashOfKey(secret), { owner, credential, endsAt: this.#clock.now() + sessionSeconds * 1000 });
-    return cookieText({ name, value: secret, seconds: sessionSeconds, secure: this.#secure }, headers);
+    return cookieText({ name, value: secret, seconds: sessionSeconds, ...this.cookieScope }, headers);
   }
 
   /**
@@ -72,7 +71,7 @@ export class BrowserSessions {
   end(headers: BrowserHeaders): string {
     const id = idIn(headers);
     if (id !== null) this.#entries.delete(id);
-    return cookieText({ name, value: "", seconds: 0, secure: this.#secure }, headers);
+    return cookieText({ name, value: "", seconds: 0, ...this.cookieScope }, headers);
   }
 }
 

@@ -3,19 +3,25 @@ import type { IncomingHttpHeaders } from "node:http";
 /** The request headers that determine a cookie's name and value. */
 export type BrowserHeaders = Pick<IncomingHttpHeaders, "cookie" | "host">;
 
+/** Where browsers may send the listener's cookies. */
+export interface CookieScope {
+  /** Whether cookies get the Secure attribute. */
+  readonly secure: boolean;
+  /** Default: `/`. */
+  readonly path?: string;
+}
+
 /** An HttpOnly, same-site cookie. */
-export interface NewCookie {
+export interface NewCookie extends CookieScope {
   readonly name: string;
   readonly value: string;
   readonly seconds: number;
-  /** Whether the cookie gets the Secure attribute. */
-  readonly secure: boolean;
 }
 
 /** Returns the Set-Cookie header. */
-export function cookieText({ name, value, seconds, secure }: NewCookie, headers: BrowserHeaders): string {
+export function cookieText({ name, value, seconds, secure, path = "/" }: NewCookie, headers: BrowserHeaders): string {
   const overTls = secure ? "; Secure" : "";
-  return `${nameFor(name, headers)}=${value}; Path=/; Max-Age=${seconds}; HttpOnly; SameSite=Strict${overTls}`;
+  return `${nameFor(name, headers)}=${value}; Path=${path}; Max-Age=${seconds}; HttpOnly; SameSite=Strict${overTls}`;
 }
 
 /** Returns a cookie's value, or null if the request does not have the cookie. */

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import { type AddressInfo, connect, type Socket } from "node:net";
 import { test } from "node:test";
+import { startTestApi } from "../../../test/kit/api-under-test.ts";
 import { ManualClock } from "../../base/mod.ts";
 import { EventStreams } from "./event-streams.ts";
 
@@ -28,7 +29,7 @@ async function openStream(): Promise<Opened> {
   });
   const opened = Promise.withResolvers<undefined>();
   const server = createServer((_request, response) => {
-    streams.open(response, new Set(["log"]), () => mayGoOn.answer);
+    streams.open(response, new Set(["log"]), { group: "viewer", isAuthorized: () => mayGoOn.answer });
     opened.resolve(undefined);
   });
   server.listen(0, "127.0.0.1");
@@ -101,4 +102,14 @@ test("readers learn of events that were left out also if nothing happens afterwa
   const text = await readAll(stream.reader);
   assert.match(text, /"number":1000\}\n\n[^e]*event: gap\ndata: \{"events":500\}/);
   assert.match(text, /event: gap\ndata: \{"events":20\}\n\nevent: stopping/);
+});
+
+test("viewers with all their streams open do not lock out an administrator", async () => {
+  await using api = await startTestApi();
+  const abort = new AbortController();
+  const open = (role: "viewer" | "admin") => api.request("/events?kinds=clients", { role, signal: abort.signal });
+  const streams = await Promise.all(Array.from({ length: 17 }, () => open("viewer")));
+  assert.equal(streams.filter(({ ok }) => ok).length, 16);
+  assert.equal((await open("admin")).status, 200);
+  abort.abort();
 });

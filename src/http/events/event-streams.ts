@@ -2,7 +2,7 @@ import type { ServerResponse } from "node:http";
 import type { Clock, Timer } from "../../base/mod.ts";
 import { Problem } from "../problem.ts";
 
-/** Maximum concurrent streams. */
+/** Maximum concurrent streams per role, so that viewers cannot lock out an administrator. */
 const streamsMax = 16;
 /** Maximum bytes buffered per reader. Further events are dropped and reported in a `gap` event. */
 const waitingBytesMax = 1024 * 1024;
@@ -28,10 +28,18 @@ export interface OwnEvents {
   readonly source: EventSource;
 }
 
+/** The account that reads a stream. */
+export interface StreamReader {
+  /** The limit on streams applies to each group separately. */
+  readonly group: string;
+  /** Polled every few seconds; the stream ends when it returns false. */
+  readonly isAuthorized: () => boolean;
+}
+
 interface Stream {
   readonly response: ServerResponse;
   readonly kinds: ReadonlySet<string>;
-  readonly isAuthorized: () => boolean;
+  readonly reader: StreamReader;
   missed: number;
   /** Stops the reader's private events. */
   own: Disposable | null;
@@ -58,18 +66,12 @@ export class EventStreams {
 
   /**
    * Starts a stream on the response.
-   * @param isAuthorized polled every few seconds; the stream ends when it returns false
    * @param own the reader's private events, or null
    * @throws Problem if too many streams are open
    */
-  open(
-    response: ServerResponse,
-    kinds: ReadonlySet<string>,
-    isAuthorized: () => boolean,
-    own: OwnEvents | null = null,
-  ): void {
-    if (this.#streams.size >= streamsMax) {
-      throw new Problem("too-many-streams", `${streamsMax} event streams are open; close one`);
+  open(response: ServerResponse, kinds: ReadonlySet<string>, reader: StreamReader, own: OwnEvents | null = null): void {
+    if ([...this.#streams].filter((other) => other.reader.group === reader.group).length >= streamsMax) {
+      throw new Problem("too-many-streams", `${streamsMax} event streams are open for this role; close one`);
     }
     response.writeHead(200, {
       "content-type": "text/event-stream",
@@ -79,7 +81,7 @@ export class EventStreams {
     });
     response.req.socket.setTimeout(idleTimeoutMilliseconds);
     response.write("retry: 2000\n\n");
-    const stream: Stream = { response, kinds, isAuthorized, missed: 0, own: null };
+    const stream: Stream = { response, kinds, reader, missed: 0, own: null };
     this.#streams.add(stream);
     response.once("close", () => this.#remove(stream));
     for (const kind of kinds) {
@@ -162,7 +164,7 @@ export class EventStreams {
       this.#keepAlive = this.#scheduleKeepAlive();
       for (const stream of this.#streams) {
         // Report a trailing gap, which no later event would flush.
-        if (stream.isAuthorized()) stream.response.write(`${takeGap(stream)}:\n\n`);
+        if (stream.reader.isAuthorized()) stream.response.write(`${takeGap(stream)}:\n\n`);
         else this.#end(stream, ":\n\n");
       }
     });

@@ -64,7 +64,12 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
         throw wrongField("query.kinds", `a list of ${eventKinds.join(", ")}`);
       }
       const own = trace === null ? null : { kind: "trace", source: await watchedFromNow(dependencies, trace) };
-      streams.open(reply.raw, new Set(kinds), () => access.stillKnows(request), own);
+      streams.open(
+        reply.raw,
+        new Set(kinds),
+        { group: owner?.role ?? "", isAuthorized: () => access.stillKnows(request) },
+        own,
+      );
       reply.hijack();
     },
   );

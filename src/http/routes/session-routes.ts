@@ -4,7 +4,14 @@ import type { ApiAccess } from "../auth/api-access.ts";
 import { roles } from "../auth/role.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 
-const Account = Type.Object({ name: Type.String(), role: oneOf(roles) }, { $id: "Account" });
+const Account = Type.Object(
+  {
+    name: Type.String(),
+    role: oneOf(roles),
+    viaProxy: Type.Optional(Type.Boolean({ description: "True if an authenticating proxy has logged the user in." })),
+  },
+  { $id: "Account" },
+);
 
 const logIn = Type.Union([
   Type.Object({ key: Type.String({ maxLength: 200 }) }, { additionalProperties: false }),
