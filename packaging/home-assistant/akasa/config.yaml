@@ -8,6 +8,12 @@ boot: auto
 init: true
 services: ["mqtt:provide"]
 discovery: [mqtt]
+auth_api: true
+ingress: true
+ingress_port: 8099
+panel_icon: mdi:transit-connection-variant
+# Leaves time for the last write to disk.
+timeout: 30
 map: [ssl]
 ports: { 1883/tcp: 1883, 8883/tcp: 8883 }
 ports_description: { 1883/tcp: MQTT, 8883/tcp: MQTT over TLS (needs the certificate) }
@@ -18,3 +24,5 @@ schema:
   certfile: str
   keyfile: str
   log_level: list(debug|info|warn|error)
+  durability: list(interval|local)?
+  dashboard_role: list(viewer|operator|admin)?
