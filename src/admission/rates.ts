@@ -104,7 +104,7 @@ export class RateBuckets {
 }
 
 /** The scopes for which operators can set rate limits at run time. */
-export const rateScopes = ["client", "user", "group", "listener"] as const;
+export const rateScopes = ["client", "user", "group", "listener", "tenant"] as const;
 
 /** One of {@link rateScopes}. */
 export type RateScope = (typeof rateScopes)[number];

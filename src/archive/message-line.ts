@@ -1,5 +1,5 @@
 import { checkText, decodeForwardedProperties, encodeForwardedProperties } from "../codec/mod.ts";
-import { type Properties, type Qos, topicName } from "../protocol/mod.ts";
+import { type Properties, type Qos, routedTopicName } from "../protocol/mod.ts";
 import { Publication, type PublicationTopic } from "../store/mod.ts";
 
 /** The properties that are forwarded to subscribers. */
@@ -79,5 +79,5 @@ export function messageFromLine(line: MessageLine): Publication {
 function topicOf(text: string): PublicationTopic {
   const bytes = Buffer.from(text, "utf8");
   checkText(bytes, 0, bytes.length);
-  return { name: topicName(text), bytes };
+  return { name: routedTopicName(text), bytes };
 }

@@ -6,6 +6,8 @@ export interface Denial {
   readonly action: "connect" | "publish" | "subscribe";
   /** Null if the client has not sent its id yet. */
   readonly clientId: string | null;
+  /** The client's tenant, once it is known. */
+  readonly tenant?: string;
   readonly address: string;
   /** Name of the listener. */
   readonly listener: string;

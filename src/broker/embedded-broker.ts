@@ -13,6 +13,7 @@ import type {
   PublishReport,
   ReadonlyMessage,
   SubscribeOptions,
+  TenantChoice,
 } from "../hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import {
@@ -151,8 +152,8 @@ class StartedOnce extends ClientMethods implements EmbeddedBroker {
     return this.#running.subscribe(filter, receive, options);
   }
 
-  mayPublish(clientId: string, topic: string): boolean | Promise<boolean> {
-    return this.#running.mayPublish(clientId, topic);
+  mayPublish(clientId: string, topic: string, tenant?: TenantChoice): boolean | Promise<boolean> {
+    return this.#running.mayPublish(clientId, topic, tenant);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -41,6 +41,8 @@ export class PublishFrame implements PublishBody {
   /** The topic's bytes, not yet checked: the topic table checks a topic once, not per message. */
   topicStart = 0;
   topicEnd = 0;
+  /** Bytes that the broker has put before the topic: a tenant and a mount point. Set by the connection. */
+  prefixBytes = 0;
   propertiesStart = 0;
   propertiesEnd = 0;
   aliasAt = -1;
@@ -208,6 +210,8 @@ export class PublishHead {
   packetIdAt = 0;
   /** The topic to send; empty if an alias replaces it. */
   topic: Buffer = Buffer.alloc(0);
+  /** Bytes at the start of {@link topic} that are not sent. */
+  topicStart = 0;
   /** 0: none. */
   topicAlias = 0;
   /** Seconds left, -1: none. */
@@ -236,7 +240,7 @@ function propertiesSize(head: PublishHead, body: PublishBody): number {
 }
 
 function remainingLength(head: PublishHead, body: PublishBody): number {
-  let size = 2 + head.topic.length + (head.qos > 0 ? 2 : 0) + (body.payloadEnd - body.payloadStart);
+  let size = 2 + head.topic.length - head.topicStart + (head.qos > 0 ? 2 : 0) + (body.payloadEnd - body.payloadStart);
   if (head.version === 5) {
     const properties = propertiesSize(head, body);
     size += variableByteIntegerSize(properties) + properties;
@@ -261,10 +265,11 @@ export function encodePublishHead(target: Buffer, at: number, head: PublishHead,
   // [MQTT-3.3.1-2] The session sets DUP only on a re-send of a QoS 1 or 2 message.
   target[at] = 0x30 | (head.dup ? 8 : 0) | (head.qos << 1) | (head.retain ? 1 : 0);
   let next = writeVariableByteInteger(target, at + 1, remainingLength(head, body));
-  const topic = head.topic;
-  target[next] = topic.length >> 8;
-  target[next + 1] = topic.length & 0xff;
-  next = copyBytes(target, next + 2, topic, 0, topic.length);
+  const { topic, topicStart } = head;
+  const topicSize = topic.length - topicStart;
+  target[next] = topicSize >> 8;
+  target[next + 1] = topicSize & 0xff;
+  next = copyBytes(target, next + 2, topic, topicStart, topic.length);
   head.packetIdAt = next - at;
   if (head.qos > 0) {
     target[next] = head.packetId >> 8;

@@ -122,6 +122,11 @@ export const jwtKeys = {
     default: null,
     description: "Claim that has to equal the client identifier.",
   },
+  tenant_claim: {
+    type: ["string", "null"],
+    default: null,
+    description: "Claim with the client's tenant. Tokens without a valid tenant in this claim are refused.",
+  },
   groups_claim: { type: "string", default: "groups", description: "Claim with the client's groups." },
   acl_claim: { type: "string", default: "acl", description: "Claim with access rules for the client." },
   limits_claim: { type: "string", default: "limits", description: "Claim with limits for the client." },

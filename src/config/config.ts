@@ -17,7 +17,7 @@ import type { passwordKeys, saslMechanisms, scramUserKeys, tokenKeys } from "./a
 import type { clusterKeys, clusterTlsKeys } from "./cluster-keys.ts";
 import type { listenerLimitKeys } from "./listener-limit-keys.ts";
 import type { hookKeys } from "./hook-keys.ts";
-import type { groupLimitKeys, limitKeys } from "./limit-keys.ts";
+import type { groupLimitKeys, limitKeys, TenantQuotaName } from "./limit-keys.ts";
 import type {
   addressKeys,
   certificateKeys,
@@ -38,6 +38,9 @@ type Values<Keys> = {
 };
 /** Restores the null of `["array", "null"]`, which TypeBox drops. */
 type Absent<Key> = Key extends { readonly default: null } ? null : never;
+
+/** The quotas of a tenant. */
+export type TenantQuotasConfig = { readonly [Name in TenantQuotaName]?: number | null };
 
 /** `limits` of a listener. */
 export type ListenerLimitsConfig = Values<typeof listenerLimitKeys>;
@@ -127,6 +130,8 @@ export interface ConfigInput extends TopLevel {
   readonly acl: Values<typeof ruleKeys & typeof accessKeys>;
   readonly scram_users: Readonly<Record<string, Values<typeof scramUserKeys>>>;
   readonly group_limits: Readonly<Record<string, Partial<Values<typeof groupLimitKeys>>>>;
+  readonly tenant_defaults: TenantQuotasConfig;
+  readonly tenants: Readonly<Record<string, TenantQuotasConfig>>;
   readonly sasl_mechanisms: Static<typeof saslMechanisms>;
   readonly authenticators: readonly AuthenticatorConfig[];
   readonly hooks: readonly HookReference[];

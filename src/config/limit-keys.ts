@@ -32,6 +32,43 @@ export const groupLimitKeys = {
   },
 } as const;
 
+function quota<const Unit extends { readonly unit?: "bytes" }>(description: string, unit: Unit): TenantQuota & Unit {
+  return { type: ["integer", "null"], minimum: 0, maximum: 1099511627776, default: null, description, ...unit };
+}
+
+interface TenantQuota {
+  readonly type: readonly ["integer", "null"];
+  readonly minimum: number;
+  readonly maximum: number;
+  readonly default: null;
+  readonly description: string;
+}
+
+/** The name of a quota of a tenant. */
+export type TenantQuotaName =
+  | "max_connections"
+  | "max_sessions"
+  | "messages_per_second"
+  | "bytes_per_second"
+  | "messages_out_per_second"
+  | "bytes_out_per_second"
+  | "max_queued_bytes"
+  | "max_retained_bytes";
+
+const inBytes = { unit: "bytes" } as const;
+
+/** The keys of `tenant_defaults`, and of a tenant in `tenants`. */
+export const tenantQuotaKeys: Readonly<Record<TenantQuotaName, TenantQuota>> = {
+  max_connections: quota("Connected clients of the tenant.", {}),
+  max_sessions: quota("Sessions of the tenant, connected or offline.", {}),
+  messages_per_second: quota("PUBLISH packets per second from all clients of the tenant, on average.", {}),
+  bytes_per_second: quota("Bytes per second from all clients of the tenant, on average.", inBytes),
+  messages_out_per_second: quota("PUBLISH packets per second to all clients of the tenant, on average.", {}),
+  bytes_out_per_second: quota("Bytes per second to all clients of the tenant, on average.", inBytes),
+  max_queued_bytes: quota("Size of the tenant's queued and delayed messages, in memory and on disk.", inBytes),
+  max_retained_bytes: quota("Size of the tenant's retained messages.", inBytes),
+};
+
 /** Per-client and global resource limits. */
 export const limitKeys = {
   connect_timeout_seconds: {
@@ -393,6 +430,16 @@ export const limitKeys = {
     default: 65535,
     unit: "bytes",
     description: "Maximum length of a topic name or filter.",
+  },
+  max_tenant_metrics: {
+    type: "integer",
+    minimum: 0,
+    maximum: 10000,
+    default: 100,
+    description: [
+      "Number of tenants that get their own metrics, in addition to the tenants listed in `tenants`. Further tenants",
+      "are summed up under the name `_other`.",
+    ],
   },
   max_retained_messages: {
     type: "integer",

@@ -1,3 +1,5 @@
+import { tenantNamePattern, tenantNameRule } from "../base/mod.ts";
+
 /** The address of `mqtt` and `ws`. */
 export const addressKeys = {
   addr: {
@@ -77,6 +79,35 @@ export const clientListenerKeys = {
     description: [
       "Name of the listener in logs, metrics and access rules. null: its kind (`mqtt`); in a list with a number",
       "from the second on (`mqtt-2`).",
+    ],
+  },
+  mount_point: {
+    type: ["string", "null"],
+    pattern: "^[^$+#\\x00-\\x1f\\x7f-\\x9f][^+#\\x00-\\x1f\\x7f-\\x9f]{0,1023}$",
+    expects: "the start of a topic, such as site/, without wildcards and not beginning with $",
+    default: null,
+    description: [
+      "Text that is put before all topics of this listener's clients, which never see it, such as `site/`. Access rules",
+      "and clients of other listeners see the whole topic.",
+    ],
+  },
+  tenant: {
+    type: ["string", "null"],
+    pattern: tenantNamePattern.source,
+    expects: tenantNameRule,
+    default: null,
+    description: [
+      "Tenant of all clients of this listener. Clients whose credentials specify another tenant are refused. null: the",
+      "credentials decide.",
+    ],
+  },
+  tenant_from_certificate: {
+    enum: [null, "cn", "o", "ou"],
+    default: null,
+    description: [
+      "Take the tenant from the subject of the client certificate: cn (common name), o (organization) or ou",
+      "(organizational unit). Clients without exactly one such value are refused. Needs verify_peer, or proxy_mode",
+      "TlsTermination.",
     ],
   },
   unix_mode: {

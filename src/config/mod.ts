@@ -16,6 +16,7 @@ export type {
   ListenersConfig,
   PlainListenerConfig,
   RulesConfig,
+  TenantQuotasConfig,
   TlsListenerConfig,
   TlsWebSocketListenerConfig,
   WebSocketListenerConfig,

@@ -1,5 +1,6 @@
 // Validation that involves several keys. It runs after the schema validation has passed.
 
+import { isTenantName, tenantNameRule } from "../base/mod.ts";
 import { isLocal, parseListenerAddress } from "./address.ts";
 import { durabilityProblems } from "./durability.ts";
 import { httpProxyProblems } from "./http-problems.ts";
@@ -18,8 +19,14 @@ export function ruleProblems(config: Config, given: unknown): Problem[] {
     ...authenticationProblems(config, given),
     ...rangeProblems(config),
     ...durabilityProblems(config),
+    ...tenantProblems(config),
     ...clusterProblems(config),
   ];
+}
+
+function tenantProblems({ tenants }: Config): Problem[] {
+  const invalid = Object.keys(tenants).filter((name) => !isTenantName(name));
+  return invalid.map((name) => ({ path: ["tenants", name], message: `expected a name of ${tenantNameRule}` }));
 }
 
 function listenerProblems({ listeners }: Config): Problem[] {
@@ -65,6 +72,9 @@ function singleProblems(listener: ClientListener): Problem[] {
     refuse("trusted_proxies", "expected null: it has no effect without proxy_mode");
   }
   const verifies = "verify_peer" in settings && settings.verify_peer;
+  if (settings.tenant_from_certificate !== null && !verifies && settings.proxy_mode !== "TlsTermination") {
+    refuse("tenant_from_certificate", "expected null: this listener does not verify client certificates");
+  }
   if (settings.use_identity_as_username === "psk") {
     const hasKeys = "psk_file" in settings && settings.psk_file !== null;
     if (!hasKeys) refuse("use_identity_as_username", "psk needs a TLS listener with psk_file");

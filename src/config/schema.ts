@@ -17,7 +17,7 @@ import { clusterKeys, clusterTlsKeys } from "./cluster-keys.ts";
 import { hookKeys, hookModules } from "./hook-keys.ts";
 import { type KeySchema, type KeySchemas, section } from "./key-schema.ts";
 import { listenerLimitKeys } from "./listener-limit-keys.ts";
-import { groupLimitKeys, limitKeys } from "./limit-keys.ts";
+import { groupLimitKeys, limitKeys, tenantQuotaKeys } from "./limit-keys.ts";
 import {
   addressKeys,
   certificateKeys,
@@ -119,6 +119,19 @@ const groupLimits: KeySchema = {
   default: {},
 };
 
+const tenantKeys: KeySchemas = {
+  tenant_defaults: section("Quotas of each tenant, for the whole broker. null or 0: no limit.", tenantQuotaKeys),
+  tenants: {
+    type: "object",
+    description: [
+      "Quotas of individual tenants, by name. null: the value of tenant_defaults. 0: no limit. A tenant does not have to",
+      "be listed here. See docs/guide/tenants.md.",
+    ],
+    additionalProperties: section("One tenant.", tenantQuotaKeys),
+    default: {},
+  },
+};
+
 const cluster: KeySchema = {
   ...section("Runs several nodes as one highly available broker. See docs/guide/cluster.md.", {
     ...clusterKeys,
@@ -145,6 +158,7 @@ export const chapters: readonly Chapter[] = [
   { title: "Access control", keys: { acl: section("Access rules.", { ...ruleKeys, ...accessKeys }) } },
   { title: "Protocol", keys: protocolKeys },
   { title: "Limits", keys: { ...limitKeys, group_limits: groupLimits } },
+  { title: "Tenants", keys: tenantKeys },
   { title: "Process", keys: processKeys },
   { title: "Cluster", keys: { cluster } },
   { title: "Hooks", keys: { hooks: hookModules, hook: section("How hooks are called.", hookKeys) } },

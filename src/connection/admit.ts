@@ -1,6 +1,6 @@
 import { noRates } from "../admission/mod.ts";
 import type { Accepted, AuthenticationResult, Verdict } from "../auth/mod.ts";
-import { ProtocolError, ReasonCode } from "../protocol/mod.ts";
+import { localName, ProtocolError, qualified, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
 import { closeConnection, closeOnError, ConnectRefused } from "./close.ts";
@@ -49,7 +49,7 @@ const bannedReason = "the client is banned";
 function isOnBanList({ context, channel, clientId }: Connection): boolean {
   const { kept } = context.dependencies.admission;
   if (kept === null || kept.isEmpty) return false;
-  return kept.has("client", clientId) || kept.has("address", channel.peer.address);
+  return kept.has("client", localName(clientId)) || kept.has("address", channel.peer.address);
 }
 
 /** Returns true if an operator has banned the authenticated user. */
@@ -208,11 +208,17 @@ function applyRates(
   const { limits, listener, clientId, context } = connection;
   const { rates: book } = context.dependencies.admission;
   const own = book.ratesOf("client", clientId, limits.rates);
+  const tenant = connection.namespace?.tenant;
   const shared = [
-    userName === null ? null : book.shared("user", userName, limits.userRates),
+    userName === null ? null : book.shared("user", qualified(tenant, userName), limits.userRates),
     // A token may name a group twice.
-    ...[...new Set(groups)].map((name) => book.shared("group", name, limits.groupRates.get(name) ?? noRates)),
+    ...[...new Set(groups)].map((name) =>
+      book.shared("group", qualified(tenant, name), limits.groupRates.get(name) ?? noRates),
+    ),
     book.shared("listener", listener.name, limits.listenerRates),
+    tenant === undefined
+      ? null
+      : book.shared("tenant", tenant, limits.tenantRates.get(tenant) ?? limits.otherTenantRates),
   ];
   connection.rateLimiter = RateLimiter.of(connection, "in", own, shared);
   connection.outRates = RateLimiter.of(connection, "out", own, shared);

@@ -1,7 +1,7 @@
 // Operations on a connected client, on behalf of the API, hooks or an embedding application.
 import { allowed, type Principal } from "../auth/mod.ts";
 import type { Client } from "../hooks/mod.ts";
-import type { ReasonCode, SubscribeEntry, TopicName } from "../protocol/mod.ts";
+import { localName, ReasonCode, type SubscribeEntry, type TopicName } from "../protocol/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import { ConnectedClient } from "./connected-client.ts";
 import { Connection } from "./connection.ts";
@@ -36,7 +36,7 @@ export function clientStatusOf(context: ConnectionContext, clientId: string): Cl
   const { identity, channel, listener, limits, rateLimiter, outRates } = connection;
   return {
     client: new ConnectedClient(clientId, connection),
-    principal: { clientId, identity, peer: channel.peer, listener: listener.name },
+    principal: { clientId: localName(clientId), identity, peer: channel.peer, listener: listener.name },
     limits,
     isResting: rateLimiter?.isThrottled === true,
     isHeldBack: outRates?.isThrottled === true,
@@ -53,7 +53,8 @@ export function subscribeClient(
   const connection = connectionOf(context, clientId);
   if (connection === null || connection.session === null) return null;
   context.dependencies.journal.begin();
-  const code = subscribe(connection, connection.session, entry, 0);
+  const filter = connection.namespace?.mount(entry.filter) ?? entry.filter;
+  const code = subscribe(connection, connection.session, { ...entry, filter }, 0);
   if (connection.pendingRetained !== null) connection.pump();
   return code;
 }
@@ -63,7 +64,12 @@ export function unsubscribeClient(context: ConnectionContext, clientId: string, 
   const connection = connectionOf(context, clientId);
   if (connection === null || connection.session === null) return null;
   context.dependencies.journal.begin();
-  return unsubscribe(connection, connection.session, filter);
+  const { namespace, session } = connection;
+  // The caller may have the filter from `subscribeClient`, or with the mount point from a list of subscriptions.
+  const code = unsubscribe(connection, session, namespace?.mount(filter) ?? filter);
+  return namespace !== null && code === ReasonCode.noSubscriptionExisted
+    ? unsubscribe(connection, session, filter)
+    : code;
 }
 
 /** Returns whether the access rules let a client publish to the topic, or null if it is not connected. */

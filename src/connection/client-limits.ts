@@ -42,6 +42,9 @@ export interface ClientLimits extends AnnouncedLimits {
   /** Limits shared by all clients of a group, by group name. Authentication assigns the groups. */
   readonly groupRates: ReadonlyMap<string, Rates>;
   readonly listenerRates: Rates;
+  /** Limits shared by all clients of a tenant, by tenant name, and the limits of each tenant that is not listed. */
+  readonly tenantRates: ReadonlyMap<string, Rates>;
+  readonly otherTenantRates: Rates;
 }
 
 /** Returns the subset of a client's limits that CONNACK announces. */

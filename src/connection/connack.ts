@@ -2,6 +2,7 @@ import { connackSize, encodeConnack } from "../codec/mod.ts";
 import {
   type ConnackPacket,
   type ConnectPacket,
+  localName,
   PacketType,
   type Properties,
   ProtocolError,
@@ -60,7 +61,7 @@ function connackProperties(
   if (connection.enhanced !== null) properties.authenticationMethod = connection.enhanced.method;
   if (data !== null) properties.authenticationData = data;
   // [MQTT-3.1.3-7] [MQTT-3.2.2-16]
-  if (terms.assigned) properties.assignedClientIdentifier = terms.clientId;
+  if (terms.assigned) properties.assignedClientIdentifier = localName(terms.clientId);
   if (terms.keepAlive !== packet.keepAlive) properties.serverKeepAlive = terms.keepAlive;
   if (terms.expirySeconds !== (packet.properties.sessionExpiryInterval ?? 0)) {
     properties.sessionExpiryInterval = terms.expirySeconds;

@@ -1,6 +1,6 @@
 import type { Peer } from "../base/mod.ts";
 import type { Client } from "../hooks/mod.ts";
-import type { ProtocolVersion } from "../protocol/mod.ts";
+import { localName, type ProtocolVersion } from "../protocol/mod.ts";
 import type { Connection } from "./connection.ts";
 
 /** The view of a client that hooks receive. Created on demand, so that connections do not hold one. */
@@ -9,8 +9,12 @@ export class ConnectedClient implements Client {
   readonly #connection: Connection;
 
   constructor(id: string, connection: Connection) {
-    this.id = id;
+    this.id = localName(id);
     this.#connection = connection;
+  }
+
+  get tenant(): string | undefined {
+    return this.#connection.namespace?.tenant;
   }
 
   get userName(): string | null {

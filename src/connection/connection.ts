@@ -26,6 +26,7 @@ import { sendLater } from "./send-later.ts";
 import { Hold, type Phase } from "./state.ts";
 import type { ReceivedAliases } from "./received-aliases.ts";
 import type { SentAliases } from "./sent-aliases.ts";
+import type { Namespace } from "./namespace.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
 const progressBytes = 512;
@@ -43,6 +44,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   clientPacketSizeMax: number;
   /** Null if the client does not accept topic aliases. */
   sentAliases: SentAliases | null = null;
+  /** Null if the client has neither a tenant nor a mount point. The tenant is added after authentication. */
+  namespace: Namespace | null;
   /** Null without an outbound rate limit. */
   outRates: RateLimiter | null = null;
   /** Live messages buffered during a retained message replay; null otherwise. */
@@ -64,7 +67,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Time of the client's last activity, in monotonic milliseconds. */
   lastReceived: number;
   limits: ClientLimits;
-  /** Copied from the session, so that handling a PUBLISH need not read the session. */
+  /** The session key. Copied from the session, so that handling a PUBLISH need not read the session. */
   clientId = "";
   /** The topic of the last PUBLISH. Most clients publish to few topics. */
   lastTopic: Topic | null = null;
@@ -99,6 +102,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.channel = channel;
     this.context = context;
     this.listener = listener;
+    this.namespace = context.namespaces.of(undefined, listener.mountPoint);
     this.clientPacketSizeMax = context.settings.sentPacketSizeMax;
     this.limits = listener.limits;
     this.sendQuota = this.limits.sendQuota;
@@ -296,6 +300,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   sendPublish(publication: Publication, options: DeliveryOptions, flags: number, packetId: number): SendResult {
     const writer = this.context.publishWriter;
     const target = writer.target;
+    const { namespace } = this;
+    if (namespace !== null && !namespace.contains(publication.topic.name)) return SendResult.outside;
+    target.prefixBytes = namespace === null ? 0 : namespace.prefixBytes;
     target.version = this.version;
     target.packetSizeMax = this.clientPacketSizeMax;
     target.flags = (flags & PublishFlag.retain) === 0 ? flags : retainSeen(this, options, flags);

@@ -24,6 +24,7 @@ import { PublishWriter } from "./publish-writer.ts";
 import { PendingConnections } from "./pending-connections.ts";
 import type { ConnectionSettings } from "./settings.ts";
 import { Hold } from "./state.ts";
+import { Namespaces } from "./namespace.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
 export interface ConnectionDependencies {
@@ -85,6 +86,7 @@ export class ConnectionContext {
   /** The message being handled. */
   readonly live: LivePublication = new LivePublication({ name: topicName("-"), bytes: Buffer.from("-") });
   readonly publishWriter: PublishWriter;
+  readonly namespaces: Namespaces;
   /** The open listeners, by name. */
   readonly listeners: Map<string, ListenerContext> = new Map();
   /** Open connections. */
@@ -115,6 +117,7 @@ export class ConnectionContext {
     this.statistics = dependencies.statistics;
     this.turn = dependencies.turn;
     this.publishWriter = new PublishWriter(dependencies.turn, dependencies.statistics);
+    this.namespaces = new Namespaces(dependencies.router.topics);
     this.live.memory = this.publishWriter.spare;
     this.offlinePendingRetained = new OfflinePendingRetained(dependencies);
     const { hooks, logger, loop, settings } = dependencies;

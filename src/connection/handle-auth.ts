@@ -1,7 +1,7 @@
 import type { Peer } from "../base/mod.ts";
 import type { Accepted, Refused } from "../auth/mod.ts";
 import { checkFlags, decodeAuth, decodeDisconnect } from "../codec/mod.ts";
-import { type AuthPacket, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
+import { type AuthPacket, localName, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { noteFailedLogin, reapplyLimits } from "./admit.ts";
 import type { Connection } from "./connection.ts";
@@ -10,6 +10,7 @@ import { closeConnection } from "./close.ts";
 import { setIdentity } from "./identity.ts";
 import { permissionsOf } from "./principal.ts";
 import { handleConcurrently, type PacketSteps } from "./packet-steps.ts";
+import { resolveTenant } from "./join-tenant.ts";
 
 /**
  * Handles a packet between CONNECT and CONNACK during enhanced authentication.
@@ -64,7 +65,7 @@ function* reauthenticate(
   first: Uint8Array | undefined,
 ): PacketSteps {
   const request = {
-    clientId,
+    clientId: localName(clientId),
     userName: null,
     password: null,
     get peer(): Peer {
@@ -89,10 +90,12 @@ function* reauthenticate(
   authentication.send(ReasonCode.success, data);
 }
 
-/** Rejects a change of user: the session, its subscriptions and its queue belong to the user who connected. */
-function identityProblem(connection: Connection, { userName }: Accepted): Refused | null {
-  if (userName === connection.identity.userName) return null;
-  const reason = "re-authentication must not change the user";
+/** Rejects a change of user or tenant: the session and its queue belong to the user who connected. */
+function identityProblem(connection: Connection, identity: Accepted): Refused | null {
+  const result = resolveTenant(connection, identity);
+  const isSameTenant = result.ok && result.tenant === connection.namespace?.tenant;
+  if (isSameTenant && identity.userName === connection.identity.userName) return null;
+  const reason = `re-authentication must not change the ${isSameTenant ? "user" : "tenant"}`;
   return { kind: "refused", reasonCode: ReasonCode.notAuthorized, reason };
 }
 

@@ -31,6 +31,7 @@ import {
 } from "./negotiate.ts";
 import { permissionsOf } from "./principal.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 
 /** Handles CONNECT (MQTT 5.0 section 3.1), up to and including CONNACK. */
 export function handleConnect(connection: Connection, first: number, bytes: Buffer, start: number, end: number): void {
@@ -68,6 +69,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   checkBan(connection);
   const identity = checkLogin(connection, verdict);
   const terms = withUserNameAsClientId(connection, wanted, requested, identity.userName);
+  joinTenant(connection, identity);
 
   // 4. Access rules, and hooks that authorize the will.
   connection.permissions = permissionsOf(connection, terms.clientId, identity);
@@ -80,21 +82,23 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   }
 
   // 5. Limits for authenticated clients. These checks run before the session is changed.
+  const keyed = qualifiedTerms(connection, { ...terms, will });
   checkUserBan(connection);
-  checkFlapping(connection, terms.clientId);
-  checkWillSize(connection, terms.clientId, will);
+  checkFlapping(connection, keyed.clientId);
+  checkWillSize(connection, keyed.clientId, keyed.will);
   applyLimits(connection, identity);
-  checkStore(connection, terms);
-  const connack = makeConnack(connection, packet, terms, data);
+  checkStore(connection, keyed);
+  const connack = makeConnack(connection, packet, keyed, data);
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
-  const isOnOtherShard = claims !== null && (yield* claimSession(connection, claims, terms));
-  checkSessionCount(connection, terms.clientId);
+  const isOnOtherShard = claims !== null && (yield* claimSession(connection, claims, keyed));
+  checkSessionCount(connection, keyed.clientId);
+  checkTenantQuotas(connection, keyed.clientId);
 
   // 7. Open the session and send CONNACK.
   // A connection that is taken over immediately must still see Session Present.
-  const sessionPresent = isOnOtherShard && !terms.cleanStart;
-  openSession(connection, packet, { ...terms, will }, { ...connack, sessionPresent });
+  const sessionPresent = isOnOtherShard && !keyed.cleanStart;
+  openSession(connection, packet, keyed, { ...connack, sessionPresent });
   if (isOnOtherShard) closeSuperseded(connection);
 }
 

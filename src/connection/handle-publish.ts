@@ -1,7 +1,7 @@
 import { allowed, type Decision } from "../auth/mod.ts";
 import { decodePublish, type PublishFrame } from "../codec/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
-import { PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
+import { localName, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import type { Topic, TopicRefusal } from "../router/mod.ts";
 import { DeniedAction, Limit, type Session } from "../session/mod.ts";
 import { publishAndAcknowledge, refusePublish } from "./acknowledge-publish.ts";
@@ -36,7 +36,7 @@ export function handlePublish(
     return;
   }
   if (qos > 0) checkReceiveMaximum(connection, session);
-  const refusal = limitOf(connection, topic) ?? topic.refusal;
+  const refusal = refusalOf(connection, topic);
   if (refusal !== null) {
     refuseTopic(connection, frame, topic, refusal);
     return;
@@ -63,7 +63,7 @@ function publishIfAllowed(
   const { publishFrame, statistics } = connection.context;
   if (decision.allowed) return publish(connection, session, publishFrame, topic);
   statistics.denied[DeniedAction.publish] = (statistics.denied[DeniedAction.publish] as number) + 1;
-  reportDenied(connection, "publish", topic.name, ReasonCode.notAuthorized, decision.reason);
+  reportDenied(connection, "publish", localName(topic.name), ReasonCode.notAuthorized, decision.reason);
   refusePublish(connection, publishFrame, ReasonCode.notAuthorized, decision.reason);
   return null;
 }
@@ -71,7 +71,7 @@ function publishIfAllowed(
 function refuseTopic(connection: Connection, frame: PublishFrame, topic: Topic, refusal: TopicRefusal): void {
   const { reasonCode, reason } = refusal;
   if (reasonCode === ReasonCode.topicNameInvalid) connection.context.statistics.protocolErrors++;
-  reportDenied(connection, "publish", topic.name, reasonCode, reason);
+  reportDenied(connection, "publish", localName(topic.name), reasonCode, reason);
   refusePublish(connection, frame, reasonCode, reason);
 }
 
@@ -102,6 +102,10 @@ function publish(connection: Connection, session: Session, frame: PublishFrame, 
   const { context } = connection;
   const { live } = context;
   live.fill(frame, topic, connection.clientId, context.turn.now);
+  if (connection.namespace !== null && session.tenant !== null) {
+    session.tenant.messagesReceived++;
+    session.tenant.payloadBytesReceived += frame.payloadEnd - frame.payloadStart;
+  }
   const { hooks, dispatcher } = context.dependencies;
   if (dispatcher.recordsUserNames) live.userName = connection.identity.userName ?? "";
   if (hooks.publishes && isHooked(hooks, topic)) return publishThroughHooks(connection, session, frame, topic);
@@ -112,14 +116,15 @@ function publish(connection: Connection, session: Session, frame: PublishFrame, 
 /** Returns whether any hook matches the topic. The result is cached in the topic. */
 function isHooked(hooks: HookRunner, topic: Topic): boolean {
   if (topic.hookedAt !== hooks.filtersVersion) {
-    topic.isHooked = hooks.wants(topic.name);
+    topic.isHooked = hooks.wants(localName(topic.name));
     topic.hookedAt = hooks.filtersVersion;
   }
   return topic.isHooked;
 }
 
 function topicOf(connection: Connection, frame: PublishFrame): Topic {
-  const { context, limits } = connection;
+  const { limits, namespace } = connection;
+  frame.prefixBytes = namespace === null ? 0 : namespace.prefixBytes;
   const alias = frame.topicAlias;
   const { topicStart, topicEnd } = frame;
   if (alias === 0) {
@@ -128,7 +133,7 @@ function topicOf(connection: Connection, frame: PublishFrame): Topic {
       throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.7.3-1", "PUBLISH with neither topic nor alias");
     }
     const last = connection.lastTopic;
-    const topic = context.dependencies.router.topics.find(frame.bytes, topicStart, topicEnd, last);
+    const topic = findTopic(connection, frame.bytes, topicStart, topicEnd, last);
     if (topic !== last) connection.lastTopic = topic;
     return topic;
   }
@@ -149,25 +154,46 @@ function topicOf(connection: Connection, frame: PublishFrame): Topic {
     }
     return topic;
   }
-  const topic = context.dependencies.router.topics.find(frame.bytes, topicStart, topicEnd);
+  const topic = findTopic(connection, frame.bytes, topicStart, topicEnd, null);
   aliases.set(alias, topic);
   return topic;
 }
 
-/** Returns why the topic exceeds this client's limits, or null if it does not. */
-export function limitOf(connection: Connection, topic: Topic): TopicRefusal | null {
-  const refusal = topicLimit(connection.limits, topic);
-  if (refusal !== null) connection.context.statistics.reached(Limit.topic);
-  return refusal;
+/** Returns the topic that the client calls `bytes[start..end)`; see `TopicTable.find`. */
+export function findTopic(
+  connection: Connection,
+  bytes: Buffer,
+  start: number,
+  end: number,
+  likely: Topic | null,
+): Topic {
+  const { namespace } = connection;
+  if (namespace !== null) return namespace.find(bytes, start, end, likely);
+  return connection.context.dependencies.router.topics.find(bytes, start, end, likely);
 }
 
-/** Like {@link limitOf}, for any set of limits and without updating statistics. */
-export function topicLimit({ topicLevelsMax, topicBytesMax }: ClientLimits, topic: Topic): TopicRefusal | null {
-  if (topic.levels <= topicLevelsMax && topic.size <= topicBytesMax) return null;
+/** Returns why a topic from {@link findTopic} is reserved or exceeds this client's limits, or null. */
+export function refusalOf({ limits, namespace, context }: Connection, topic: Topic): TopicRefusal | null {
+  const limit =
+    namespace === null
+      ? topicLimit(limits, topic.levels, topic.size)
+      : topicLimit(limits, topic.levels - namespace.mountLevels, topic.size - namespace.prefixBytes);
+  if (limit === null) return namespace === null ? topic.refusal : namespace.refusalOf(topic);
+  context.statistics.reached(Limit.topic);
+  return limit;
+}
+
+/** Returns why a topic name of this many levels and bytes exceeds the limits, or null. */
+export function topicLimit(
+  { topicLevelsMax, topicBytesMax }: ClientLimits,
+  levels: number,
+  size: number,
+): TopicRefusal | null {
+  if (levels <= topicLevelsMax && size <= topicBytesMax) return null;
   const reason =
-    topic.levels > topicLevelsMax
-      ? `a topic name of ${topic.levels} levels, the maximum is ${topicLevelsMax}`
-      : `a topic name of ${topic.size} bytes, the maximum is ${topicBytesMax}`;
+    levels > topicLevelsMax
+      ? `a topic name of ${levels} levels, the maximum is ${topicLevelsMax}`
+      : `a topic name of ${size} bytes, the maximum is ${topicBytesMax}`;
   return { reasonCode: ReasonCode.topicNameInvalid, reason };
 }
 

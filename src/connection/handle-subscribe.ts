@@ -47,7 +47,15 @@ function* subscribeLater(connection: Connection, session: Session, body: Buffer)
   yield* subscribeToAll(connection, session, decodeSubscribe(body, 0, body.length, connection.version));
 }
 
-function* subscribeToAll(connection: Connection, session: Session, sent: SubscribePacket): PacketSteps {
+function* subscribeToAll(connection: Connection, session: Session, received: SubscribePacket): PacketSteps {
+  const { namespace } = connection;
+  const sent =
+    namespace === null
+      ? received
+      : {
+          ...received,
+          entries: received.entries.map((entry) => ({ ...entry, filter: namespace.mount(entry.filter) })),
+        };
   const { hooks, claims } = connection.context.dependencies;
   const hasHooks = hooks.beforeSubscribe !== null || hooks.authorizeSubscribe !== null;
   const { packet, decided } = hasHooks

@@ -1,9 +1,11 @@
 import { decodeUnsubscribe, encodeUnsuback, unsubackSize } from "../codec/mod.ts";
 import {
+  filterText,
   noProperties,
   PacketType,
   parseFilter,
   ProtocolError,
+  qualified,
   ReasonCode,
   type UnsubackPacket,
   type UnsubscribePacket,
@@ -37,7 +39,10 @@ function* unsubscribeLater(connection: Connection, session: Session, body: Buffe
   yield* unsubscribeFromAll(connection, session, decodeUnsubscribe(body, 0, body.length, connection.version));
 }
 
-function* unsubscribeFromAll(connection: Connection, session: Session, sent: UnsubscribePacket): PacketSteps {
+function* unsubscribeFromAll(connection: Connection, session: Session, received: UnsubscribePacket): PacketSteps {
+  const { namespace } = connection;
+  const sent =
+    namespace === null ? received : { ...received, filters: received.filters.map((filter) => namespace.mount(filter)) };
   const { beforeUnsubscribe } = connection.context.dependencies.hooks;
   const { packet, decided } =
     beforeUnsubscribe === null
@@ -76,11 +81,12 @@ export function unsubscribe(connection: Connection, session: Session, filter: st
     }
     return ReasonCode.topicFilterInvalid;
   }
-  const subscription = session.subscriptions.get(target);
+  const routed = { ...target, filter: qualified(connection.namespace?.tenant, target.filter) };
+  const subscription = session.subscriptions.get(routed);
   if (subscription === null) return ReasonCode.noSubscriptionExisted;
   connection.context.dependencies.router.unsubscribe(subscription);
   session.subscriptions.delete(subscription);
-  session.recordUnsubscription(filter);
+  session.recordUnsubscription(filterText(routed));
   cancelPendingRetained(connection, subscription);
   connection.context.events?.unsubscribed(connection, filter);
   return ReasonCode.success;

@@ -7,7 +7,7 @@ import {
   type PublishRight,
   type Refused,
 } from "../hooks/mod.ts";
-import { PacketType, ReasonCode, type TopicName, topicName } from "../protocol/mod.ts";
+import { PacketType, ReasonCode } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import { PublishOutcome, type Session } from "../session/mod.ts";
@@ -69,7 +69,8 @@ function checkAndFinish(
   verdict: PublishVerdict,
 ): PacketSteps | null {
   const isPublished = verdict?.kind !== "refused" && verdict?.kind !== "dropped";
-  const needsCheck = connection.context.settings.checksRewrittenTopics && isPublished && message.topic !== topic.name;
+  const needsCheck =
+    connection.context.settings.checksRewrittenTopics && isPublished && message.routedTopic !== topic.name;
   const refusal = needsCheck ? authorizeTarget(connection, rightOf(message)) : null;
   if (!(refusal instanceof Promise)) {
     finish(connection, session, origin, message, topic, refusal ?? verdict);
@@ -148,7 +149,8 @@ function finish(
     acknowledgePublish(connection, session, origin, verdict.reasonCode ?? ReasonCode.success);
     return;
   }
-  const target = message.topic === topic.name ? topic : router.topics.findName(topicName(message.topic));
+  const { routedTopic } = message;
+  const target = routedTopic === topic.name ? topic : router.topics.findName(routedTopic);
   const refusal = target === topic ? null : router.refusalOf(target);
   if (refusal !== null) {
     message.seal();
@@ -176,6 +178,6 @@ function finish(
 }
 
 /** Records the refusal for later diagnosis. */
-function note({ clientId, context }: Connection, { topic }: HookMessage, reason: string): void {
-  context.statistics.recentRefusals.note(clientId, topic as TopicName, reason, context.turn.now);
+function note({ clientId, context }: Connection, { routedTopic }: HookMessage, reason: string): void {
+  context.statistics.recentRefusals.note(clientId, routedTopic, reason, context.turn.now);
 }

@@ -1,5 +1,6 @@
 import type { ConnectionLimiter } from "../admission/mod.ts";
 import type { Authenticator } from "../auth/mod.ts";
+import type { Peer } from "../base/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 
 /** The client identifiers that a listener accepts. */
@@ -16,6 +17,12 @@ export interface ClientIdRules {
 export interface ListenerContext {
   /** Name of the listener. */
   readonly name: string;
+  /** The text before all topics of the listener's clients. Default: none. */
+  readonly mountPoint?: string;
+  /** The tenant of all clients of the listener. */
+  readonly tenant?: string;
+  /** Returns the tenant in a client's certificate, or null if there is none. Absent: certificates have no tenant. */
+  readonly certificateTenant?: (peer: Peer) => string | null;
   readonly authenticator: Authenticator;
   /** Default limits for the listener's clients. */
   readonly limits: ClientLimits;

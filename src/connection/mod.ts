@@ -19,3 +19,4 @@ export { reserveConnectBytes } from "./connect-memory.ts";
 export { topicLimit } from "./handle-publish.ts";
 export type { ConnectionSettings } from "./settings.ts";
 export { fitsLimits, limitFor } from "./subscribe.ts";
+export { resolveTenant } from "./join-tenant.ts";

@@ -1,12 +1,12 @@
 import { randomToken } from "../base/mod.ts";
 import { encodeForwardedProperties } from "../codec/mod.ts";
-import { type ConnectPacket, isTopicName, ProtocolError, ReasonCode, type Will } from "../protocol/mod.ts";
+import { type ConnectPacket, isQualified, isTopicName, ProtocolError, ReasonCode, type Will } from "../protocol/mod.ts";
 import { type ArmedWill, isReservedClientId, neverExpires } from "../session/mod.ts";
 import { Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
-import { limitOf } from "./handle-publish.ts";
 import { SentAliases } from "./sent-aliases.ts";
 import type { ConnectionSettings } from "./settings.ts";
+import { findTopic, refusalOf } from "./handle-publish.ts";
 
 /** The negotiated parameters of a connection. */
 export interface ConnectParameters {
@@ -110,7 +110,8 @@ export function checkClientId(
     if (version === 3) refuse("3.1 of MQTT 3.1", "an empty client identifier");
     if (version === 4 && !cleanStart) refuse("MQTT-3.1.3-8", "an empty client identifier without clean session");
   }
-  if (isReservedClientId(clientId)) refuse("MQTT-3.1.3-8", "a client identifier that is reserved for the server");
+  if (isReservedClientId(clientId) || isQualified(clientId))
+    refuse("MQTT-3.1.3-8", "a client identifier that is reserved for the server");
   // [MQTT-1.5.4-2] Only a hook can set such an identifier; the codec rejects it in a CONNECT.
   if (clientId.includes("\0")) refuse("MQTT-1.5.4-2", "a client identifier that contains U+0000");
   // The length is limited because the identifier is kept with each of the client's messages.
@@ -147,8 +148,9 @@ function armWill(connection: Connection, clientId: string, will: Will): ArmedWil
   }
   if (!isTopicName(will.topic))
     return refuse(ReasonCode.topicNameInvalid, "MQTT-4.7.1-1", "the will topic is not valid");
-  const topic = context.dependencies.router.topics.findName(will.topic);
-  const refusal = limitOf(connection, topic) ?? topic.refusal;
+  const name = Buffer.from(will.topic);
+  const topic = findTopic(connection, name, 0, name.length, null);
+  const refusal = refusalOf(connection, topic);
   if (refusal !== null) refuse(ReasonCode.topicNameInvalid, "4.7.2", refusal.reason);
   const publication = new Publication({
     topic,

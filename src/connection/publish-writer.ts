@@ -17,6 +17,8 @@ export class PublishTarget {
   topicAlias = 0;
   /** True if the client already knows the alias, so that the topic is omitted. */
   aliasKnown = false;
+  /** Bytes at the start of the topic that the receiver does not see: its tenant and mount point. */
+  prefixBytes = 0;
   identifiers: readonly number[] | null = null;
 }
 
@@ -30,6 +32,7 @@ class Encoded {
   packetIdAt = 0;
   topicAlias = 0;
   aliasKnown = false;
+  prefixBytes = 0;
   offset = 0;
   size = 0;
   /** A separate buffer for a packet that does not fit the arena. */
@@ -138,6 +141,7 @@ export class PublishWriter {
       (encoded.packetId === target.packetId || encoded.owned === null || encoded.memory !== null) &&
       encoded.topicAlias === target.topicAlias &&
       encoded.aliasKnown === target.aliasKnown &&
+      encoded.prefixBytes === target.prefixBytes &&
       target.identifiers === null
     );
   }
@@ -157,6 +161,7 @@ export class PublishWriter {
     encoded.packetId = target.packetId;
     encoded.topicAlias = target.topicAlias;
     encoded.aliasKnown = target.aliasKnown;
+    encoded.prefixBytes = target.prefixBytes;
   }
 
   /** Reuses the received packet. Returns false if it has to be re-encoded for this receiver. */
@@ -164,6 +169,7 @@ export class PublishWriter {
     const { version, flags, packetId, topicAlias, identifiers } = this.target;
     if (received === null || received.topicAlias > 0 || topicAlias > 0 || identifiers !== null) return false;
     if ((received.version === 5) !== (version === 5) || received.qos !== ((flags >> 1) & 3)) return false;
+    if (received.prefixBytes !== this.target.prefixBytes) return false;
     const { packetStart } = received;
     if (received.payloadEnd - packetStart > chunkBytes && fills(received) && this.spare.has(received.bytes)) {
       encoded.memory = received.bytes;
@@ -195,6 +201,7 @@ export class PublishWriter {
     head.retain = (target.flags & 1) !== 0;
     head.packetId = target.packetId;
     head.topic = target.aliasKnown ? noTopic : publication.topic.bytes;
+    head.topicStart = target.aliasKnown ? 0 : target.prefixBytes;
     head.topicAlias = target.topicAlias;
     head.messageExpiryInterval = publication.messageExpiryInterval < 0 ? -1 : publication.secondsLeft(this.#turn.now);
     head.subscriptionIdentifiers = target.identifiers;

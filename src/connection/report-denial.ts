@@ -1,5 +1,5 @@
 import type { Denial } from "../base/mod.ts";
-import type { ReasonCode } from "../protocol/mod.ts";
+import { clientFields, type ReasonCode } from "../protocol/mod.ts";
 import type { Connection } from "./connection.ts";
 
 /** Reports a rejected connection. `reason` may be more detailed than what the client receives. */
@@ -33,7 +33,7 @@ function report(connection: Connection, message: string, details: DenialDetails,
 
 function denialOf({ clientId, channel, listener }: Connection, details: DenialDetails): Denial {
   return {
-    clientId: clientId === "" ? null : clientId,
+    ...(clientId === "" ? { clientId: null } : clientFields(clientId)),
     address: channel.remoteAddress,
     listener: listener.name,
     ...details,

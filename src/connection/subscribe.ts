@@ -1,12 +1,16 @@
 import {
+  type FilterTarget,
+  filterText,
   hasWildcard,
   isEventRoute,
+  isQualified,
   isTopicName,
-  type FilterTarget,
   parseFilter,
   type Qos,
+  qualified,
   ReasonCode,
   type SubscribeEntry,
+  topicBytesMax as encodedBytesMax,
   type TopicFilter,
 } from "../protocol/mod.ts";
 import { filterBytes } from "../router/mod.ts";
@@ -27,7 +31,7 @@ function filterBytesMax(subscriptionsMax: number): number {
 
 const reasons: ReadonlyMap<ReasonCode, string> = new Map<ReasonCode, string>([
   [ReasonCode.topicFilterInvalid, "a topic filter is not valid"],
-  [ReasonCode.notAuthorized, "filters that begin with $akasa-events/ are reserved for flows"],
+  [ReasonCode.notAuthorized, "filters that begin with $akasa-events/, $akasa-tenant/ or $akasa-dollar/ are reserved"],
   [ReasonCode.quotaExceeded, "subscription limit reached, or the subscription cannot be stored now"],
   [ReasonCode.sharedSubscriptionsNotSupported, "shared subscriptions are disabled"],
   [ReasonCode.wildcardSubscriptionsNotSupported, "wildcard subscriptions are disabled"],
@@ -48,9 +52,12 @@ export function subscribe(
 ): ReasonCode {
   const { limits } = connection;
   const { dependencies } = connection.context;
-  const target = parseFilter(entry.filter);
-  if (target === null || isTooLong(connection, target)) return ReasonCode.topicFilterInvalid;
-  if (isEventRoute(target.filter)) return ReasonCode.notAuthorized;
+  const local = parseFilter(entry.filter);
+  if (local === null) return ReasonCode.topicFilterInvalid;
+  const { namespace } = connection;
+  const target = namespace === null ? local : { ...local, filter: qualified(namespace.tenant, local.filter) };
+  if (isTooLong(connection, local, target)) return ReasonCode.topicFilterInvalid;
+  if (isEventRoute(local.filter) || isQualified(local.filter)) return ReasonCode.notAuthorized;
   const shared = target.shareName !== null;
   if (shared && !limits.sharedSubscriptionAvailable) return ReasonCode.sharedSubscriptionsNotSupported;
   // [MQTT-3.8.3-2 of 3.1.1]
@@ -108,8 +115,12 @@ function mayMatch(retained: RetainedStore, filter: TopicFilter): boolean {
   return hasWildcard(filter) || !isTopicName(filter) || retained.get(filter) !== null;
 }
 
-function isTooLong({ limits, context }: Connection, target: FilterTarget): boolean {
-  const fits = fitsLimits(limits, target);
+/** The limits apply to the filter that the client has sent. The store must be able to encode the routed filter. */
+function isTooLong({ limits, context, namespace }: Connection, local: FilterTarget, routed: FilterTarget): boolean {
+  const fits =
+    namespace === null
+      ? fitsLimits(limits, local)
+      : fitsLimits(limits, namespace.unmount(local)) && Buffer.byteLength(filterText(routed)) <= encodedBytesMax;
   if (!fits) context.statistics.reached(Limit.topic);
   return !fits;
 }

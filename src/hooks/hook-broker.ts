@@ -3,9 +3,17 @@ import type { Properties, Qos, ReasonCode } from "../protocol/mod.ts";
 import type { Client } from "./hook-client.ts";
 import type { ReadonlyMessage } from "./hook-events.ts";
 
+/**
+ * Selects a tenant by name; null selects the topics and clients that have no tenant. By default, a hook acts in the
+ * tenant of the client or message that it was called for, and every other caller acts outside tenants.
+ */
+export type TenantChoice = string | null | undefined;
+
 /** A message that the server publishes itself. */
 export interface OutgoingMessage {
   readonly topic: string;
+  /** The tenant to publish in. */
+  readonly tenant?: TenantChoice;
   /** Default: empty. */
   readonly payload?: Uint8Array | string;
   /** Default 0. */
@@ -34,6 +42,8 @@ export interface SubscribeOptions {
   readonly retainAsPublished?: boolean;
   /** 0: send retained messages (default), 1: only if the subscription is new, 2: never. */
   readonly retainHandling?: 0 | 1 | 2;
+  /** The tenant of the topics or of the client. For `subscribe`, `*` selects all messages, with or without a tenant. */
+  readonly tenant?: TenantChoice;
 }
 
 /** A subscription of the embedding program or of a hook. */
@@ -49,6 +59,8 @@ export interface DisconnectOptions {
   readonly reasonCode?: ReasonCode;
   /** Reason String. */
   readonly reason?: string;
+  /** The client's tenant. */
+  readonly tenant?: TenantChoice;
 }
 
 /**
@@ -76,19 +88,43 @@ export interface HookBroker {
   ): Promise<LocalSubscription>;
   /**
    * All connected clients, for `for await`. Clients that connect or disconnect meanwhile may be missing or included.
+   * A caller that acts outside tenants and selects no tenant gets the clients of all tenants.
    */
-  clients(): AsyncIterableIterator<Client>;
+  clients(tenant?: TenantChoice): AsyncIterableIterator<Client>;
   /** The connected client with this identifier, or null. */
-  client(clientId: string): Promise<Client | null>;
+  client(clientId: string, tenant?: TenantChoice): Promise<Client | null>;
   /**
    * True if access rules allow the client to publish to the topic. Always true for the server (an empty identifier),
    * and false for a client that is not connected. Returns a promise only if the client is on another shard.
    */
-  mayPublish(clientId: string, topic: string): boolean | Promise<boolean>;
+  mayPublish(clientId: string, topic: string, tenant?: TenantChoice): boolean | Promise<boolean>;
   /** Subscribes a connected client, as if it had sent SUBSCRIBE; null if it is not connected. */
   subscribeClient(clientId: string, filter: string, options?: SubscribeOptions): Promise<ReasonCode | null>;
   /** Removes a subscription of a connected client; null if it is not connected. */
-  unsubscribeClient(clientId: string, filter: string): Promise<ReasonCode | null>;
+  unsubscribeClient(clientId: string, filter: string, tenant?: TenantChoice): Promise<ReasonCode | null>;
   /** Disconnects a client, whose will is then published. False if it is not connected. */
   disconnectClient(clientId: string, options?: DisconnectOptions): Promise<boolean>;
+}
+
+/** Returns a view of the broker whose methods act in `tenant` unless the caller selects another tenant. */
+export function brokerInTenant(broker: HookBroker, tenant: string): HookBroker {
+  const chosen = <Options extends { readonly tenant?: TenantChoice }>(options: Options): Options =>
+    options.tenant === undefined ? { ...options, tenant } : options;
+  return {
+    // Includes `call`, whose operations always take the tenant as an argument.
+    ...broker,
+    hasShards: broker.hasShards === true,
+    publish: (message) => {
+      // A hook may pass the message that it received, whose fields are accessors.
+      const { topic, payload = "", qos = 0, retain = false, properties = {}, publisherId = "" } = message;
+      return broker.publish(chosen({ ...message, topic, payload, qos, retain, properties, publisherId }));
+    },
+    subscribe: (filter, receive, options = {}) => broker.subscribe(filter, receive, chosen(options)),
+    clients: (choice = tenant) => broker.clients(choice),
+    client: (clientId, choice = tenant) => broker.client(clientId, choice),
+    mayPublish: (clientId, topic, choice = tenant) => broker.mayPublish(clientId, topic, choice),
+    subscribeClient: (clientId, filter, options = {}) => broker.subscribeClient(clientId, filter, chosen(options)),
+    unsubscribeClient: (clientId, filter, choice = tenant) => broker.unsubscribeClient(clientId, filter, choice),
+    disconnectClient: (clientId, options = {}) => broker.disconnectClient(clientId, chosen(options)),
+  };
 }

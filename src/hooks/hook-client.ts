@@ -4,6 +4,8 @@ import type { ProtocolVersion } from "../protocol/mod.ts";
 /** A connected client. You may keep this object: it stays valid after the connection has ended. */
 export interface Client {
   readonly id: string;
+  /** The client's tenant; undefined if it has none. The identifier is unique only within the tenant. */
+  readonly tenant?: string | undefined;
   /** The authenticated user name; null if there is none. */
   readonly userName: string | null;
   /** Groups reported by the authenticator. */

@@ -54,6 +54,8 @@ export interface Message {
   readonly client: Client | null;
   /** Client identifier of the publisher; empty for the server. */
   readonly publisherId: string;
+  /** The tenant in which the message is published; undefined if there is none. A hook cannot change it. */
+  readonly tenant?: string | undefined;
   topic: string;
   /** A copy, made on first access. A string may be assigned. */
   get payload(): Buffer;
@@ -134,6 +136,8 @@ export interface Unsubscribed {
 export interface Delivery {
   /** Client identifier of the subscriber. */
   readonly clientId: string;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
   /** The filter that matched. */
   readonly filter: string;
   /** Changes apply only to this subscriber. */
@@ -143,6 +147,8 @@ export interface Delivery {
 /** A client has acknowledged a message: PUBACK at QoS 1, PUBREC at QoS 2. */
 export interface Acknowledged {
   readonly clientId: string;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
   readonly packetId: number;
   readonly qos: Qos;
   readonly reasonCode: ReasonCode;
@@ -153,6 +159,8 @@ export interface Acknowledged {
 export interface DroppedMessages {
   /** The subscriber; null if the message was dropped before delivery (not retained, not stored, or delayed). */
   readonly clientId: string | null;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
   /** One of the labels of the metric `akasa_messages_dropped_total`. */
   readonly reason: string;
   /** More than 1 if a session ended with messages in its queue. */
@@ -167,6 +175,8 @@ export interface DeniedRequest {
   readonly action: "connect" | "publish" | "subscribe";
   /** Null if the client has not sent its identifier yet. */
   readonly clientId: string | null;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
   readonly address: string;
   /** Name of the listener. */
   readonly listener: string;
@@ -180,11 +190,15 @@ export interface DeniedRequest {
 /** The state of a session has changed. */
 export interface SessionChange {
   readonly clientId: string;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
 }
 
 /** A session has ended without expiring. */
 export interface SessionDiscarded {
   readonly clientId: string;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
   /** `cleanStart`: the client requested a new session; `disconnected`: the session ended with its connection. */
   readonly cause: "cleanStart" | "disconnected";
 }
@@ -192,5 +206,7 @@ export interface SessionDiscarded {
 /** A will was published. */
 export interface WillPublished {
   readonly clientId: string;
+  /** The client's tenant, if it has one. */
+  readonly tenant?: string;
   readonly message: ReadonlyMessage;
 }

@@ -1,6 +1,16 @@
 import { withSummary } from "../base/mod.ts";
 import { decodeForwardedProperties, encodeForwardedProperties } from "../codec/mod.ts";
-import { isTopicName, noProperties, type Properties, type Qos, topicName } from "../protocol/mod.ts";
+import {
+  isStoredTopicName,
+  isTopicName,
+  localName,
+  noProperties,
+  type Properties,
+  type Qos,
+  qualified,
+  tenantOf,
+  type TopicName,
+} from "../protocol/mod.ts";
 import { type LivePublication, Publication, type PublicationTopic } from "../store/mod.ts";
 import type { Client } from "./hook-client.ts";
 import type { Message } from "./hook-events.ts";
@@ -14,7 +24,8 @@ import type { Message } from "./hook-events.ts";
 export class HookMessage implements Message {
   readonly client: Client | null;
   #source: Publication | null;
-  #topic: string | null = null;
+  /** The local name that a hook has set. */
+  #topic: TopicName | null = null;
   /** Lazy copy of the payload, which hooks may mutate. */
   #payload: Buffer | null = null;
   /** Buffer with the payload that a hook has set; null if unchanged. */
@@ -39,15 +50,24 @@ export class HookMessage implements Message {
   }
 
   get publisherId(): string {
-    return this.#read.publisherId;
+    return localName(this.#read.publisherId);
+  }
+
+  get tenant(): string | undefined {
+    return tenantOf(this.#read.topic.name);
+  }
+
+  /** The topic under which the broker routes the message: {@link topic}, qualified with the tenant. */
+  get routedTopic(): TopicName {
+    return this.#topic === null ? this.#read.topic.name : qualified(this.tenant, this.#topic);
   }
 
   get topic(): string {
-    return this.#topic ?? this.#read.topic.name;
+    return this.#topic ?? localName(this.#read.topic.name);
   }
 
   set topic(topic: string) {
-    if (typeof topic !== "string" || !isTopicName(topic)) {
+    if (typeof topic !== "string" || !isTopicName(topic) || !this.#fitsTenant(topic)) {
       // Truncated for the log: the topic may contain a long client identifier.
       throw withSummary(new TypeError(`not a topic name: ${topic}`.slice(0, 200)), "not a topic name");
     }
@@ -200,8 +220,9 @@ export class HookMessage implements Message {
     const source = this.#read;
     if (!this.#changed) return source;
     const properties = this.#newProperties ?? propertiesOf(source);
+    const name = this.routedTopic;
     return new Publication({
-      topic: this.#topic === null ? source.topic : { name: topicName(this.#topic), bytes: Buffer.from(this.#topic) },
+      topic: this.#topic === null ? source.topic : { name, bytes: Buffer.from(name) },
       payload: this.#newView ?? source.payload,
       properties: encodeForwardedProperties(properties),
       qos: this.#qos,
@@ -211,6 +232,12 @@ export class HookMessage implements Message {
       publisherId: source.publisherId,
       userName: source.userName,
     });
+  }
+
+  /** False if the topic is too long together with the tenant's prefix. */
+  #fitsTenant(topic: TopicName): boolean {
+    const tenant = this.#source === null ? undefined : this.tenant;
+    return tenant === undefined || isStoredTopicName(qualified(tenant, topic));
   }
 
   get #newView(): Buffer | null {

@@ -7,7 +7,7 @@ import {
   withSummary,
 } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
-import type { HookBroker } from "./hook-broker.ts";
+import { brokerInTenant, type HookBroker } from "./hook-broker.ts";
 import type { Delivery } from "./hook-events.ts";
 import type { HookMessage } from "./hook-message.ts";
 import {
@@ -59,6 +59,16 @@ export interface HookDependencies {
 /** Refuse after five seconds; at most 10,000 waiting packets. */
 export const defaultHookLimits: HookLimits = { timeoutMilliseconds: 5000, timeoutVerdict: "refuse", parkedMax: 10_000 };
 
+/** The fields from which an event's tenant is read. */
+interface TenantEvent {
+  readonly tenant?: string;
+  readonly client?: TenantEvent | null;
+  readonly message?: TenantEvent | null;
+}
+
+/** Size of the cache of broker views, one per tenant. */
+const tenantBrokersMax = 10_000;
+
 /** The points that a PUBLISH passes. */
 const publishPoints = ["authorizePublish", "beforePublish", "afterPublish"] as const;
 
@@ -101,6 +111,7 @@ export class HookRunner {
   readonly #services: HookDependencies;
   readonly #reported = new Set<string>();
   #broker: HookBroker | null = null;
+  readonly #tenantBrokers = new Map<string, HookBroker>();
   readonly #listeners = new Set<HookModule>();
   #generation = new Generation([]);
   /** The publish hooks, if all of them are rules. Null if there are other hooks, which must see every message. */
@@ -119,6 +130,19 @@ export class HookRunner {
 
   set broker(broker: HookBroker) {
     this.#broker = broker;
+  }
+
+  /** Hooks that know nothing of tenants must not act on the client of the same name in another tenant. */
+  #brokerFor(event: object): HookBroker {
+    const { client, message, tenant: own } = event as TenantEvent;
+    const tenant = client ? client.tenant : (own ?? message?.tenant);
+    if (tenant === undefined) return this.broker;
+    const known = this.#tenantBrokers.get(tenant);
+    if (known !== undefined) return known;
+    if (this.#tenantBrokers.size >= tenantBrokersMax) this.#tenantBrokers.clear();
+    const broker = brokerInTenant(this.broker, tenant);
+    this.#tenantBrokers.set(tenant, broker);
+    return broker;
   }
 
   /** True while observers run. Their broker actions are deferred until the observed operation is complete. */
@@ -219,7 +243,7 @@ export class HookRunner {
     for (let index = 0; index < calls.length; index++) {
       const call = calls[index] as (typeof calls)[number];
       try {
-        const result: unknown = call.run(event, this.broker);
+        const result: unknown = call.run(event, this.#brokerFor(event));
         if (result === undefined || result === null) continue;
         if (isPromise(result)) return this.#park(point, this.#continueChain(point, event, index, result));
         return validateVerdict(result) as VerdictOf<Name>;
@@ -241,7 +265,7 @@ export class HookRunner {
     let kept = false;
     for (const call of point.calls) {
       try {
-        const result: unknown = call.run(event, this.broker);
+        const result: unknown = call.run(event, this.#brokerFor(event));
         if (!isPromise(result)) continue;
         if (!kept) message?.keep();
         kept = true;
@@ -260,7 +284,7 @@ export class HookRunner {
     try {
       for (const call of point.calls) {
         try {
-          const result: unknown = call.run(delivery, this.broker);
+          const result: unknown = call.run(delivery, this.#brokerFor(delivery));
           if (result === undefined || result === null) continue;
           if (isPromise(result)) {
             result.then(undefined, () => {});
@@ -309,7 +333,7 @@ export class HookRunner {
     for (const [index, call] of point.calls.entries()) {
       if (index < first) continue;
       try {
-        if (index > first) result = call.run(event, this.broker);
+        if (index > first) result = call.run(event, this.#brokerFor(event));
         result = await result;
         if (result !== undefined && result !== null) return validateVerdict(result) as VerdictOf<Name>;
       } catch (error) {

@@ -10,6 +10,7 @@ export type {
   OutgoingMessage,
   PublishReport,
   SubscribeOptions,
+  TenantChoice,
 } from "./hook-broker.ts";
 export type { Client } from "./hook-client.ts";
 export type {

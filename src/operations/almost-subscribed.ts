@@ -1,4 +1,11 @@
-import { isTopicName, parseFilter, type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
+import {
+  isTopicName,
+  localName,
+  parseFilter,
+  type TopicFilter,
+  topicMatches,
+  type TopicName,
+} from "../protocol/mod.ts";
 import type { SubscriptionSet } from "../session/mod.ts";
 
 /** How a filter differs from the topic that it was probably meant to match. */
@@ -17,8 +24,9 @@ const filtersMax = 1000;
 export function almostSubscribed(subscriptions: SubscriptionSet, topic: TopicName): AlmostMatch | null {
   let checked = 0;
   for (const { node } of subscriptions) {
-    const difference = differenceOf(node.filter, topic);
-    if (difference !== null) return { filter: node.filter, difference };
+    const filter = localName(node.filter);
+    const difference = differenceOf(filter, localName(topic));
+    if (difference !== null) return { filter, difference };
     if (++checked >= filtersMax) return null;
   }
   return null;

@@ -3,6 +3,7 @@ import type { DisconnectOptions, SubscribeOptions } from "../hooks/mod.ts";
 import { isTopicName, parseFilter, type Qos, ReasonCode, type SubscribeEntry } from "../protocol/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
+import { sessionKeyOf } from "./tenants.ts";
 
 /** A client to disconnect, and why. */
 export type DisconnectArgs = ClientArgs & DisconnectOptions;
@@ -24,21 +25,22 @@ export interface ClientTopicArgs extends ClientArgs {
 
 /** Disconnects a client. Returns null if it is not connected to this shard. */
 export function disconnect(shard: OperationShard, args: DisconnectArgs): Promise<true | null> {
-  const { clientId, reasonCode = ReasonCode.administrativeAction, reason } = args;
+  const { reasonCode = ReasonCode.administrativeAction, reason } = args;
+  const clientId = sessionKeyOf(args);
   return shard.act(null, () => (disconnectClient(shard.context, clientId, reasonCode, reason) ? true : null));
 }
 
 /** Subscribes a client as if it had sent SUBSCRIBE. Returns null if it is not connected to this shard. */
 export function subscribe(shard: OperationShard, args: SubscribeArgs): Promise<ReasonCode | null> {
   const entry = subscribeEntry(args.filter, args.options);
-  return shard.act(null, () => subscribeClient(shard.context, args.clientId, entry));
+  const clientId = sessionKeyOf(args);
+  return shard.act(null, () => subscribeClient(shard.context, clientId, entry));
 }
 
 /** Removes a client's subscription. Returns null if the client is not connected to this shard. */
-export function unsubscribe(
-  shard: OperationShard,
-  { clientId, filter }: ClientFilterArgs,
-): Promise<ReasonCode | null> | ReasonCode {
+export function unsubscribe(shard: OperationShard, args: ClientFilterArgs): Promise<ReasonCode | null> | ReasonCode {
+  const { filter } = args;
+  const clientId = sessionKeyOf(args);
   if (parseFilter(filter) === null) return ReasonCode.topicFilterInvalid;
   return shard.act(null, () => unsubscribeClient(shard.context, clientId, filter));
 }
@@ -46,9 +48,9 @@ export function unsubscribe(
 /** Checks whether the client may publish to the topic. Returns null if it is not connected to this shard. */
 export function isPublishAllowed(
   { context }: OperationShard,
-  { clientId, topic }: ClientTopicArgs,
+  args: ClientTopicArgs,
 ): boolean | Promise<boolean> | null {
-  return isTopicName(topic) ? mayPublish(context, clientId, topic) : null;
+  return isTopicName(args.topic) ? mayPublish(context, sessionKeyOf(args), args.topic) : null;
 }
 
 /** Builds the SUBSCRIBE entry for a subscription that an application requests. */

@@ -1,13 +1,17 @@
 import { connectedClient, clientStatusOf } from "../connection/mod.ts";
 import type { Client } from "../hooks/mod.ts";
 import { LocalSession, neverExpires, type Session } from "../session/mod.ts";
+import { clientFields, localName } from "../protocol/mod.ts";
 import type { OperationShard } from "./operation.ts";
 import type { PagePart, PageArgs } from "./pages.ts";
 import { plainClient } from "./plain-client.ts";
+import { checkedTenant, isSelected, sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** A connected or offline client that has a session. */
 export interface ClientReport {
   readonly clientId: string;
+  /** Absent if the client has no tenant. */
+  readonly tenant?: string;
   /** Null while the client is offline. */
   readonly connection: Client | null;
   /** The Session Expiry Interval, or null if the session never expires. */
@@ -26,7 +30,7 @@ export interface ClientReport {
 }
 
 /** Client filters. A client must match all given filters. */
-export interface ClientsArgs extends PageArgs {
+export interface ClientsArgs extends PageArgs, TenantArgs {
   /** Default: both. */
   readonly state?: "connected" | "offline";
   /** A prefix of the client ID. */
@@ -42,26 +46,30 @@ export interface ClientsArgs extends PageArgs {
 }
 
 /** Identifies a client. */
-export interface ClientArgs {
+export interface ClientArgs extends TenantArgs {
   readonly clientId: string;
 }
 
 /** Returns a page of this shard's clients. */
 export function listClients({ context }: OperationShard, args: ClientsArgs): PagePart<ClientReport> {
   const { sessions } = context.dependencies;
+  checkedTenant(args.tenant);
   const text = args.text?.toLowerCase() ?? "";
   const clientOf = ({ clientId }: Session): Client | null => connectedClient(context, clientId);
   const matches = (session: Session): boolean =>
     !(session instanceof LocalSession) &&
+    isSelected(args.tenant, session.clientId) &&
     matchesFilters(session, args, clientOf) &&
     (text === "" || containsText(session, text, clientOf));
   const { entries, next } = sessions.after(args.after ?? null, args.limit ?? 100, matches);
-  return { items: entries.map((session) => reportOf({ context }, session)), next };
+  // A cursor reaches the caller only from a full page, and must not be the key of another tenant's session.
+  const last = next !== null && entries.length === (args.limit ?? 100) ? entries.at(-1)?.clientId : undefined;
+  return { items: entries.map((session) => reportOf({ context }, session)), next: last ?? next };
 }
 
 /** Returns the client's state, or null if its session is not on this shard. */
-export function findClient({ context }: OperationShard, { clientId }: ClientArgs): ClientReport | null {
-  const session = context.dependencies.sessions.get(clientId);
+export function findClient({ context }: OperationShard, args: ClientArgs): ClientReport | null {
+  const session = context.dependencies.sessions.get(sessionKeyOf(args));
   return session === null ? null : reportOf({ context }, session);
 }
 
@@ -70,8 +78,8 @@ type ClientOf = (session: Session) => Client | null;
 function matchesFilters(session: Session, args: ClientsArgs, clientOf: ClientOf): boolean {
   const { state, search, contains, userName, address, listener } = args;
   if (state !== undefined && (state === "connected") !== session.online) return false;
-  if (search !== undefined && !session.clientId.startsWith(search)) return false;
-  if (contains !== undefined && !session.clientId.includes(contains)) return false;
+  if (search !== undefined && !localName(session.clientId).startsWith(search)) return false;
+  if (contains !== undefined && !localName(session.clientId).includes(contains)) return false;
   if (userName === undefined && address === undefined && listener === undefined) return true;
   const client = clientOf(session);
   if (client === null) return false;
@@ -82,7 +90,7 @@ function matchesFilters(session: Session, args: ClientsArgs, clientOf: ClientOf)
 
 /** @param text in lower case */
 function containsText(session: Session, text: string, clientOf: ClientOf): boolean {
-  if (session.clientId.toLowerCase().includes(text)) return true;
+  if (localName(session.clientId).toLowerCase().includes(text)) return true;
   const client = session.online ? clientOf(session) : null;
   if (client === null) return false;
   return client.peer.address.includes(text) || client.userName?.toLowerCase().includes(text) === true;
@@ -93,7 +101,7 @@ function reportOf({ context }: Pick<OperationShard, "context">, session: Session
   const client = connectedClient(context, clientId);
   const standing = clientStatusOf(context, clientId);
   return {
-    clientId,
+    ...clientFields(clientId),
     connection: client === null ? null : plainClient(client),
     sessionExpirySeconds: expirySeconds === neverExpires ? null : expirySeconds,
     endsInSeconds: endsAt === Infinity ? null : Math.max(0, Math.round((endsAt - context.turn.now) / 1000)),

@@ -1,5 +1,5 @@
 import { type ConnectionContext, type ClientStatus, clientStatusOf } from "../connection/mod.ts";
-import { filterCovers, isTopicName, type Qos, type TopicName } from "../protocol/mod.ts";
+import { filterCovers, type Qos, type TopicName } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { DropReason, dropReasonNames, type Session } from "../session/mod.ts";
 import { almostSubscribed, type Difference } from "./almost-subscribed.ts";
@@ -7,6 +7,7 @@ import type { ClientArgs } from "./clients.ts";
 import { explainAccess, type RuleVisibility } from "./explain-access.ts";
 import type { OperationShard } from "./operation.ts";
 import { subscriptionReport } from "./subscriptions.ts";
+import { routedTopicOf, sessionKeyOf } from "./tenants.ts";
 
 /** A message and the client that should receive it. */
 export interface DeliveryArgs extends ClientArgs, RuleVisibility {
@@ -66,8 +67,9 @@ const droppedWithinMilliseconds = 600_000;
  * @throws TypeError if the topic name is invalid
  */
 export function explainDelivery({ context }: OperationShard, args: DeliveryArgs): DeliveryExplanation | null {
-  const { clientId, topic, qos = 0, publisherId = "", retain = false } = args;
-  if (!isTopicName(topic)) throw new TypeError(`not a topic name: ${topic}`.slice(0, 200));
+  const { qos = 0, publisherId = "", retain = false } = args;
+  const topic = routedTopicOf(args);
+  const clientId = sessionKeyOf(args);
   const session = context.dependencies.sessions.get(clientId);
   if (session === null) return null;
   // Scan the client's subscriptions, not the topic's: a topic can have a million subscribers.
@@ -77,7 +79,7 @@ export function explainDelivery({ context }: OperationShard, args: DeliveryArgs)
   if (matching.length === 0) return explained(notSubscribed(session, topic));
   if (!session.mayReceive(topic)) return explained(denied(context, args));
   if (retain) return explained(explainRetained(context, matching, topic));
-  const own = matching.filter(({ noLocal }) => !(noLocal && publisherId === clientId));
+  const own = matching.filter(({ noLocal }) => !(noLocal && publisherId === args.clientId));
   if (own.length === 0) {
     return explained(
       undelivered("noLocal", "the client published the message itself, and its subscription has No Local"),
@@ -120,7 +122,7 @@ function notSubscribed({ subscriptions }: Session, topic: TopicName): Reason {
 }
 
 function denied(context: ConnectionContext, args: DeliveryArgs): Reason {
-  const { clientId } = args;
+  const clientId = sessionKeyOf(args);
   const topic = args.topic as TopicName;
   const standing = clientStatusOf(context, clientId);
   const { authorizer } = context.dependencies;

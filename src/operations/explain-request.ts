@@ -3,20 +3,30 @@ import type { AccessAnswer, AuthenticationResult, Verdict } from "../auth/mod.ts
 import { type Peer, peerText } from "../base/mod.ts";
 import {
   checkClientId,
+  type ClientStatus,
+  clientStatusOf,
   type ConnectionContext,
   fitsLimits,
   limitFor,
   type ListenerContext,
-  type ClientStatus,
-  clientStatusOf,
+  resolveTenant,
   topicLimit,
 } from "../connection/mod.ts";
 import { type Client, type ConnectAttempt, predictTopic } from "../hooks/mod.ts";
-import { hasWildcard, isTopicName, noProperties, parseFilter, ProtocolError, type Qos } from "../protocol/mod.ts";
-import { Limit } from "../session/mod.ts";
+import {
+  hasWildcard,
+  isTopicName,
+  noProperties,
+  parseFilter,
+  ProtocolError,
+  type Qos,
+  qualified,
+} from "../protocol/mod.ts";
+import { Limit, quotasOf } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import { explainAccess, type RuleVisibility } from "./explain-access.ts";
 import type { OperationShard } from "./operation.ts";
+import { checkedTenant, routedTopicOf, sessionKeyOf } from "./tenants.ts";
 
 /** An actual or hypothetical client request. */
 export interface RequestArgs extends ClientArgs, RuleVisibility {
@@ -128,14 +138,14 @@ export async function explainRequest(
   { context }: OperationShard,
   args: RequestArgs,
 ): Promise<RequestExplanation | null> {
-  if (args.isAssumed !== true && context.dependencies.sessions.get(args.clientId) === null) return null;
+  if (args.isAssumed !== true && context.dependencies.sessions.get(sessionKeyOf(args)) === null) return null;
   const listener = context.listeners.get(args.listener ?? "") ?? [...context.listeners.values()][0];
   if (listener === undefined || (args.listener !== undefined && listener.name !== args.listener)) {
     const listeners = [...context.listeners.keys()].join(", ");
     return denied("noListener", `there is no listener ${args.listener ?? ""}; there are ${listeners}`, { listeners });
   }
   if (args.action === "connect") return explainConnect(context, args, listener);
-  const standing = hasIdentity(args) ? null : clientStatusOf(context, args.clientId);
+  const standing = hasIdentity(args) ? null : clientStatusOf(context, sessionKeyOf(args));
   const requester = standing ?? assumed(args, listener, identityOf(args));
   return args.action === "publish"
     ? explainPublish(context, args, requester)
@@ -147,8 +157,9 @@ function hasIdentity({ userName, groups, address, listener }: RequestArgs): bool
   return [userName, groups, address, listener].some((given) => given !== undefined);
 }
 
-function identityOf({ userName, groups = [] }: RequestArgs): AuthenticationResult {
-  return { userName: userName ?? null, groups };
+function identityOf({ userName, groups = [], tenant: choice }: RequestArgs): AuthenticationResult {
+  const tenant = checkedTenant(choice);
+  return { userName: userName ?? null, groups, ...(tenant === undefined ? {} : { tenant }) };
 }
 
 function peerOf({ address = "127.0.0.1" }: RequestArgs): Peer {
@@ -159,9 +170,18 @@ function peerOf({ address = "127.0.0.1" }: RequestArgs): Peer {
 function assumed(args: RequestArgs, { name, limits }: ListenerContext, identity: AuthenticationResult): ClientStatus {
   const { clientId } = args;
   const peer = peerOf(args);
-  const { userName, groups = [] } = identity;
+  const { userName, groups = [], tenant } = identity;
   const remoteAddress = peerText(peer);
-  const client: Client = { id: clientId, userName, groups, listener: name, peer, remoteAddress, protocolVersion: 5 };
+  const client: Client = {
+    id: clientId,
+    tenant,
+    userName,
+    groups,
+    listener: name,
+    peer,
+    remoteAddress,
+    protocolVersion: 5,
+  };
   return {
     client,
     principal: { clientId, identity, peer, listener: name },
@@ -178,7 +198,6 @@ async function explainConnect(
   listener: ListenerContext,
 ): Promise<RequestExplanation> {
   const { authorizer, admission, sessions } = context.dependencies;
-  const { clientId } = args;
   const denial = checkAdmission(context, args, listener);
   if (denial !== null) return denial;
   const verdict = await authenticate(context, args, listener);
@@ -187,6 +206,13 @@ async function explainConnect(
     return denied("authentication", `authentication: ${reason}`, { reason });
   }
   const { principal } = assumed(args, listener, { ...identityOf(args), ...verdict });
+  // The arguments cannot describe a certificate, so a listener that requires a certificate is assumed to get one.
+  const joined = resolveTenant(
+    { listener: listener.tenant === undefined ? {} : { tenant: listener.tenant }, channel: principal },
+    principal.identity,
+  );
+  if (!joined.ok) return denied("authentication", `authentication: ${joined.error}`, { reason: joined.error });
+  const clientId = qualified(joined.tenant, args.clientId);
   const access = explainAccess(authorizer, principal, { action: "connect" }, args);
   if (!access.allowed) return byRules(access);
   const { userName } = principal.identity;
@@ -203,6 +229,18 @@ async function explainConnect(
   const { sessionsMax: limit } = context.settings;
   if (session === null && sessions.size + context.statistics.otherShards.sessions >= limit) {
     return denied("maxSessions", `there are ${limit} sessions, which is the limit (max_sessions)`, { limit });
+  }
+  const tenant = joined.tenant === undefined ? undefined : context.statistics.tenants.all.get(joined.tenant);
+  if (tenant !== undefined) {
+    const { connectionsMax, sessionsMax } = quotasOf(sessions.settings, tenant.name);
+    if (session?.online !== true && tenant.clients + tenant.otherShards.clients >= connectionsMax) {
+      const text = `the tenant has ${connectionsMax} connected clients, which is its quota (max_connections)`;
+      return denied("maxConnections", text, { limit: connectionsMax });
+    }
+    if (session === null && tenant.sessions + tenant.otherShards.sessions >= sessionsMax) {
+      const text = `the tenant has ${sessionsMax} sessions, which is its quota (max_sessions)`;
+      return denied("maxSessions", text, { limit: sessionsMax });
+    }
   }
   return withRemarks(access, { takesOver: session?.online === true });
 }
@@ -304,8 +342,8 @@ async function explainPublish(
   if (retain && !limits.retainAvailable) {
     return denied("noRetained", "retained messages are disabled (retain_available)");
   }
-  const topic = router.topics.findName(name);
-  const refusal = topicLimit(limits, topic) ?? topic.refusal;
+  const topic = router.topics.findName(routedTopicOf({ topic: name, tenant: args.tenant }));
+  const refusal = topicLimit(limits, topic.levels, Buffer.byteLength(name)) ?? topic.localRefusal;
   if (refusal !== null) return denied("badTopic", refusal.reason, { reason: refusal.reason });
   const access = explainAccess(authorizer, principal, { action: "publish", topic: name }, args);
   if (!access.allowed) return byRules(access);
@@ -341,7 +379,7 @@ async function explainSubscribe(
   args: RequestArgs,
   { client, principal, limits }: ClientStatus,
 ): Promise<RequestExplanation> {
-  const { clientId, topic: filter = "", qos = 0 } = args;
+  const { topic: filter = "", qos = 0 } = args;
   const target = parseFilter(filter);
   if (target === null) throw new TypeError(`not a topic filter: ${filter}`.slice(0, 200));
   const { authorizer, hooks, sessions } = context.dependencies;
@@ -360,8 +398,9 @@ async function explainSubscribe(
   if (hasWildcard(target.filter) && !limits.wildcardSubscriptionAvailable) {
     return denied("noWildcards", "wildcards are disabled (wildcard_subscription_available)");
   }
-  const session = sessions.get(clientId);
-  const isNew = session !== null && session.subscriptions.get(target) === null;
+  const session = sessions.get(sessionKeyOf(args));
+  const routed = { ...target, filter: qualified(args.tenant, target.filter) };
+  const isNew = session !== null && session.subscriptions.get(routed) === null;
   const reached = isNew ? limitFor({ limits, context }, session, target.filter) : null;
   if (reached === Limit.subscriptions) {
     const limit = session?.subscriptions.size ?? 0;

@@ -20,3 +20,4 @@ export {
   type WatchArgs,
 } from "./watch-args.ts";
 export { type CallOperation, operationOf, type OperationName, type ResultOf, type OperationArgs } from "./table.ts";
+export { checkedTenant, routedTopicOf, sessionKeyOf, type TenantReport } from "./tenants.ts";

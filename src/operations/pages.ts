@@ -55,7 +55,9 @@ async function onePage<Args extends PageArgs, Item>(
   const items: Item[] = [];
   let { index, key } = readCursor(args.after ?? null);
   let incomplete = false;
-  for (let step = 0; index < shards.count && items.length < limit && step < stepsMax; step++) {
+  // The cursor of a short page is the last key that was scanned, which may belong to another tenant.
+  const steps = "tenant" in args && typeof args.tenant === "string" ? Infinity : stepsMax;
+  for (let step = 0; index < shards.count && items.length < limit && step < steps; step++) {
     const part = await shards.at(index, { ...args, after: key, limit: Math.min(limit - items.length, batchSize) });
     if (part === undefined) incomplete = true;
     else items.push(...part.items);

@@ -2,8 +2,17 @@ import type { Client } from "../hooks/mod.ts";
 
 /** Copies a client to plain values that can be sent to another shard or thread. */
 export function plainClient(client: Client): Client {
-  const { id, userName, groups, listener, remoteAddress, protocolVersion } = client;
+  const { id, tenant, userName, groups, listener, remoteAddress, protocolVersion } = client;
   const { address, port, proxy, tls, certificate, identity } = client.peer;
   const peer = { address, port, proxy, tls, certificate, identity };
-  return { id, userName, groups, listener, peer, remoteAddress, protocolVersion };
+  return {
+    id,
+    ...(tenant === undefined ? {} : { tenant }),
+    userName,
+    groups,
+    listener,
+    peer,
+    remoteAddress,
+    protocolVersion,
+  };
 }

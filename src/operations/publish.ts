@@ -1,11 +1,12 @@
 import type { Loop } from "../base/mod.ts";
 import { encodeForwardedProperties } from "../codec/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../hooks/mod.ts";
-import { isTopicName, noProperties } from "../protocol/mod.ts";
+import { noProperties } from "../protocol/mod.ts";
 import type { Router, Topic } from "../router/mod.ts";
 import { type Dispatcher, PublishOutcome } from "../session/mod.ts";
 import { Publication } from "../store/mod.ts";
 import type { OperationShard } from "./operation.ts";
+import { routedTopicOf, sessionKeyOf } from "./tenants.ts";
 
 /** The report of a message that was not published. */
 export const refused: PublishReport = Object.freeze({ outcome: "refused" });
@@ -24,7 +25,7 @@ const shardsReadyTimeoutMilliseconds = 5000;
  */
 export function publish(shard: OperationShard, message: OutgoingMessage): Promise<PublishReport> {
   const { router, dispatcher, turn, journal, retained } = shard.context.dependencies;
-  const topic = findTopic(router, message.topic);
+  const topic = router.topics.findName(routedTopicOf(message));
   const publication = publicationOf(message, topic, turn.now, dispatcher);
   // Allow deleting a retained message that predates a lower topic limit. Nothing else could delete it.
   const isDeletion = publication.retain && publication.isEmpty && retained.get(topic.name) !== null;
@@ -55,7 +56,7 @@ export function publishInOrder<Message extends OutgoingMessage>(
   const { router, dispatcher, turn, journal } = shard.context.dependencies;
   const isTaken = (message: Message): boolean => {
     try {
-      const topic = findTopic(router, message.topic);
+      const topic = router.topics.findName(routedTopicOf(message));
       const limit = limitOf(router, topic);
       if (limit !== null) throw new TypeError(`not a topic name: ${limit}`);
       const whenFull = mustTake(message) ? "take" : "refuse";
@@ -97,11 +98,6 @@ async function isInTime(ready: Promise<void>, loop: Loop): Promise<boolean> {
   return isReady;
 }
 
-function findTopic(router: Router, name: string): Topic {
-  if (!isTopicName(name)) throw new TypeError(`not a topic name: ${name}`.slice(0, 200));
-  return router.topics.findName(name);
-}
-
 /** Returns why a topic exceeds the limits, or null. Reserved topics are exempt. */
 function limitOf(router: Router, topic: Topic): string | null {
   return topic.isReserved ? null : (router.refusalOf(topic)?.reason ?? null);
@@ -120,7 +116,7 @@ function publicationOf(message: OutgoingMessage, topic: Topic, now: number, disp
     retain,
     messageExpiryInterval: properties.messageExpiryInterval ?? -1,
     receivedAt: now,
-    publisherId,
+    publisherId: publisherId === "" ? "" : sessionKeyOf({ clientId: publisherId, tenant: message.tenant }),
     userName: dispatcher.recordsUserNames ? userName : null,
   });
 }

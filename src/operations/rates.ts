@@ -1,11 +1,13 @@
 import { keyOf, noRates, type RateBuckets, type Rates, type RateScope } from "../admission/mod.ts";
 import { clientStatusOf } from "../connection/mod.ts";
+import { localName, tenantField } from "../protocol/mod.ts";
 import type { OperationShard } from "./operation.ts";
+import { sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** A rate limit override. */
-export interface RatesArgs {
+export interface RatesArgs extends TenantArgs {
   readonly scope: RateScope;
-  /** Client identifier, user name, or name of the group or listener. */
+  /** Client identifier, user name, or name of the group, listener or tenant. */
   readonly name: string;
   /** Null restores the configured limits. */
   readonly rates: Partial<Rates> | null;
@@ -15,6 +17,8 @@ export interface RatesArgs {
 export interface RatesReport {
   readonly scope: RateScope;
   readonly name: string;
+  /** The tenant of a client, user or group; absent if it has none. */
+  readonly tenant?: string;
   readonly rates: Rates;
   /** True if the limits were overridden at runtime. */
   readonly isSet: boolean;
@@ -23,8 +27,9 @@ export interface RatesReport {
 }
 
 /** Overrides limits on all shards until restart. Returns false if there are too many overrides. */
-export function setRates({ context }: OperationShard, { scope, name, rates }: RatesArgs): boolean {
-  return context.dependencies.admission.rates.set(scope, name, rates === null ? null : { ...noRates, ...rates });
+export function setRates({ context }: OperationShard, { scope, name, tenant, rates }: RatesArgs): boolean {
+  const key = scope === "listener" || scope === "tenant" ? name : sessionKeyOf({ clientId: name, tenant });
+  return context.dependencies.admission.rates.set(scope, key, rates === null ? null : { ...noRates, ...rates });
 }
 
 /** The key prefix of client limits, whose throttling state lives in the connection. */
@@ -41,7 +46,8 @@ export function listRates({ context }: OperationShard): readonly RatesReport[] {
   const report = (key: string, rates: Rates, isSet: boolean, heldBackMilliseconds: number): void => {
     const end = key.indexOf(" ");
     const scope = key.slice(0, end) as RateScope;
-    found.set(key, { scope, name: key.slice(end + 1), rates, isSet, heldBackMilliseconds });
+    const name = key.slice(end + 1);
+    found.set(key, { scope, name: localName(name), ...tenantField(name), rates, isSet, heldBackMilliseconds });
   };
   const heldBy = (buckets: RateBuckets | null): number => buckets?.heldBackMilliseconds(now) ?? 0;
   for (const [key, rates] of book.all) {
@@ -62,7 +68,7 @@ export function listRates({ context }: OperationShard): readonly RatesReport[] {
 export function joinRates(parts: readonly (readonly RatesReport[])[]): readonly RatesReport[] {
   const joined = new Map<string, RatesReport>();
   for (const report of parts.flat()) {
-    const key = `${report.scope} ${report.name}`;
+    const key = `${report.scope} ${report.tenant ?? ""} ${report.name}`;
     const held = Math.max(report.heldBackMilliseconds, joined.get(key)?.heldBackMilliseconds ?? 0);
     joined.set(key, { ...report, heldBackMilliseconds: held });
   }

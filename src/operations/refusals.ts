@@ -1,8 +1,9 @@
-import { isTopicName } from "../protocol/mod.ts";
+import { localName } from "../protocol/mod.ts";
 import type { OperationShard } from "./operation.ts";
+import { routedTopicOf, sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** Selects rejected messages by topic. */
-export interface RefusalArgs {
+export interface RefusalArgs extends TenantArgs {
   readonly topic: string;
   /** The publisher's client ID. Default: any publisher. */
   readonly publisherId?: string;
@@ -20,12 +21,12 @@ export interface Refusal {
 const secondsMax = 600;
 
 /** @throws TypeError if the topic name is invalid */
-export function lastRefusal({ context }: OperationShard, { topic, publisherId }: RefusalArgs): Refusal | null {
-  if (!isTopicName(topic)) throw new TypeError(`not a topic name: ${topic}`.slice(0, 200));
-  const found = context.statistics.recentRefusals.last(publisherId ?? null, topic);
+export function lastRefusal({ context }: OperationShard, { topic, tenant, publisherId }: RefusalArgs): Refusal | null {
+  const publisher = publisherId === undefined ? null : sessionKeyOf({ clientId: publisherId, tenant });
+  const found = context.statistics.recentRefusals.last(publisher, routedTopicOf({ topic, tenant }));
   if (found === null) return null;
   const secondsAgo = Math.round((context.turn.now - found.receivedAt) / 1000);
-  return secondsAgo > secondsMax ? null : { publisherId: found.clientId, reason: found.reason, secondsAgo };
+  return secondsAgo > secondsMax ? null : { publisherId: localName(found.clientId), reason: found.reason, secondsAgo };
 }
 
 /** Returns the most recent refusal of all shards. */

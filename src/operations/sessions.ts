@@ -4,6 +4,7 @@ import { LocalSession, OutState } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import { type MessageReport, messageReport, payloadBytesMax } from "./retained.ts";
+import { sessionKeyOf } from "./tenants.ts";
 
 /** A message in a client's queue. */
 export interface QueuedReport extends MessageReport {
@@ -28,8 +29,8 @@ export interface QueueArgs extends ClientArgs {
 
 /** Peeks at a client's queue. Returns null if the session is not on this shard. */
 export function showQueue({ context }: OperationShard, args: QueueArgs): QueueReport | null {
-  const { clientId, limit = 100, payloads = false } = args;
-  const session = context.dependencies.sessions.get(clientId);
+  const { limit = 100, payloads = false } = args;
+  const session = context.dependencies.sessions.get(sessionKeyOf(args));
   if (session === null) return null;
   const items: QueuedReport[] = [];
   let bytes = 0;
@@ -48,7 +49,8 @@ export function showQueue({ context }: OperationShard, args: QueueArgs): QueueRe
  * Deletes a session with its subscriptions and queue, and publishes a pending will. Returns null if the session is not
  * on this shard or belongs to an in-process client, which would silently stop receiving messages.
  */
-export function endSession(shard: OperationShard, { clientId }: ClientArgs): Promise<true | null> {
+export function endSession(shard: OperationShard, args: ClientArgs): Promise<true | null> {
+  const clientId = sessionKeyOf(args);
   const { context } = shard;
   const { sessions, journal } = context.dependencies;
   return shard.act(null, () => {

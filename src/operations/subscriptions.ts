@@ -1,10 +1,11 @@
 import { StripedMap } from "../base/mod.ts";
-import { isTopicName, type Qos } from "../protocol/mod.ts";
+import { clientFields, filterText, localName, type Qos } from "../protocol/mod.ts";
 import type { MatchingFilters, Subscription } from "../router/mod.ts";
 import type { Session, SessionRegistry } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import type { PagePart, PageArgs } from "./pages.ts";
+import { routedTopicOf, sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** A subscription of a client. */
 export interface SubscriptionReport {
@@ -20,21 +21,23 @@ export interface SubscriptionReport {
 /** A client that subscribes to a topic, with the filters that match. */
 export interface SubscriberReport {
   readonly clientId: string;
+  /** Absent if the subscriber has no tenant. */
+  readonly tenant?: string;
   readonly connected: boolean;
   readonly subscriptions: readonly SubscriptionReport[];
 }
 
 /** Selects a page of a topic's subscribers. */
-export interface SubscribersArgs extends PageArgs {
+export interface SubscribersArgs extends PageArgs, TenantArgs {
   readonly topic: string;
 }
 
 /** Returns a page of the client's subscriptions, sorted by filter, or null if its session is not on this shard. */
 export function listSubscriptions(
   { context }: OperationShard,
-  { clientId, after = null, limit = 100 }: ClientArgs & PageArgs,
+  { clientId, tenant, after = null, limit = 100 }: ClientArgs & PageArgs,
 ): PagePart<SubscriptionReport> | null {
-  const session = context.dependencies.sessions.get(clientId);
+  const session = context.dependencies.sessions.get(sessionKeyOf({ clientId, tenant }));
   if (session === null) return null;
   const { items, next } = pageAfter(session.subscriptions, filterOf, { after, limit });
   return { items: items.map(subscriptionReport), next };
@@ -53,15 +56,14 @@ const fewSubscriptions = 4096;
  */
 export function listSubscribers(
   { context }: OperationShard,
-  { topic, after = null, limit = 100 }: SubscribersArgs,
+  { topic, tenant, after = null, limit = 100 }: SubscribersArgs,
 ): PagePart<SubscriberReport> {
-  if (!isTopicName(topic)) throw new TypeError(`not a topic name: ${topic}`.slice(0, 200));
   const { router, sessions } = context.dependencies;
-  const filters = router.matching(topic);
+  const filters = router.matching(routedTopicOf({ topic, tenant }));
   const among = filters.subscriptionCount > fewSubscriptions ? sessions : subscribersTo(filters, sessions);
   const { entries, next } = among.after(after, limit, (session) => matchingOf(session, filters).length > 0);
   const items = entries.map((session) => ({
-    clientId: session.clientId,
+    ...clientFields(session.clientId),
     connected: session.online,
     subscriptions: matchingOf(session, filters).map(subscriptionReport),
   }));
@@ -72,9 +74,8 @@ export function listSubscribers(
  * Checks whether a client, application or hook on this shard subscribes to a topic.
  * @throws TypeError if the topic name is invalid
  */
-export function hasSubscribers({ context }: OperationShard, { topic }: { readonly topic: string }): boolean {
-  if (!isTopicName(topic)) throw new TypeError(`not a topic name: ${topic}`.slice(0, 200));
-  return context.dependencies.router.matching(topic).targets.length > 0;
+export function hasSubscribers({ context }: OperationShard, args: { readonly topic: string } & TenantArgs): boolean {
+  return context.dependencies.router.matching(routedTopicOf(args)).targets.length > 0;
 }
 
 /** Skips the embedding application's subscriptions, which have no session. */
@@ -103,7 +104,7 @@ function matchingOf({ subscriptions }: Session, filters: MatchingFilters): Subsc
 
 /** Returns the filter as the client sent it. */
 function filterOf({ node, group }: Subscription): string {
-  return group === null ? node.filter : `$share/${group.shareName}/${node.filter}`;
+  return filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
 }
 
 export function subscriptionReport(subscription: Subscription): SubscriptionReport {

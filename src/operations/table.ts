@@ -89,6 +89,7 @@ import {
   type WatchReport,
   type WatchArgs,
 } from "./watch-args.ts";
+import { joinTenants, listTenants, type TenantArgs, type TenantReport } from "./tenants.ts";
 
 /**
  * The operations on a running broker, with their argument and result types. Embedding applications, hooks, the HTTP API
@@ -118,7 +119,7 @@ export interface Operations {
   /** Lists the subscribers of a topic. */
   readonly subscribers: Listing<SubscribersArgs, SubscriberReport>;
   /** Checks whether a client, application or hook subscribes to a topic. Also true if a shard does not respond. */
-  readonly hasSubscribers: Operation<{ readonly topic: string }, boolean, boolean>;
+  readonly hasSubscribers: Operation<{ readonly topic: string } & TenantArgs, boolean, boolean>;
   /** Explains whether a client would receive a message. Returns null if the client has no session. */
   readonly explainDelivery: Single<DeliveryArgs, DeliveryExplanation | null>;
   /** Explains whether a client may connect, publish or subscribe. Returns null if the broker has stopped. */
@@ -127,6 +128,8 @@ export interface Operations {
   readonly refusal: Operation<RefusalArgs, Refusal | null, Refusal | null>;
   /** Lists retained messages. */
   readonly retained: Single<RetainedArgs, Page<MessageReport>>;
+  /** Reports the usage and the counters of one tenant, or of all tenants. */
+  readonly tenants: Operation<TenantArgs, readonly TenantReport[], readonly TenantReport[]>;
   /** Lists bans. */
   readonly bans: Single<PageArgs, Page<BanReport>>;
   /** Removes an automatic ban. Returns false if the ban does not exist. */
@@ -205,6 +208,7 @@ const operations: Operations = {
   }),
   refusal: onAllShards(null, lastRefusal, latestRefusal),
   retained: onAnyShard(noItems, listRetained),
+  tenants: onAllShards([], listTenants, joinTenants),
   bans: onAnyShard(noItems, listBans),
   endBan: onAllShards(false, endBan, (ended) => ended.includes(true)),
   watch: onAllShards(noEvents, readWatch, joinReports),

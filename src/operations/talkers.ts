@@ -1,15 +1,20 @@
 import type { MessageTap } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
+import type { TenantChoice } from "../hooks/mod.ts";
+import { localNameStart } from "../protocol/mod.ts";
 import { HeavyHitters } from "./heavy-hitters.ts";
 import type { TalkersReport, TalkerSum } from "./watch-args.ts";
+import { isSelected } from "./tenants.ts";
 
 /** Counts traffic by client and topic while a `top` query is active. */
 export class Talkers implements Omit<MessageTap, "routed"> {
   readonly #clients = new HeavyHitters();
   readonly #topics = new HeavyHitters();
   readonly #by: TalkerSum;
+  readonly #tenant: TenantChoice;
 
-  constructor(by: TalkerSum) {
+  constructor(by: TalkerSum, tenant?: TenantChoice) {
+    this.#tenant = tenant;
     this.#by = by;
   }
 
@@ -23,10 +28,12 @@ export class Talkers implements Omit<MessageTap, "routed"> {
     if (this.#by === "bytesOut") this.add(clientId, topic.name, payload.length);
   }
 
+  /** Takes qualified names. */
   add(clientId: string | null, topic: string | null, amount: number): void {
+    if (!isSelected(this.#tenant, topic ?? clientId ?? "")) return;
     if (clientId !== null && clientId !== "") this.#clients.add(clientId, amount);
     // On a quiet broker, $SYS topics would crowd out the application's topics.
-    if (topic !== null && !topic.startsWith("$SYS/")) this.#topics.add(topic, amount);
+    if (topic !== null && !topic.startsWith("$SYS/", localNameStart(topic))) this.#topics.add(topic, amount);
   }
 
   report(): TalkersReport {

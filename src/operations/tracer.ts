@@ -2,6 +2,7 @@ import { ownText, type Random } from "../base/mod.ts";
 import type { FlowTap } from "../flow/mod.ts";
 import { Limit, type MessageTap, PublishOutcome, type Statistics } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
+import { localName, tenantField } from "../protocol/mod.ts";
 import type { Span, SpansReport } from "./watch-args.ts";
 
 /** Dependencies of a {@link Tracer}. */
@@ -146,8 +147,9 @@ export class Tracer implements MessageTap, FlowTap {
     const { publication, start, clientId = publication.publisherId, ...others } = details;
     const { topic, payloadStart, payloadEnd } = publication;
     const message = {
-      topic: shortened(topic.name),
-      clientId: shortened(clientId),
+      topic: shortened(localName(topic.name)),
+      ...tenantField(topic.name),
+      clientId: shortened(localName(clientId)),
       payloadBytes: payloadEnd - payloadStart,
     };
     const time = { start: this.#epoch + start, end: this.#epoch + now() };

@@ -1,5 +1,7 @@
+import { localName, tenantField } from "../protocol/mod.ts";
 import type { Hitter } from "./heavy-hitters.ts";
 import type { OperationShard } from "./operation.ts";
+import type { TenantArgs } from "./tenants.ts";
 
 /** The kinds of watches: connects and disconnects, dropped messages, denials, or a trace of one client or topic. */
 export const watchKinds = ["clients", "dropped", "denied", "trace"] as const;
@@ -8,7 +10,7 @@ export const watchKinds = ["clients", "dropped", "denied", "trace"] as const;
 export type WatchKind = (typeof watchKinds)[number];
 
 /** Identifies a watch. The watch stays active as long as it is polled at least every ten seconds. */
-export interface WatchArgs {
+export interface WatchArgs extends TenantArgs {
   /** A random ID for the watch. */
   readonly watch: string;
   readonly kind: WatchKind;
@@ -54,6 +56,8 @@ export interface Span {
   readonly topic: string;
   /** The publisher, or the subscriber for a `deliver` span. */
   readonly clientId: string;
+  /** The message's tenant, if it has one. */
+  readonly tenant?: string;
   readonly payloadBytes: number;
   /** Whether the message had subscribers, or why it was refused. */
   readonly outcome?: string;
@@ -86,7 +90,7 @@ export const talkerSums = ["messagesIn", "bytesIn", "messagesOut", "bytesOut", "
 export type TalkerSum = (typeof talkerSums)[number];
 
 /** Arguments of the `top` operation. */
-export interface TopArgs {
+export interface TopArgs extends TenantArgs {
   /** A random ID. Counting starts with the first call and stops when the ID is no longer polled. */
   readonly watch: string;
   readonly by: TalkerSum;
@@ -94,10 +98,13 @@ export interface TopArgs {
   readonly limit: number;
 }
 
+/** A busy client or topic. Shards report qualified names, which {@link joinTalkers} splits. */
+export type Talker = Hitter & { readonly tenant?: string };
+
 /** The busiest clients and topics since the first call. */
 export interface TalkersReport {
-  readonly clients: readonly Hitter[];
-  readonly topics: readonly Hitter[];
+  readonly clients: readonly Talker[];
+  readonly topics: readonly Talker[];
   /** The maximum undercount of each entry. */
   readonly error: number;
 }
@@ -113,10 +120,12 @@ export function joinTalkers(parts: readonly TalkersReport[], _missing: number, {
   };
 }
 
-function joined(lists: readonly (readonly Hitter[])[]): Hitter[] {
+function joined(lists: readonly (readonly Hitter[])[]): Talker[] {
   const sums = new Map<string, number>();
   for (const { name, count } of lists.flat()) sums.set(name, (sums.get(name) ?? 0) + count);
-  return Array.from(sums, ([name, count]) => ({ name, count })).toSorted((a, b) => b.count - a.count);
+  return Array.from(sums, ([name, count]) => ({ name: localName(name), ...tenantField(name), count })).toSorted(
+    (a, b) => b.count - a.count,
+  );
 }
 
 // The collectors (watches.ts) are loaded on first use.

@@ -1,8 +1,17 @@
 import { type Logger, unpredictableRandom } from "../base/mod.ts";
 import type { ConnectionContext } from "../connection/mod.ts";
-import type { Client, EventOf, ObservingPoint } from "../hooks/mod.ts";
+import type { Client, EventOf, ObservingPoint, TenantChoice } from "../hooks/mod.ts";
 import type { Flows } from "../flow/mod.ts";
-import { isFailure, parseFilter, type TopicFilter, topicMatches } from "../protocol/mod.ts";
+import {
+  isFailure,
+  localName,
+  parseFilter,
+  qualified,
+  tenantField,
+  tenantOf,
+  type TopicFilter,
+  topicMatches,
+} from "../protocol/mod.ts";
 import type { MessageTap, PublishOutcome } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import { Talkers } from "./talkers.ts";
@@ -75,14 +84,16 @@ export class Watches implements MessageTap {
   }
 
   /** Returns the counts since the first call with the same `watch` ID, highest first. */
-  readTalkers({ watch, by }: TopArgs): TalkersReport {
+  readTalkers({ watch, by, tenant }: TopArgs): TalkersReport {
     const { hooks } = this.#context.dependencies;
     let known = this.#talkers.get(watch);
     if (known === undefined) {
       if (this.#talkers.size >= watchesMax) return noTalkers;
-      const talkers = new Talkers(by);
-      const end = hooks.listen("dropped", ({ clientId, message, count }) => {
-        if (by === "dropped") talkers.add(clientId, message?.topic ?? null, count);
+      const talkers = new Talkers(by, tenant);
+      const end = hooks.listen("dropped", ({ clientId, tenant: own, message, count }) => {
+        if (by !== "dropped") return;
+        const topic = message === null ? null : qualified(message.tenant, message.topic);
+        talkers.add(clientId === null ? null : qualified(own, clientId), topic, count);
       });
       known = { talkers, end, polledAt: 0 };
       this.#talkers.set(watch, known);
@@ -214,6 +225,7 @@ class Watch implements WatchTap {
   /** Monotonic milliseconds. */
   polledAt = 0;
   readonly #clientId: string | null;
+  readonly #tenant: TenantChoice;
   readonly #filter: TopicFilter | null;
   readonly #wallTime: () => number;
   #events: WatchedEvent[] = [];
@@ -222,17 +234,19 @@ class Watch implements WatchTap {
   #topic = "";
   #isMatch = false;
 
-  constructor({ kind, clientId, topic }: WatchArgs, wallTime: () => number) {
+  constructor({ kind, clientId, topic, tenant }: WatchArgs, wallTime: () => number) {
     const target = topic === undefined ? null : parseFilter(topic);
     if (topic !== undefined && target === null) throw new TypeError(`not a topic filter: ${topic}`.slice(0, 200));
     this.kind = kind;
     this.#clientId = clientId ?? null;
+    this.#tenant = tenant;
     this.#filter = target?.filter ?? null;
     this.#wallTime = wallTime;
   }
 
-  /** Returns true if the watch's filters match the client and topic. */
-  wants(clientId: string | null, topic: string | null): boolean {
+  /** Returns true if the watch's filters match the tenant, and the local names of the client and topic. */
+  wants(tenant: string | undefined, clientId: string | null, topic: string | null): boolean {
+    if (this.#tenant !== undefined && (this.#tenant ?? undefined) !== tenant) return false;
     if (this.#clientId !== null && this.#clientId !== clientId) return false;
     if (this.#filter === null) return true;
     if (topic === null) return false;
@@ -244,14 +258,16 @@ class Watch implements WatchTap {
   }
 
   published(publication: Publication): void {
-    const { publisherId, topic } = publication;
-    if (!this.wants(publisherId, topic.name)) return;
+    const { name } = publication.topic;
+    const publisherId = localName(publication.publisherId);
+    if (!this.wants(tenantOf(name), publisherId, localName(name))) return;
     this.add(() => ({ event: "published", clientId: publisherId, ...shown(publication) }));
   }
 
-  sent(clientId: string, publication: Publication, flags: number): void {
-    if (!this.wants(clientId, publication.topic.name)) return;
-    const { publisherId } = publication;
+  sent(sessionKey: string, publication: Publication, flags: number): void {
+    const clientId = localName(sessionKey);
+    if (!this.wants(tenantOf(sessionKey), clientId, localName(publication.topic.name))) return;
+    const publisherId = localName(publication.publisherId);
     this.add(() => ({ event: "sent", clientId, publisherId, ...shown(publication), qos: (flags >> 1) & 3 }));
   }
 
@@ -283,11 +299,11 @@ function listenersOf(watch: Watch): Listener[] {
   if (kind === "clients" || isTrace) {
     all.push(
       listener("afterConnect", ({ client, sessionPresent }) => {
-        if (!watch.wants(client.id, null)) return;
+        if (!watch.wants(client.tenant, client.id, null)) return;
         watch.add(() => ({ event: "connected", ...plain(client), ...(isTrace ? { sessionPresent } : {}) }));
       }),
       listener("disconnected", ({ client, reasonCode, reason }) => {
-        if (watch.wants(client.id, null)) {
+        if (watch.wants(client.tenant, client.id, null)) {
           watch.add(() => ({ event: "disconnected", ...plain(client), reasonCode, reason }));
         }
       }),
@@ -295,10 +311,12 @@ function listenersOf(watch: Watch): Listener[] {
   }
   if (kind === "dropped" || isTrace) {
     all.push(
-      listener("dropped", ({ clientId, reason, count, message }) => {
+      listener("dropped", ({ clientId, tenant: own, reason, count, message }) => {
+        const tenant = own ?? message?.tenant;
         const topic = message?.topic ?? null;
         const name = isTrace ? { event: "dropped" } : {};
-        if (watch.wants(clientId, topic)) watch.add(() => ({ ...name, clientId, reason, count, topic }));
+        if (watch.wants(tenant, clientId, topic))
+          watch.add(() => ({ ...name, clientId, ...optional(tenant), reason, count, topic }));
       }),
     );
   }
@@ -306,7 +324,8 @@ function listenersOf(watch: Watch): Listener[] {
     all.push(
       listener("denied", (denial) => {
         const name = isTrace ? { event: "denied" } : {};
-        if (watch.wants(denial.clientId, denial.topic ?? null)) watch.add(() => ({ ...name, ...denial }));
+        if (watch.wants(denial.tenant, denial.clientId, denial.topic ?? null))
+          watch.add(() => ({ ...name, ...denial }));
       }),
     );
   }
@@ -316,13 +335,14 @@ function listenersOf(watch: Watch): Listener[] {
         for (const [index, { filter, qos }] of entries.entries()) {
           const reasonCode = reasonCodes[index] ?? 0;
           const event = isFailure(reasonCode) ? "refused" : "subscribed";
-          if (watch.wants(client.id, filter))
-            watch.add(() => ({ event, clientId: client.id, filter, qos, reasonCode }));
+          if (watch.wants(client.tenant, client.id, filter))
+            watch.add(() => ({ event, clientId: client.id, ...optional(client.tenant), filter, qos, reasonCode }));
         }
       }),
       listener("afterUnsubscribe", ({ client, filters }) => {
         for (const filter of filters) {
-          if (watch.wants(client.id, filter)) watch.add(() => ({ event: "unsubscribed", clientId: client.id, filter }));
+          if (watch.wants(client.tenant, client.id, filter))
+            watch.add(() => ({ event: "unsubscribed", clientId: client.id, ...optional(client.tenant), filter }));
         }
       }),
     );
@@ -330,12 +350,23 @@ function listenersOf(watch: Watch): Listener[] {
   return all;
 }
 
-function plain({ id, userName, listener: name, remoteAddress, protocolVersion }: Client): object {
-  return { clientId: id, userName, listener: name, address: remoteAddress, protocolVersion };
+function optional(tenant: string | undefined): object {
+  return tenant === undefined ? {} : { tenant };
+}
+
+function plain({ id, tenant, userName, listener: name, remoteAddress, protocolVersion }: Client): object {
+  return { clientId: id, ...optional(tenant), userName, listener: name, address: remoteAddress, protocolVersion };
 }
 
 /** Copies the payload, because the transport reuses its buffer. */
 function shown({ topic, qos, retain, payload }: Publication): object {
   const payloadBytes = payload.length;
-  return { topic: topic.name, qos, retain, payloadBytes, payload: Buffer.from(payload.subarray(0, shownBytes)) };
+  return {
+    topic: localName(topic.name),
+    ...tenantField(topic.name),
+    qos,
+    retain,
+    payloadBytes,
+    payload: Buffer.from(payload.subarray(0, shownBytes)),
+  };
 }

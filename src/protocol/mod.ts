@@ -19,9 +19,22 @@ export type {
 export { filterCovers } from "./filter-covers.ts";
 export { noProperties, type Properties, type UserProperty } from "./properties.ts";
 export { ProtocolError } from "./protocol-error.ts";
+export {
+  clientFields,
+  inAllTenants,
+  isQualified,
+  localName,
+  localNameStart,
+  qualified,
+  tenantField,
+  tenantOf,
+} from "./qualified-name.ts";
 export { isFailure, ReasonCode } from "./reason-code.ts";
 export {
   type FilterTarget,
+  filterText,
+  routedTopicName,
+  topicBytesMax,
   hasWildcard,
   isAnnouncement,
   isReservedTopic,

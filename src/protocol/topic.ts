@@ -1,5 +1,6 @@
 import { ProtocolError } from "./protocol-error.ts";
 import { ReasonCode } from "./reason-code.ts";
+import { isQualified, localName } from "./qualified-name.ts";
 
 declare const topicNameBrand: unique symbol;
 declare const topicFilterBrand: unique symbol;
@@ -23,7 +24,7 @@ export interface FilterTarget {
 const sharePrefix = "$share/";
 
 /** The largest length that a two-byte prefix can encode (section 1.5.4). */
-const topicBytesMax = 65_535;
+export const topicBytesMax = 65_535;
 
 /**
  * Characters that section 1.5.4 allows a receiver to reject. libmosquitto clients disconnect when they receive one, and
@@ -33,7 +34,7 @@ const disallowedCharacters = /[\p{Cc}\p{Noncharacter_Code_Point}]/u;
 
 /** True if the text can be a Topic Name. */
 export function isTopicName(text: string): text is TopicName {
-  return isStoredTopicName(text) && !disallowedCharacters.test(text) && !isEventRoute(text);
+  return isStoredTopicName(text) && !disallowedCharacters.test(text) && !isEventRoute(text) && !isQualified(text);
 }
 
 /** The client events that flows can receive, each under the topic `$events/NAME`. */
@@ -115,6 +116,14 @@ export function topicName(text: string): TopicName {
   return text;
 }
 
+/**
+ * Like {@link topicName}, for a name from the store or another shard, which may be qualified with a tenant.
+ * @throws ProtocolError 0x90 Topic Name invalid
+ */
+export function routedTopicName(text: string): TopicName {
+  return isStoredTopicName(text) && isTopicName(localName(text)) ? text : topicName(text);
+}
+
 /** True if the text can be a Topic Filter (without `$share`). */
 export function isTopicFilter(text: string): text is TopicFilter {
   if (text.length === 0 || text.includes("\0")) return false;
@@ -139,6 +148,11 @@ export function parseFilter(text: string): FilterTarget | null {
   const filter = text.slice(slash + 1);
   if (shareName.includes("+") || shareName.includes("#") || !isTopicFilter(filter)) return null;
   return { filter, shareName };
+}
+
+/** The inverse of {@link parseFilter}. */
+export function filterText({ filter, shareName }: FilterTarget): string {
+  return shareName === null ? filter : `${sharePrefix}${shareName}/${filter}`;
 }
 
 /** True if the filter has a `+` or `#` level. */

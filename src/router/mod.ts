@@ -20,4 +20,4 @@ export {
   type Subscription,
   withoutNoLocal,
 } from "./subscription.ts";
-export { Topic, type TopicRefusal, TopicTable } from "./topic-table.ts";
+export { Topic, TopicPrefix, type TopicRefusal, TopicTable } from "./topic-table.ts";

@@ -71,7 +71,7 @@ export class Router {
   /** Returns why a topic set by the application or a hook is rejected, or null. Clients have their own limits. */
   refusalOf(topic: Topic): TopicRefusal | null {
     const { topicLevelsMax } = this.#options;
-    if (topic.levels <= topicLevelsMax) return topic.refusal;
+    if (topic.levels <= topicLevelsMax) return topic.localRefusal;
     const reason = `a topic name of ${topic.levels} levels, the maximum is ${topicLevelsMax}`;
     return { reasonCode: ReasonCode.topicNameInvalid, reason };
   }
@@ -112,6 +112,7 @@ export class Router {
       this.#sharedBytes += sharedBytesOf(group);
     }
     this.#subscriptionCount++;
+    if (subscriber.tenant) subscriber.tenant.subscriptions++;
     this.#stamps.bump(node.filter);
     return subscription;
   }
@@ -140,6 +141,7 @@ export class Router {
       }
     }
     this.#subscriptionCount--;
+    if (subscription.subscriber.tenant) subscription.subscriber.tenant.subscriptions--;
     this.#trie.release(node);
     this.#stamps.bump(node.filter);
   }

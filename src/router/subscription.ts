@@ -4,6 +4,8 @@ import type { SharedGroup } from "./shared-group.ts";
 
 /** The holder of subscriptions, usually a session. The router reads these fields, and writes the two marks. */
 export interface Subscriber {
+  /** Counts the subscriptions of the subscriber's tenant, if it has one. */
+  readonly tenant?: { subscriptions: number } | null;
   readonly clientId: string;
   /** True while its client is connected. */
   readonly online: boolean;

@@ -1,13 +1,17 @@
 import { checkText } from "../codec/mod.ts";
 import {
   isEventRoute,
+  isQualified,
   isReservedTopic,
   isStoredTopicName,
   isTopicName,
+  localName,
   ProtocolError,
   ReasonCode,
+  topicBytesMax,
   type TopicName,
 } from "../protocol/mod.ts";
+import { copyBytes } from "../base/mod.ts";
 import type { Route } from "./route.ts";
 import type { RouteStamps } from "./route-stamps.ts";
 import type { Subscription } from "./subscription.ts";
@@ -26,10 +30,36 @@ const eventRoute: TopicRefusal = {
   reasonCode: ReasonCode.notAuthorized,
   reason: "topics that begin with $akasa-events/ are reserved for client events",
 };
+const tenantRoot: TopicRefusal = {
+  reasonCode: ReasonCode.notAuthorized,
+  reason: "topics that begin with $akasa-tenant/ or $akasa-dollar/ are reserved for the server",
+};
 const disallowedCharacter: TopicRefusal = {
   reasonCode: ReasonCode.topicNameInvalid,
   reason: "a topic name with a control character or non-character",
 };
+
+/** Bytes that are put before the topic names of a client; see {@link TopicTable.findPrefixed}. */
+export class TopicPrefix {
+  readonly bytes: Buffer;
+  readonly size: number;
+  /** The state of the hash after the prefix. */
+  readonly hash: number;
+
+  constructor(text: string) {
+    this.bytes = Buffer.from(text);
+    this.size = this.bytes.length;
+    this.hash = extendHash(hashSeed, this.bytes, 0, this.size);
+  }
+}
+
+const hashSeed = 0x811c9dc5 | 0;
+
+function extendHash(seed: number, bytes: Buffer, start: number, end: number): number {
+  let hash = seed;
+  for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+  return hash;
+}
 
 /** A recently used topic. Its name has been validated, and its route is cached. */
 export class Topic {
@@ -39,13 +69,17 @@ export class Topic {
   #at: number;
   /** Bytes of the name. */
   readonly size: number;
-  /** Levels of the name. */
+  /** Levels of the name, without the levels of a tenant. */
   readonly levels: number;
   /**
    * Why clients may not publish to this topic; null if they may. The standard allows such names, so only the message is
    * rejected. A disconnected client would resend the message forever.
    */
   readonly refusal: TopicRefusal | null;
+  /** Like {@link refusal}, for publishers in the topic's tenant. Other publishers may not use a qualified name. */
+  readonly localRefusal: TopicRefusal | null;
+  /** A prefix that the name is known to begin with, so that only the rest needs comparing. */
+  prefix: TopicPrefix | null = null;
   /** True if the topic's durability level stores its messages; null if not determined yet. */
   durable: boolean | null = null;
   /** The age of {@link RouteStamps} when the stamp was last compared. While that stays, no comparison is needed. */
@@ -78,18 +112,20 @@ export class Topic {
     this.#at = location.at;
     this.size = location.size;
     this.name = name;
-    this.levels = levelsOf(name);
+    const local = localName(name);
+    this.levels = levelsOf(local);
     this.hash = hash;
     this.cell1 = stamps.prefixCell(name, 1);
     this.cell2 = stamps.prefixCell(name, 2);
     this.cell3 = stamps.prefixCell(name, 3);
     this.cellWhole = stamps.wholeCell(name);
     this.refusal = refusalOf(name);
+    this.localRefusal = local === name ? this.refusal : refusalOf(local);
   }
 
   /** True for `$SYS/...`, which only the server publishes to. */
   get isReserved(): boolean {
-    return this.refusal === reserved;
+    return this.localRefusal === reserved;
   }
 
   /** The UTF-8 name; a view that is created on first use. */
@@ -103,6 +139,16 @@ export class Topic {
     if (size !== end - start) return false;
     const names = this.#names;
     const at = this.#at;
+    for (let index = 0; index < size; index++) if (names[at + index] !== bytes[start + index]) return false;
+    return true;
+  }
+
+  /** True if its name is `prefix` followed by `bytes[start..end)`, and it was last found with that prefix. */
+  isNamedAfter(prefix: TopicPrefix, bytes: Buffer, start: number, end: number): boolean {
+    const size = end - start;
+    if (this.prefix !== prefix || this.size !== prefix.size + size) return false;
+    const names = this.#names;
+    const at = this.#at + prefix.size;
     for (let index = 0; index < size; index++) if (names[at + index] !== bytes[start + index]) return false;
     return true;
   }
@@ -129,6 +175,7 @@ export class Topic {
 }
 
 function refusalOf(name: TopicName): TopicRefusal | null {
+  if (isQualified(name)) return tenantRoot;
   if (!isTopicName(name)) return isEventRoute(name) ? eventRoute : disallowedCharacter;
   return isReservedTopic(name) ? reserved : null;
 }
@@ -177,6 +224,8 @@ export class TopicTable {
   #youngBytes = 0;
   #names = Buffer.alloc(0);
   #namesUsed = 0;
+  /** Holds a prefix and a name while they are looked up. Allocated on first use. */
+  #joined: Buffer | null = null;
 
   /** @param entriesMax topics kept at most, rounded up to a power of two */
   constructor(entriesMax: number, stamps: RouteStamps) {
@@ -199,13 +248,27 @@ export class TopicTable {
    */
   find(bytes: Buffer, start: number, end: number, likely: Topic | null = null): Topic {
     if (likely !== null && likely.isNamed(bytes, start, end)) return likely;
-    let hash = 0x811c9dc5;
-    for (let at = start; at < end; at++) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
+    let hash = extendHash(hashSeed, bytes, start, end);
     hash ^= hash >>> 15;
     for (let topic = this.#young[hash & this.#mask] ?? null; topic !== null; topic = topic.next) {
       if (topic.hash === hash && topic.isNamed(bytes, start, end)) return topic;
     }
     return this.#takeOld(bytes, start, end, hash) ?? this.#make(bytes, start, end, hash);
+  }
+
+  /** Like {@link find}, for the name that consists of `prefix` and `bytes[start..end)`: at most 65,535 bytes. */
+  findPrefixed(prefix: TopicPrefix, bytes: Buffer, start: number, end: number, likely: Topic | null): Topic {
+    if (likely !== null && likely.isNamedAfter(prefix, bytes, start, end)) return likely;
+    let hash = extendHash(prefix.hash, bytes, start, end);
+    hash ^= hash >>> 15;
+    for (let topic = this.#young[hash & this.#mask] ?? null; topic !== null; topic = topic.next) {
+      if (topic.hash === hash && topic.isNamedAfter(prefix, bytes, start, end)) return topic;
+    }
+    const joined = (this.#joined ??= Buffer.allocUnsafeSlow(topicBytesMax));
+    const size = copyBytes(joined, copyBytes(joined, 0, prefix.bytes, 0, prefix.size), bytes, start, end);
+    const topic = this.find(joined, 0, size);
+    topic.prefix = prefix;
+    return topic;
   }
 
   /** Returns the topic for an already validated name. */

@@ -6,6 +6,8 @@ export const SendResult = {
   sent: 0,
   /** Larger than the client's Maximum Packet Size: counts as delivered [MQTT-3.1.2-25]. */
   tooLarge: 1,
+  /** The topic is outside the client's mount point: counts as delivered. */
+  outside: 2,
 } as const;
 
 /** One of {@link SendResult}'s values. */

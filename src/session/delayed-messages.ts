@@ -7,6 +7,8 @@ import type { Dispatcher } from "./dispatcher.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import { dropMessage } from "./drop-message.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
+import { quotasOf } from "./tenants.ts";
+import type { SessionSettings } from "./settings.ts";
 
 /** Dependencies of {@link DelayedMessages}. */
 export interface DelayedDependencies {
@@ -17,6 +19,7 @@ export interface DelayedDependencies {
   readonly statistics: Statistics;
   readonly hooks: HookRunner;
   readonly loop: Loop;
+  readonly settings: Pick<SessionSettings, "tenants">;
 }
 
 /** Limits on delayed messages. A message that would exceed them is rejected. */
@@ -74,9 +77,13 @@ export class DelayedMessages implements WheelEntry {
 
   /** Schedules a message, which may be the live publication, for `seconds` from now. `topic` is a topic table entry. */
   add(live: Publication, topic: Topic, seconds: number, limits: DelayLimits): DelayOutcome {
-    const { journal, levels, statistics, loop } = this.#dependencies;
+    const { journal, levels, statistics, loop, settings } = this.#dependencies;
     const bytes = live.keptBytes;
     if (statistics.delayedMessages >= limits.messagesMax || statistics.delayedBytes + bytes > limits.bytesMax) {
+      return DelayOutcome.full;
+    }
+    const tenant = statistics.tenants.of(topic.name);
+    if (tenant?.admits("queuedBytes", bytes, quotasOf(settings, tenant.name).queuedBytesMax) === false) {
       return DelayOutcome.full;
     }
     const publication = live.keep();
@@ -114,11 +121,17 @@ export class DelayedMessages implements WheelEntry {
   }
 
   #enqueue(message: DelayedMessage): void {
-    const { statistics } = this.#dependencies;
     this.#queue.add(message);
-    statistics.delayedMessages++;
-    statistics.delayedBytes += message.publication.keptBytes;
+    this.#count(message.publication, 1);
     if (this.#queue.first === message) this.#schedule();
+  }
+
+  #count({ topic, keptBytes }: Publication, change: 1 | -1): void {
+    const { statistics } = this.#dependencies;
+    statistics.delayedMessages += change;
+    statistics.delayedBytes += change * keptBytes;
+    const tenant = statistics.tenants.of(topic.name);
+    if (tenant !== null) tenant.queuedBytes += change * keptBytes;
   }
 
   #schedule(): void {
@@ -143,15 +156,14 @@ export class DelayedMessages implements WheelEntry {
   }
 
   #publish(message: DelayedMessage, now: number): void {
-    const { dispatcher, journal, router, statistics } = this.#dependencies;
+    const { dispatcher, journal, router } = this.#dependencies;
     const { publication, stored } = message;
     if (stored !== null && journal.refuses) {
       // Neither the deliveries nor the removal can be recorded, so keep the message, as the store does.
       this.#queue.add({ ...message, due: now + retryMilliseconds });
       return;
     }
-    statistics.delayedMessages--;
-    statistics.delayedBytes -= publication.keptBytes;
+    this.#count(publication, -1);
     if (stored !== null) journal.log?.undelayed(stored);
     // [MQTT-3.3.2-5] The delay counts towards the message expiry.
     if (publication.secondsLeft(now) === 0) {

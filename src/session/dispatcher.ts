@@ -12,6 +12,7 @@ import {
   withoutNoLocal,
 } from "../router/mod.ts";
 import type { Journal, Publication, RetainedStore } from "../store/mod.ts";
+import { isReservedTopic, localName } from "../protocol/mod.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 import type { ExtractedMessage } from "./outbox.ts";
@@ -25,6 +26,7 @@ import { hasQueueRoom } from "./session-context.ts";
 import type { SessionSettings } from "./settings.ts";
 import { GroupDelivery } from "./group-delivery.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
+import { quotasOf } from "./tenants.ts";
 
 /** The result of publishing a message, which determines the reason code of its acknowledgement. */
 export const PublishOutcome = {
@@ -291,7 +293,7 @@ export class Dispatcher {
       // shard may also have stored a message that has not arrived here yet.
       const isRecorded = this.#retained.delete(publication.topic.name) || publication.qos > 0 || otherShards !== null;
       if (isRecorded && publication.durable) this.#journal.log?.cleared(publication.topic.bytes, publication.qos);
-    } else if (this.#retained.set(publication) !== null) {
+    } else if (!this.#fitsRetainedQuota(publication) || this.#retained.set(publication) !== null) {
       this.#drop(DropReason.retainedLimit, null, publication);
       return false;
     } else if (publication.durable) {
@@ -299,6 +301,17 @@ export class Dispatcher {
     }
     otherShards?.retained(publication, previous);
     return true;
+  }
+
+  /** A message that is not larger than the message that it replaces always fits, even after a quota was lowered. */
+  #fitsRetainedQuota({ topic, keptBytes }: Publication): boolean {
+    const tenant = this.#statistics.tenants.of(topic.name);
+    if (tenant === null || isReservedTopic(localName(topic.name))) return true;
+    const more = keptBytes - (this.#retained.get(topic.name)?.storedBytes ?? 0);
+    const used = this.#retained.tenants.get(tenant.name)?.bytes ?? 0;
+    if (more <= 0 || used + more <= quotasOf(this.#dependencies.settings, tenant.name).retainedBytesMax) return true;
+    tenant.quotaRejections++;
+    return false;
   }
 
   #drop(reason: DropReason, clientId: string | null, publication: Publication): void {

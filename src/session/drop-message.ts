@@ -1,5 +1,6 @@
 import { HookMessage, type HookRunner } from "../hooks/mod.ts";
 import type { Publication } from "../store/mod.ts";
+import { clientFields } from "../protocol/mod.ts";
 import { DropReason, dropReasonNames, type Statistics } from "./statistics.ts";
 
 /** Where dropped messages are counted and reported. */
@@ -20,6 +21,8 @@ export function dropMessage(
   publication: Publication,
 ): void {
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + 1;
+  const tenant = statistics.tenants.of(clientId ?? publication.topic.name);
+  if (tenant !== null) tenant.messagesDropped++;
   if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
   const { logger, dropped } = hooks;
   if (logger.debugEnabled !== false) {
@@ -27,7 +30,8 @@ export function dropMessage(
   }
   if (dropped === null) return;
   const message = new HookMessage(publication, null);
-  hooks.observe(dropped, { clientId, reason: dropReasonNames[reason] as string, count: 1, message }, message);
+  const client = clientId === null ? { clientId } : clientFields(clientId);
+  hooks.observe(dropped, { ...client, reason: dropReasonNames[reason] as string, count: 1, message }, message);
 }
 
 /** Reports the queued messages of a session that has ended as dropped. */
@@ -52,7 +56,9 @@ export function dropDamaged({ statistics, hooks }: DropReports, clientId: string
 /** Counts dropped messages that are not loaded in memory. */
 function countUnread({ statistics, hooks }: DropReports, reason: DropReason, clientId: string, count: number): void {
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + count;
+  const tenant = statistics.tenants.of(clientId);
+  if (tenant !== null) tenant.messagesDropped += count;
   const { dropped } = hooks;
   const name = dropReasonNames[reason] as string;
-  if (dropped !== null) hooks.observe(dropped, { clientId, reason: name, count, message: null }, null);
+  if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
 }

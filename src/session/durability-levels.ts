@@ -1,4 +1,4 @@
-import { topicMatches, type TopicFilter, type TopicName } from "../protocol/mod.ts";
+import { localName, type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 
 /** Sets whether messages on matching topics are durable. */
@@ -22,7 +22,8 @@ export class DurabilityLevels {
   }
 
   /** Like {@link isDurable}, for a topic that is seen once and needs no topic table entry. */
-  keeps(name: TopicName): boolean {
+  keeps(routed: TopicName): boolean {
+    const name = localName(routed);
     // The broker and its bridges republish their status after each start.
     if (name.startsWith("$SYS/broker/")) return false;
     for (const { filter, durable } of this.#rules) if (topicMatches(filter, name)) return durable;

@@ -1,5 +1,5 @@
 import { HookMessage, type HookPoint, type HookRunner } from "../hooks/mod.ts";
-import type { ReasonCode } from "../protocol/mod.ts";
+import { clientFields, filterText, localName, type ReasonCode } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
 
@@ -11,9 +11,10 @@ export function admitted(
   subscription: Subscription,
 ): Publication | null {
   const message = new HookMessage(publication, null);
-  const { clientId } = subscription.subscriber;
+  const { clientId, tenant } = clientFields(subscription.subscriber.clientId);
   const filter = filterOf(subscription);
-  const result = hooks.admits(point, { clientId, filter, message }) ? message.result() : null;
+  const delivery = tenant === undefined ? { clientId, filter, message } : { clientId, tenant, filter, message };
+  const result = hooks.admits(point, delivery) ? message.result() : null;
   message.seal();
   if (result !== null && result !== publication) {
     // Access rules are checked again when a queued message is sent, possibly by another process.
@@ -39,9 +40,9 @@ export function notifyAcknowledged(
   // The codec has already validated the reason code.
   const reasonCode = ack.reasonCode as ReasonCode;
   const message = publication === null ? null : new HookMessage(publication, null);
-  hooks.observe(point, { clientId, packetId, qos, reasonCode, message }, message);
+  hooks.observe(point, { ...clientFields(clientId), packetId, qos, reasonCode, message }, message);
 }
 
 function filterOf({ group, node }: Subscription): string {
-  return group === null ? node.filter : `$share/${group.shareName}/${node.filter}`;
+  return filterText({ filter: localName(node.filter), shareName: group?.shareName ?? null });
 }

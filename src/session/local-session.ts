@@ -1,4 +1,4 @@
-import { eventTopicOf, isEventRoute, type Qos } from "../protocol/mod.ts";
+import { eventTopicOf, isEventRoute, type Qos, qualified, tenantOf } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { MessageSlab, Publication } from "../store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
@@ -155,7 +155,7 @@ export class LocalSession extends Session {
 /** Returns a copy of a routed client event with the topic that flows see. */
 function withEventTopic(routed: Publication): Publication {
   const { payload, qos, retain, messageExpiryInterval, receivedAt, publisherId, userName } = routed;
-  const name = eventTopicOf(routed.topic.name);
+  const name = qualified(tenantOf(publisherId), eventTopicOf(routed.topic.name));
   const head = { qos, retain, messageExpiryInterval, receivedAt, publisherId, userName };
   const event = new Publication({
     ...head,

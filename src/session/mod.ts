@@ -48,3 +48,11 @@ export {
 export { subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
+export {
+  quotasOf,
+  type Tenant,
+  type TenantGauge,
+  tenantGauges,
+  type TenantQuotas,
+  type TenantSettings,
+} from "./tenants.ts";

@@ -3,6 +3,7 @@ import { assert, type Loop, StripedMap, type StripedPage } from "../base/mod.ts"
 import { HookMessage, type HookRunner } from "../hooks/mod.ts";
 import type { Router, Subscription } from "../router/mod.ts";
 import type { Journal } from "../store/mod.ts";
+import { clientFields } from "../protocol/mod.ts";
 import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
@@ -144,7 +145,7 @@ export class SessionRegistry {
     const present = session !== null;
     if (session === null) {
       session = new Session(clientId, this.#context);
-      this.#sessions.add(session);
+      this.#add(session);
     }
     // [MQTT-3.1.3-9] Reconnecting in time cancels the pending will. The new CONNECT replaces it.
     session.stopWaiting(this.#dependencies.loop.wheel);
@@ -154,10 +155,10 @@ export class SessionRegistry {
     session.permissions = request.permissions;
     session.queueLimits = request.queueLimits ?? this.#dependencies.settings;
     const promises = recordOpen(session, present, this.#dependencies.journal, request.keepAliveSeconds);
-    this.#dependencies.statistics.clients++;
+    this.#countClient(session, 1);
     for (const subscription of session.subscriptions.shared) subscription.group?.refresh(subscription);
     const point = present ? hooks.sessionResumed : hooks.sessionCreated;
-    if (point !== null) hooks.observe(point, { clientId });
+    if (point !== null) hooks.observe(point, clientFields(clientId));
     return { session, present, promises };
   }
 
@@ -195,8 +196,23 @@ export class SessionRegistry {
   }
 
   #add(session: Session): void {
+    // A restored session can replace an older session with the same key.
+    const isNew = session.tenant !== null && this.get(session.clientId) === null;
+    if (isNew) this.#dependencies.statistics.tenants.count(session.tenant, "sessions", 1);
     this.#sessions.add(session);
     if (session instanceof LocalSession) this.#local.set(session.clientId, session);
+  }
+
+  #remove(session: Session): void {
+    this.#sessions.delete(session);
+    this.#dependencies.statistics.tenants.count(session.tenant, "sessions", -1);
+  }
+
+  #countClient({ tenant }: Session, change: 1 | -1): void {
+    const { statistics } = this.#dependencies;
+    statistics.clients += change;
+    if (tenant !== null) statistics.tenantClients += change;
+    statistics.tenants.count(tenant, "clients", change);
   }
 
   /** Restores a stored session at startup. */
@@ -220,6 +236,7 @@ export class SessionRegistry {
    * @param offlineSince monotonic milliseconds
    */
   resume(session: Session, offlineSince: number): void {
+    session.accountTenantBytes();
     // End it immediately, so that no shared group chooses it. A will must wait for the other shards' subscriptions.
     if (session.expirySeconds === 0 && session.will === null) this.end(session);
     else this.#startTimers(session, offlineSince);
@@ -250,7 +267,7 @@ export class SessionRegistry {
       this.#dependencies.statistics.takeovers++;
       const writer = old.writer;
       const { hooks } = this.#dependencies;
-      if (hooks.sessionTakenOver !== null) hooks.observe(hooks.sessionTakenOver, { clientId });
+      if (hooks.sessionTakenOver !== null) hooks.observe(hooks.sessionTakenOver, clientFields(clientId));
       this.#detach(old, cleanStart ? "end" : "resume");
       writer.takenOver({ cleanStart });
     }
@@ -276,7 +293,7 @@ export class SessionRegistry {
     session.rewind();
     session.unschedule(this.#dependencies.loop.wheel);
     session.durable?.leave();
-    this.#sessions.delete(session);
+    this.#remove(session);
     return session;
   }
 
@@ -299,7 +316,7 @@ export class SessionRegistry {
     if (state.stored !== null && log !== null) {
       session.durable = DurableQueue.from(state.stored, this.#dependencies.journal, log);
     }
-    this.#sessions.add(session);
+    this.#add(session);
     restoreSession(session, state, this.#dependencies.router, this.#dependencies.loop.now());
     if (log !== null && log.shardIndex !== null) this.handOver(session, log.shardIndex);
     session.schedule(this.#dependencies.loop.wheel);
@@ -341,7 +358,7 @@ export class SessionRegistry {
   /** Ends a session: publishes its pending will and discards all of its state. */
   end(session: Session): void {
     session.unschedule(this.#dependencies.loop.wheel);
-    if (this.#sessions.get(session.clientId) === session) this.#sessions.delete(session);
+    if (this.#sessions.get(session.clientId) === session) this.#remove(session);
     const isLocal = session instanceof LocalSession;
     if (isLocal) {
       this.#local.delete(session.clientId);
@@ -351,7 +368,7 @@ export class SessionRegistry {
     }
     if (session.writer !== null) {
       session.writer = null;
-      if (!isLocal) this.#dependencies.statistics.clients--;
+      if (!isLocal) this.#countClient(session, -1);
     }
     // Stop deliveries, so that the session receives neither its own will nor the messages that it redistributes.
     session.expirySeconds = 0;
@@ -374,7 +391,7 @@ export class SessionRegistry {
 
   #notifyDiscarded(clientId: string, cause: "cleanStart" | "disconnected"): void {
     const { hooks } = this.#dependencies;
-    if (hooks.sessionDiscarded !== null) hooks.observe(hooks.sessionDiscarded, { clientId, cause });
+    if (hooks.sessionDiscarded !== null) hooks.observe(hooks.sessionDiscarded, { ...clientFields(clientId), cause });
   }
 
   #unsubscribeAll(session: Session): void {
@@ -405,7 +422,7 @@ export class SessionRegistry {
    */
   #detach(session: Session, then: "wait" | "resume" | "end"): void {
     session.writer = null;
-    this.#dependencies.statistics.clients--;
+    this.#countClient(session, -1);
     if (session.expirySeconds === 0) {
       this.#notifyDiscarded(session.clientId, then === "end" ? "cleanStart" : "disconnected");
       this.end(session);
@@ -447,9 +464,11 @@ export class SessionRegistry {
     if (durable.messages === 0 || !session.subscriptions.hasShared) return;
     // Two concurrent runs would release the same messages twice, deleting bodies that other queues still reference.
     const shouldContinue = (): boolean => !this.#stopping && session.writer === null && durable.absences === absence;
-    handOverStored(session, durable, { ...this.#dependencies, shouldContinue }).catch((error: unknown) => {
-      if (!this.#stopping) this.#dependencies.onUnreadable(session, error);
-    });
+    handOverStored(session, durable, { ...this.#dependencies, shouldContinue })
+      .finally(() => session.accountTenantBytes())
+      .catch((error: unknown) => {
+        if (!this.#stopping) this.#dependencies.onUnreadable(session, error);
+      });
   }
 
   /** Deletes an ended session from the store after redelivering its shared subscription messages. */
@@ -476,7 +495,7 @@ export class SessionRegistry {
     if (now >= session.endsAt) {
       const { hooks, statistics } = this.#dependencies;
       statistics.sessionsExpired++;
-      if (hooks.sessionExpired !== null) hooks.observe(hooks.sessionExpired, { clientId: session.clientId });
+      if (hooks.sessionExpired !== null) hooks.observe(hooks.sessionExpired, clientFields(session.clientId));
       this.end(session);
       return;
     }
@@ -540,6 +559,6 @@ export class SessionRegistry {
     const { hooks } = this.#dependencies;
     if (hooks.willPublished === null) return;
     const message = new HookMessage(publication, null);
-    hooks.observe(hooks.willPublished, { clientId: publication.publisherId, message }, message);
+    hooks.observe(hooks.willPublished, { ...clientFields(publication.publisherId), message }, message);
   }
 }

@@ -20,6 +20,7 @@ import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 import { offlineMessagesMax, pumpedMax, windowOf } from "./window-sizes.ts";
+import { quotasOf, type Tenant } from "./tenants.ts";
 
 /**
  * The state of one client, online or offline: subscriptions, messages in flight in both directions, and the will (MQTT
@@ -27,7 +28,9 @@ import { offlineMessagesMax, pumpedMax, windowOf } from "./window-sizes.ts";
  */
 export class Session implements Receiver {
   // Fields that every delivery reads come first, so that they share few CPU cache lines.
+  /** The session key: the client identifier, qualified if the client has a tenant. */
   readonly clientId: string;
+  readonly tenant: Tenant | null;
   /** The client's connection; null while the client is offline. */
   writer: ClientWriter | null = null;
   /** The client's permissions as of its last CONNECT; null if unrestricted. */
@@ -49,9 +52,12 @@ export class Session implements Receiver {
   routeIndex = 0;
   /** This session's current contribution to `Statistics.queuedBytes`. */
   #accountedBytes = 0;
+  /** This session's current contribution to `Tenant.queuedBytes`. */
+  #tenantBytes = 0;
 
   constructor(clientId: string, context: SessionContext) {
     this.clientId = clientId;
+    this.tenant = context.statistics.tenants.of(clientId);
     this.#context = context;
     this.queueLimits = context.settings;
   }
@@ -511,7 +517,7 @@ export class Session implements Receiver {
   #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {
     const result = (this.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
     this.sent(result, publication);
-    if (result !== SendResult.tooLarge) return;
+    if (result === SendResult.sent) return;
     // [MQTT-3.1.2-25] A message that is too large for the client counts as delivered.
     const outbox = this.#outbox as Outbox;
     this.#finish(outbox, outbox.find(packetId));
@@ -519,10 +525,17 @@ export class Session implements Receiver {
 
   /** Updates the statistics with the result of sending a PUBLISH. */
   sent(result: SendResult, publication: Publication): void {
-    if (result !== SendResult.sent) return this.drop(DropReason.tooLarge, publication);
+    if (result !== SendResult.sent) {
+      return this.drop(result === SendResult.tooLarge ? DropReason.tooLarge : DropReason.denied, publication);
+    }
     const { statistics } = this.#context;
+    const bytes = publication.payloadEnd - publication.payloadStart;
     statistics.messagesDelivered++;
-    statistics.payloadBytesDelivered += publication.payloadEnd - publication.payloadStart;
+    statistics.payloadBytesDelivered += bytes;
+    const { tenant } = this;
+    if (tenant === null) return;
+    tenant.messagesSent++;
+    tenant.payloadBytesSent += bytes;
   }
 
   /** Returns true if a sent message may be needed again: for a resend, another group member or a hook. */
@@ -541,7 +554,7 @@ export class Session implements Receiver {
     const { durable } = this;
     const bytes = publication.queuedBytes(subscription.identifiers);
     if (this.queued >= this.#queuedMessagesMax) return this.drop(DropReason.queueFull, publication);
-    if (!this.hasRoomFor(bytes)) return this.drop(DropReason.queueBytesFull, publication);
+    if (!this.hasRoomFor(bytes) || !this.#fitsQuota(bytes)) return this.drop(DropReason.queueBytesFull, publication);
     const qos = deliveryQos(publication.qos, subscription.qos, this.qosMin);
     const room = this.hasMemoryFor(bytes);
     if (durable === null) {
@@ -556,7 +569,10 @@ export class Session implements Receiver {
       return this.drop(DropReason.storeRefused, publication);
     durable.describe(qos, retain, false);
     durable.record(outbox, publication, subscription, !inMemory);
-    if (!inMemory) return durable.waits(bytes);
+    if (!inMemory) {
+      durable.waits(bytes);
+      return this.accountTenantBytes();
+    }
     outbox.enqueue(this.keep(publication), subscription, qos, retain);
     durable.loadedTo = durable.lastSequence;
     return this.#accountQueuedBytes();
@@ -567,6 +583,21 @@ export class Session implements Receiver {
     const queuedBytes = this.#outbox?.memoryBytes ?? 0;
     this.#context.statistics.queuedBytes += queuedBytes - this.#accountedBytes;
     this.#accountedBytes = queuedBytes;
+    this.accountTenantBytes();
+  }
+
+  /** Updates the tenant's total of queued bytes. Callers that change the stored queue directly must call this. */
+  accountTenantBytes(): void {
+    if (this.tenant === null) return;
+    const { queuedBytes } = this;
+    this.tenant.queuedBytes += queuedBytes - this.#tenantBytes;
+    this.#tenantBytes = queuedBytes;
+  }
+
+  #fitsQuota(bytes: number): boolean {
+    const { tenant } = this;
+    if (tenant === null) return true;
+    return tenant.admits("queuedBytes", bytes, quotasOf(this.#context.settings, tenant.name).queuedBytesMax);
   }
 
   /** Reports a message as dropped for this client. */

@@ -1,4 +1,5 @@
 import type { SharedStrategy } from "../router/mod.ts";
+import type { TenantSettings } from "./tenants.ts";
 
 /** Limits on one session's queue. */
 export interface QueueLimits {
@@ -11,6 +12,8 @@ export interface QueueLimits {
 
 /** Settings for sessions and the dispatcher, derived from the configuration. */
 export interface SessionSettings extends QueueLimits {
+  /** Default: tenants have no quotas. */
+  readonly tenants?: TenantSettings;
   /** Memory limit for the queues of all sessions together, measured by `Publication.queuedBytes`. */
   readonly queuedBytesOfAllMax: number;
   /** Upper bound for the Session Expiry Interval; 0xFFFFFFFF means no limit. */

@@ -1,4 +1,5 @@
 import { RecentDrops } from "./recent-drops.ts";
+import { Tenants } from "./tenants.ts";
 
 /** Why a message did not reach a subscriber. The labels of the metric `akasa_messages_dropped_total`. */
 export const DropReason = {
@@ -166,6 +167,8 @@ export class Statistics {
   connections = 0;
   /** Gauge: connections whose client has a session. */
   clients = 0;
+  /** Gauge: the part of {@link clients} that has a tenant. */
+  tenantClients = 0;
   /** Gauges: clients currently throttled by inbound and outbound rate limits. */
   clientsHeldIn = 0;
   clientsHeldOut = 0;
@@ -182,6 +185,12 @@ export class Statistics {
   /** Details of individual drops. Private, so that copies of the counters omit them. */
   readonly #recentDrops = new RecentDrops<DropReason>();
   readonly #recentRefusals = new RecentDrops<string>();
+  readonly #tenants = new Tenants();
+
+  /** Usage and counters by tenant. */
+  get tenants(): Tenants {
+    return this.#tenants;
+  }
 
   /** Recent drops, by subscriber. */
   get recentDrops(): RecentDrops<DropReason> {

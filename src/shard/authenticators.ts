@@ -141,6 +141,7 @@ function openJwt(jwt: NonNullable<AuthenticatorConfig["jwt"]>, services: Opening
     audience: jwt.audience,
     userNameClaim: jwt.user_name_claim,
     clientIdClaim: jwt.client_id_claim,
+    tenantClaim: jwt.tenant_claim,
     groupsClaim: jwt.groups_claim,
     aclClaim: jwt.acl_claim,
     limitsClaim: jwt.limits_claim,

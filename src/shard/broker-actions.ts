@@ -8,17 +8,19 @@ import type {
   PublishReport,
   ReadonlyMessage,
   SubscribeOptions,
+  TenantChoice,
 } from "../hooks/mod.ts";
 import {
   type CallOperation,
   publishInOrder,
+  sessionKeyOf,
   ShardOperations,
   type StepTimes,
   subscribeEntry,
 } from "../operations/mod.ts";
-import { isEventRoute, isReservedTopic, isTopicName, parseFilter } from "../protocol/mod.ts";
+import { isReservedTopic, isTopicName } from "../protocol/mod.ts";
 import { LocalSubscriber } from "../session/mod.ts";
-import { ClientMethods } from "./client-methods.ts";
+import { ClientMethods, subscriptionTargets } from "./client-methods.ts";
 import type { Shard } from "./shard.ts";
 
 /** Identity and limits of {@link BrokerActions}. */
@@ -109,17 +111,17 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     receive: (message: ReadonlyMessage) => void,
     options: SubscribeOptions = {},
   ): Promise<LocalSubscription> {
-    const target = parseFilter(filter);
-    if (target === null || isEventRoute(target.filter)) throw new TypeError(`not a topic filter: ${filter}`);
+    const targets = subscriptionTargets(filter, options.tenant);
     const { router, retained, hooks, statistics } = this.#shard;
     const atTurnEnd = (step: () => boolean): void => this.#shard.atTurnEnd(step);
     const entry = subscribeEntry(filter, options);
     const { settings } = this.#shard.sessions;
     const onFailure = (error: unknown): void => hooks.warn(`subscription to ${filter}`, "broker.subscribe", error);
     const subscriber = new LocalSubscriber({ receive, onFailure, atTurnEnd, settings, statistics, hooks });
-    const routed = router.subscribe(subscriber, target, entry, 0);
-    if (entry.retainHandling !== 2 && target.shareName === null) {
-      const cursor = retained.match(target.filter);
+    const subscriptions = targets.map((target) => router.subscribe(subscriber, target, entry, 0));
+    for (const routed of subscriptions) {
+      if (entry.retainHandling === 2 || routed.group !== null) continue;
+      const cursor = retained.match(routed.node.filter);
       atTurnEnd(() => {
         for (let step = 0; step < retainedPerStep && !cursor.done; step++) {
           const publication = cursor.next(1);
@@ -134,19 +136,21 @@ export class BrokerActions extends ClientMethods implements HookBroker {
       subscribed = false;
       subscriber.close();
       // Defer the removal, because the router may be iterating over its routes.
-      void this.#operations.act(undefined, () => router.unsubscribe(routed));
+      void this.#operations.act(undefined, () => {
+        for (const routed of subscriptions) router.unsubscribe(routed);
+      });
     };
     const subscription: LocalSubscription = { filter, unsubscribe, [Symbol.dispose]: unsubscribe };
     const propagated = this.#shard.mesh?.propagated() ?? null;
     return propagated === null ? Promise.resolve(subscription) : propagated.then(() => subscription);
   }
 
-  mayPublish(clientId: string, topic: string): boolean | Promise<boolean> {
+  mayPublish(clientId: string, topic: string, tenant?: TenantChoice): boolean | Promise<boolean> {
     if (!isTopicName(topic) || isReservedTopic(topic)) return clientId === "" && isTopicName(topic);
     if (clientId === "") return true;
-    const here = mayPublish(this.#shard.context, clientId, topic);
+    const here = mayPublish(this.#shard.context, sessionKeyOf({ clientId, tenant }), topic);
     if (here !== null || this.#isAlone) return here ?? false;
-    return this.call("mayPublish", { clientId, topic }).then((result) => result === true);
+    return this.call("mayPublish", { clientId, tenant, topic }).then((result) => result === true);
   }
 
   /** Completes the actions that waited for a journal commit. */

@@ -31,7 +31,13 @@ export type BrokerAuthentication = Readonly<AuthenticationCounters>;
 export type BrokerStatistics = Readonly<
   Omit<
     Statistics,
-    "reached" | "otherShards" | "pendingConnectBytesOfAll" | "droppedOfAll" | "recentDrops" | "recentRefusals"
+    | "reached"
+    | "otherShards"
+    | "pendingConnectBytesOfAll"
+    | "droppedOfAll"
+    | "recentDrops"
+    | "recentRefusals"
+    | "tenants"
   >
 >;
 

@@ -1,5 +1,6 @@
-import type { Client, HookBroker } from "../hooks/mod.ts";
-import type { CallOperation } from "../operations/mod.ts";
+import type { Client, HookBroker, TenantChoice } from "../hooks/mod.ts";
+import { type CallOperation, checkedTenant } from "../operations/mod.ts";
+import { type FilterTarget, inAllTenants, isEventRoute, isQualified, parseFilter, qualified } from "../protocol/mod.ts";
 
 /** Page size for iterating over all clients. */
 const pageSize = 500;
@@ -11,25 +12,26 @@ export abstract class ClientMethods implements Pick<
 > {
   abstract readonly call: CallOperation;
 
-  readonly clients: HookBroker["clients"] = () => connectedClients(this.call);
+  readonly clients: HookBroker["clients"] = (tenant) => connectedClients(this.call, tenant);
 
-  readonly client: HookBroker["client"] = (clientId) =>
-    this.call("client", { clientId }).then((report) => report?.connection ?? null);
+  readonly client: HookBroker["client"] = (clientId, tenant) =>
+    this.call("client", { clientId, tenant }).then((report) => report?.connection ?? null);
 
   readonly subscribeClient: HookBroker["subscribeClient"] = (clientId, filter, options) =>
-    this.call("subscribeClient", { clientId, filter, options });
+    this.call("subscribeClient", { clientId, tenant: options?.tenant, filter, options });
 
-  readonly unsubscribeClient: HookBroker["unsubscribeClient"] = (clientId, filter) =>
-    this.call("unsubscribeClient", { clientId, filter });
+  readonly unsubscribeClient: HookBroker["unsubscribeClient"] = (clientId, filter, tenant) =>
+    this.call("unsubscribeClient", { clientId, tenant, filter });
 
   readonly disconnectClient: HookBroker["disconnectClient"] = (clientId, options) =>
     this.call("disconnectClient", { ...options, clientId }).then((result) => result === true);
 }
 
-async function* connectedClients(call: CallOperation): AsyncIterableIterator<Client> {
+async function* connectedClients(call: CallOperation, tenant: TenantChoice): AsyncIterableIterator<Client> {
   let after: string | null = null;
   do {
     const page: Awaited<ReturnType<typeof call<"clients">>> = await call("clients", {
+      tenant,
       after,
       limit: pageSize,
       state: "connected",
@@ -37,4 +39,17 @@ async function* connectedClients(call: CallOperation): AsyncIterableIterator<Cli
     for (const { connection } of page.items) if (connection !== null) yield connection;
     after = page.next;
   } while (after !== null);
+}
+
+/**
+ * Returns the targets under which an application's subscription is routed.
+ * @throws TypeError if the filter or the tenant is invalid
+ */
+export function subscriptionTargets(filter: string, tenant: TenantChoice): FilterTarget[] {
+  const target = parseFilter(filter);
+  if (target === null || isEventRoute(target.filter) || isQualified(target.filter)) {
+    throw new TypeError(`not a topic filter: ${filter}`);
+  }
+  const filters = tenant === "*" ? inAllTenants(target.filter) : [qualified(checkedTenant(tenant), target.filter)];
+  return filters.map((routed) => ({ ...target, filter: routed }));
 }

@@ -1,7 +1,7 @@
 // Turns connects, disconnects and subscription changes into messages for flows. An event is created only while a flow
 // on any shard subscribes to it.
 import type { ClientEvents, Connection, ConnectionDependencies, ConnectionEnd } from "../connection/mod.ts";
-import { type ClientEventName, clientEventNames, eventRouteOf, ReasonCode } from "../protocol/mod.ts";
+import { type ClientEventName, clientEventNames, clientFields, eventRouteOf, ReasonCode } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { Publication } from "../store/mod.ts";
@@ -75,7 +75,7 @@ export class FlowClientEvents implements ClientEvents {
     const userName = connection.identity.userName ?? "";
     const payload = JSON.stringify({
       event,
-      clientId,
+      ...clientFields(clientId),
       userName,
       address: connection.channel.remoteAddress,
       listener: connection.listener.name,

@@ -1,6 +1,8 @@
 import type { ConnectionLimits, Rates } from "../admission/mod.ts";
-import type { Config, ListenerLimitsConfig } from "../config/mod.ts";
-import type { ClientLimits } from "../connection/mod.ts";
+import type { ClientListener, Config, ListenerLimitsConfig, TenantQuotasConfig } from "../config/mod.ts";
+import type { ClientLimits, ListenerContext } from "../connection/mod.ts";
+import type { TenantQuotas, TenantSettings } from "../session/mod.ts";
+import type { Peer } from "../base/mod.ts";
 
 /** Returns the client limits of a listener: its own values, with the global values as defaults. */
 export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): ClientLimits {
@@ -37,6 +39,8 @@ export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): Clien
       bytesOut: config.max_user_bytes_out_per_second,
     },
     groupRates: groupRatesOf(config),
+    tenantRates: new Map(Object.entries(config.tenants).map(([name, one]) => [name, tenantRatesOf(config, one)])),
+    otherTenantRates: tenantRatesOf(config, {}),
     listenerRates: {
       messagesIn: own.total_messages_per_second ?? 0,
       bytesIn: own.total_bytes_per_second ?? 0,
@@ -59,6 +63,58 @@ function groupRatesOf({ group_limits: groups }: Config): ReadonlyMap<string, Rat
       },
     ]),
   );
+}
+
+function tenantRatesOf({ tenant_defaults: defaults }: Config, own: TenantQuotasConfig): Rates {
+  return {
+    messagesIn: own.messages_per_second ?? defaults.messages_per_second ?? 0,
+    bytesIn: own.bytes_per_second ?? defaults.bytes_per_second ?? 0,
+    messagesOut: own.messages_out_per_second ?? defaults.messages_out_per_second ?? 0,
+    bytesOut: own.bytes_out_per_second ?? defaults.bytes_out_per_second ?? 0,
+  };
+}
+
+/** Returns the quotas of all tenants, except their rates. */
+export function tenantSettingsOf({ tenants, tenant_defaults: defaults }: Config): TenantSettings {
+  const quotasOf = (own: TenantQuotasConfig): TenantQuotas => {
+    const max = (key: keyof TenantQuotasConfig): number => {
+      const value = own[key] ?? defaults[key] ?? 0;
+      return value === 0 ? Infinity : value;
+    };
+    return {
+      connectionsMax: max("max_connections"),
+      sessionsMax: max("max_sessions"),
+      queuedBytesMax: max("max_queued_bytes"),
+      retainedBytesMax: max("max_retained_bytes"),
+    };
+  };
+  return {
+    listed: new Map(Object.entries(tenants).map(([name, own]) => [name, quotasOf(own)])),
+    defaults: quotasOf({}),
+  };
+}
+
+/** Returns the settings with which a listener limits its clients to a part of the topic tree. */
+export function namespaceOf({
+  settings,
+}: ClientListener): Pick<ListenerContext, "mountPoint" | "tenant" | "certificateTenant"> {
+  const { mount_point: mountPoint, tenant, tenant_from_certificate: field } = settings;
+  return {
+    ...(mountPoint === null ? {} : { mountPoint }),
+    ...(tenant === null ? {} : { tenant }),
+    ...(field === null ? {} : { certificateTenant: (peer: Peer) => subjectField(peer, field) }),
+  };
+}
+
+/** Returns the only value of a field in the subject of the client's certificate; null if there are none or several. */
+function subjectField({ certificate }: Peer, field: "cn" | "o" | "ou"): string | null {
+  if (certificate === null) return null;
+  if (certificate.subject === null) return field === "cn" ? certificate.commonName : null;
+  // RFC 4514: separators inside a value are escaped with a backslash.
+  const attributes = (certificate.subject.match(/(?:\\.|[^\\,+])+/gs) ?? []).map((attribute) => attribute.trim());
+  const start = `${field.toUpperCase()}=`;
+  const [only, ...others] = attributes.filter((attribute) => attribute.startsWith(start));
+  return only === undefined || others.length > 0 ? null : only.slice(start.length);
 }
 
 /** Returns the connection limits of a listener. */

@@ -7,6 +7,7 @@ import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
 import { type OpenListener, openListener } from "./open-listeners.ts";
 import type { Shard } from "./shard.ts";
+import { namespaceOf } from "./listener-limits.ts";
 
 /** Dependencies of a {@link ListenerSet}. */
 export interface ListenerSetDependencies {
@@ -102,6 +103,7 @@ export class ListenerSet {
       },
       limiter: gate.limiter,
       clientIds: clientIdRulesOf(client, config),
+      ...namespaceOf(client),
     };
     const open = await openListener(client, {
       ...others,

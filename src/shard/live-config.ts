@@ -49,6 +49,8 @@ const otherKeys: readonly (keyof Config)[] = [
   "max_user_messages_out_per_second",
   "max_user_bytes_out_per_second",
   "group_limits",
+  "tenants",
+  "tenant_defaults",
   "max_retained_messages",
   "max_retained_bytes",
   "max_memory_bytes",
@@ -65,7 +67,7 @@ const liveKeys: ReadonlySet<string> = new Set([
 
 /** Returns true if a reload applies this key, such as `listeners.mqtt` or `max_sessions`. Other keys need a restart. */
 export function isLiveKey(key: string): boolean {
-  return liveKeys.has(key) || /^listeners\.(mqtt|mqtts|ws|wss)\b/.test(key);
+  return liveKeys.has(key) || /^(?:listeners\.(?:mqtt|mqtts|ws|wss)|tenants|tenant_defaults)\b/.test(key);
 }
 
 /** Copies the reloadable values into a running shard's settings. */
@@ -77,7 +79,7 @@ export function renewSettings(settings: BrokerSettings, config: Config, connecti
   const { sessionExpirySecondsMax, queuedMessagesMax, storedMessagesMax, queuedBytesMax } = next.session;
   // These queue limits apply to clients that have not connected since startup. Others use their listener's limits.
   const ofSessions = { sessionExpirySecondsMax, queuedMessagesMax, storedMessagesMax, queuedBytesMax };
-  Object.assign(settings.session, ofSessions);
+  Object.assign(settings.session, ofSessions, { tenants: next.session.tenants });
   Object.assign(settings.router, { topicLevelsMax: next.router.topicLevelsMax });
   Object.assign(settings.admission.overload, next.admission.overload);
   Object.assign(settings.retained, next.retained);

@@ -24,8 +24,8 @@ export {
   type RefusedNode,
 } from "./cluster-reading.ts";
 export { problemsInFiles, settleStore } from "./check-files.ts";
-export { ClientMethods } from "./client-methods.ts";
 export type { DrainProgress, DrainStep } from "./drain-shard.ts";
+export { ClientMethods, subscriptionTargets } from "./client-methods.ts";
 export { type BrokerState, Lifetime } from "./lifetime.ts";
 export { isLiveKey, renewedConfig } from "./live-config.ts";
 export { type ListenerStats, readListener } from "./listener-reading.ts";

@@ -8,7 +8,7 @@ import { isTopicFilter } from "../protocol/mod.ts";
 import type { DurabilityRule, SessionSettings } from "../session/mod.ts";
 import type { RetainedLimits } from "../store/mod.ts";
 import type { ActionSettings } from "./broker-actions.ts";
-import { topicLevelsOf } from "./listener-limits.ts";
+import { tenantSettingsOf, topicLevelsOf } from "./listener-limits.ts";
 
 /** The configuration, converted to each layer's settings. */
 export interface BrokerSettings {
@@ -74,6 +74,7 @@ export function settingsOf(config: Config, connectionsMax: number): BrokerSettin
       sessionExpirySecondsMax: config.max_session_expiry_interval,
       sharedStrategy: config.shared_subscription_mode,
       readAheadBytesMax: config.max_read_ahead_bytes,
+      tenants: tenantSettingsOf(config),
     },
     router: {
       topicCacheEntries: Math.min(config.topic_cache_entries, Math.floor(cacheBytes / cachedTopicShareBytes)),

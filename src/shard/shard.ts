@@ -152,7 +152,15 @@ export class Shard {
     const { now } = loop;
     const ofDispatcher = { router, retained, journal, levels, random, now, settings: settings.session };
     const dispatcher = new Dispatcher({ ...ofDispatcher, ...reports });
-    const delayed = new DelayedMessages({ router, dispatcher, levels, journal, loop, ...reports });
+    const delayed = new DelayedMessages({
+      router,
+      dispatcher,
+      levels,
+      journal,
+      loop,
+      settings: settings.session,
+      ...reports,
+    });
 
     // Sessions.
     const sessions = new SessionRegistry({

@@ -10,7 +10,16 @@ import type { Loop } from "../base/mod.ts";
 import type { LimitReceiver, LimitUpdates } from "../mesh/mod.ts";
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { Router } from "../router/mod.ts";
-import type { Dispatcher, FullQueues, LocalSession, SessionRegistry, Statistics } from "../session/mod.ts";
+import {
+  type Dispatcher,
+  type FullQueues,
+  type LocalSession,
+  type SessionRegistry,
+  type Statistics,
+  type Tenant,
+  type TenantGauge,
+  tenantGauges,
+} from "../session/mod.ts";
 import type { Journal } from "../store/mod.ts";
 
 /** Dependencies of {@link SharedLimits}. */
@@ -39,6 +48,7 @@ const Kind = {
   ratesTaken: 8,
   ratesSet: 9,
   fullQueue: 10,
+  tenant: 11,
 } as const;
 
 /** Gauges for broker-wide limits. Counts are sent at the end of each turn, byte totals on each tick. */
@@ -67,12 +77,14 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   readonly #sentQueues = new Map<string, string>();
   /** The value of `FullQueues.changes` at the last update. */
   #queueChanges = 0;
+  readonly #changedTenants = new Set<Tenant>();
 
   constructor(dependencies: SharedLimitsDependencies) {
     this.#dependencies = dependencies;
     const { limitUpdates, admission, loop } = dependencies;
     limitUpdates.receiver = this;
     admission.rates.hasOthers = true;
+    dependencies.statistics.tenants.changed = this.#changedTenants;
     admission.rates.onSet = (key, rates) => {
       limitUpdates.broadcast(Kind.ratesSet, `${packRates(rates)}${separator}${key}`, 0);
       loop.wake();
@@ -121,6 +133,10 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
 
   endTurn(): void {
     for (const gauge of counts) this.#sendGauge(gauge);
+    if (this.#changedTenants.size > 0) {
+      for (const tenant of this.#changedTenants) this.#sendTenant(tenant);
+      this.#changedTenants.clear();
+    }
     const { fullQueues, sessions } = this.#dependencies;
     // A new queue is reported together with its subscriptions, so that its messages have their user names.
     const hasNewQueue = sessions.local.size > this.#sentQueues.size;
@@ -131,6 +147,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     this.endTurn();
     this.#sendQueues();
     for (const gauge of bytes) this.#sendGauge(gauge);
+    for (const tenant of this.#dependencies.statistics.tenants.all.values()) this.#sendTenant(tenant);
     const { admission, limitUpdates } = this.#dependencies;
     admission.rates.reportUsage((key, rate, amount) => {
       limitUpdates.broadcast(Kind.ratesTaken, `${rate}${separator}${key}`, amount);
@@ -148,6 +165,15 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     if (this.#sentGauges.get(gauge) === value) return;
     this.#sentGauges.set(gauge, value);
     this.#dependencies.limitUpdates.broadcast(Kind.gauge, gauge, value);
+  }
+
+  /** Broadcasts the gauges of a tenant that have changed. */
+  #sendTenant(tenant: Tenant): void {
+    for (const gauge of tenantGauges) {
+      if (tenant.reported[gauge] === tenant[gauge]) continue;
+      tenant.reported[gauge] = tenant[gauge];
+      this.#dependencies.limitUpdates.broadcast(Kind.tenant, `${gauge}${separator}${tenant.name}`, tenant[gauge]);
+    }
   }
 
   /** Broadcasts the filters of clients with full queues, so that other shards reject matching messages. */
@@ -174,6 +200,9 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   joined(): void {
     this.#sentGauges.clear();
     this.#sentQueues.clear();
+    for (const { reported } of this.#dependencies.statistics.tenants.all.values()) {
+      for (const gauge of tenantGauges) reported[gauge] = -1;
+    }
     for (const limiter of this.#limiters.values()) limiter.reportAll();
     this.onTick();
     // A shard that replaces a crashed shard has not seen the earlier offences.
@@ -239,6 +268,11 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   #apply(kind: number, name: string, more: number): void {
     if (kind === Kind.gauge) {
       this.#dependencies.statistics.otherShards[name as Gauge] += more;
+      return;
+    }
+    if (kind === Kind.tenant) {
+      const [gauge, tenant] = halves(name);
+      this.#dependencies.statistics.tenants.named(tenant).otherShards[gauge as TenantGauge] += more;
       return;
     }
     const end = kind === Kind.limiter ? name.length : name.indexOf(separator);

@@ -1,7 +1,8 @@
 import { type Clock, packageVersion, type Timer } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
+import type { TenantReport } from "../operations/mod.ts";
 import type { Broker } from "./start-shard.ts";
-import { type SystemStats, systemLoads, systemValues } from "./system-values.ts";
+import { systemLoads, type SystemStats, systemValues, tenantValues } from "./system-values.ts";
 
 /** Dependencies of {@link SystemTopics}. */
 export interface SystemTopicsDependencies {
@@ -12,7 +13,9 @@ export interface SystemTopicsDependencies {
   /** Returns the statistics, or null if another process publishes them. */
   readonly read: () => SystemStats | null | Promise<SystemStats | null>;
   /** Publishes a retained message from the server. */
-  readonly publish: (topic: string, payload: string) => void;
+  readonly publish: (topic: string, payload: string, tenant?: string) => void;
+  /** Returns the statistics of all tenants. Default: there are no tenants. */
+  readonly readTenants?: () => Promise<readonly TenantReport[]>;
   /** Returns the resident memory of the process, in bytes. */
   readonly memoryUsed: () => number;
 }
@@ -24,12 +27,22 @@ export function openSystemTopics(
     actions,
     clock,
     read,
-  }: Pick<SystemTopicsDependencies, "clock" | "read"> & { readonly actions: Pick<Broker, "publish"> },
+  }: Pick<SystemTopicsDependencies, "clock" | "read"> & { readonly actions: Pick<Broker, "publish" | "call"> },
 ): SystemTopics | null {
   if (seconds === 0) return null;
-  const publish = (topic: string, payload: string): void => void actions.publish({ topic, payload, retain: true });
+  const publish = (topic: string, payload: string, tenant?: string): void =>
+    void actions.publish({ topic, tenant, payload, retain: true });
+  const readTenants = (): Promise<readonly TenantReport[]> => actions.call("tenants", {});
   const memoryUsed = (): number => process.memoryUsage.rss();
-  return new SystemTopics({ clock, interval: seconds * 1000, version: packageVersion(), read, publish, memoryUsed });
+  return new SystemTopics({
+    clock,
+    interval: seconds * 1000,
+    version: packageVersion(),
+    read,
+    readTenants,
+    publish,
+    memoryUsed,
+  });
 }
 
 /** Minutes over which loads are averaged. */
@@ -43,6 +56,8 @@ export class SystemTopics {
   readonly #dependencies: SystemTopicsDependencies;
   readonly #startedAt: number;
   readonly #published = new Map<string, string>();
+  /** The published values of each tenant, in the order of `tenantValues`. */
+  #tenants = new Map<string, readonly string[]>();
   readonly #counts: number[] = systemLoads.map(() => 0);
   /** For each load, one average per window. */
   readonly #loads: readonly number[][] = systemLoads.map(() => windows.map(() => 0));
@@ -77,6 +92,7 @@ export class SystemTopics {
     if (read === null) {
       // If this process takes over publishing, it must publish all values again.
       this.#published.clear();
+      this.#tenants.clear();
       this.#timer = clock.after(interval, () => this.#begin());
       return;
     }
@@ -87,8 +103,27 @@ export class SystemTopics {
     for (const value of systemValues) this.#publish(value.topic, String(value.read(reading)));
     this.#publish("clients/maximum", String(this.#clientsMax));
     this.#publishLoads(reading, (now - this.#last) / 60_000);
+    if (reading.statistics.tenantClients > 0 || this.#tenants.size > 0) {
+      void this.#dependencies.readTenants?.().then((reports) => this.#publishTenants(reports));
+    }
     this.#last = now;
     this.#timer = clock.after(interval, () => this.#begin());
+  }
+
+  /** Publishes the changed values of tenants with connected clients, and deletes the values of other tenants. */
+  #publishTenants(reports: readonly TenantReport[]): void {
+    if (this.#stopped) return;
+    const before = this.#tenants;
+    const connected = reports.filter(({ clients }) => clients > 0);
+    this.#tenants = new Map(
+      connected.map((report) => [report.tenant, tenantValues.map(({ read }) => String(read(report)))]),
+    );
+    for (const tenant of new Set([...before.keys(), ...this.#tenants.keys()])) {
+      for (const [index, { topic }] of tenantValues.entries()) {
+        const value = this.#tenants.get(tenant)?.[index] ?? "";
+        if (value !== before.get(tenant)?.[index]) this.#dependencies.publish(`$SYS/broker/${topic}`, value, tenant);
+      }
+    }
   }
 
   /** Publishes exponential moving averages, like the Unix load average. */

@@ -1,4 +1,5 @@
 import { PacketType } from "../protocol/mod.ts";
+import type { TenantReport } from "../operations/mod.ts";
 import type { BrokerStatistics } from "./broker-reading.ts";
 import type { QueuedTotals } from "./queued-totals.ts";
 
@@ -75,4 +76,18 @@ export const systemLoads: readonly SystemLoad[] = [
   { name: "publish/dropped", read: ({ messagesDropped }) => total(messagesDropped) },
   { name: "bytes/received", read: ({ bytesReceived }) => bytesReceived },
   { name: "bytes/sent", read: ({ bytesSent }) => bytesSent },
+];
+
+/** The topics below `$SYS/broker/` in a tenant. They cover only the tenant's own clients and messages. */
+export const tenantValues: readonly { readonly topic: string; readonly read: (report: TenantReport) => number }[] = [
+  { topic: "clients/total", read: ({ sessions }) => sessions },
+  { topic: "clients/connected", read: ({ clients }) => clients },
+  { topic: "clients/disconnected", read: ({ sessions, clients }) => sessions - clients },
+  { topic: "publish/messages/received", read: ({ messagesReceived }) => messagesReceived },
+  { topic: "publish/messages/sent", read: ({ messagesSent }) => messagesSent },
+  { topic: "publish/messages/dropped", read: ({ messagesDropped }) => messagesDropped },
+  { topic: "publish/bytes/received", read: ({ payloadBytesReceived }) => payloadBytesReceived },
+  { topic: "publish/bytes/sent", read: ({ payloadBytesSent }) => payloadBytesSent },
+  { topic: "subscriptions/count", read: ({ subscriptions }) => subscriptions },
+  { topic: "retained messages/count", read: ({ retainedMessages }) => retainedMessages },
 ];

@@ -1,9 +1,16 @@
 import { addChild, type Branch, isLeaf, ownText, removeChild, StripedMap } from "../base/mod.ts";
-import type { TopicFilter, TopicName } from "../protocol/mod.ts";
+import { isReservedTopic, localName, tenantOf, type TopicFilter, type TopicName } from "../protocol/mod.ts";
 import { messageMemoryBytes, type Publication } from "./publication.ts";
 
 /** Why a retained message was refused. */
 export type RetainedRefusal = "too_many_messages" | "too_many_bytes";
+
+/** The retained messages of one tenant, without the statistics that the broker publishes under `$SYS`. */
+export interface RetainedUsage {
+  messages: number;
+  /** The sum of `Publication.storedBytes`. */
+  bytes: number;
+}
 
 /** The retained messages (MQTT 5.0 section 3.3.1.3): at most one per topic. */
 export interface RetainedStore {
@@ -11,6 +18,8 @@ export interface RetainedStore {
   readonly count: number;
   /** Memory used by the messages, including {@link levelBytes} for each topic level. */
   readonly bytes: number;
+  /** Usage by tenant. Tenants without retained messages are absent. */
+  readonly tenants: ReadonlyMap<string, Readonly<RetainedUsage>>;
   /**
    * Replaces the topic's message with `message.keep()`. Returns null, or the reason for a rejection, in which case the
    * old message stays.
@@ -108,6 +117,7 @@ const sweptPerStep = 1024;
 
 /** The retained messages in memory, as a tree of topic levels. */
 export class MemoryRetainedStore implements RetainedStore {
+  readonly tenants: Map<string, RetainedUsage> = new Map();
   readonly #root = makeLevel("");
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
@@ -175,7 +185,18 @@ export class MemoryRetainedStore implements RetainedStore {
     this.#expiring += expires(message) - expires(old);
     if (old === null) this.#count++;
     this.#bytes = bytes;
+    this.#countForTenant(message.topic.name, old, message);
     return null;
+  }
+
+  #countForTenant(topic: TopicName, removed: Publication | null, added: Publication | null): void {
+    const tenant = tenantOf(topic);
+    if (tenant === undefined || isReservedTopic(localName(topic))) return;
+    const usage = this.tenants.get(tenant) ?? { messages: 0, bytes: 0 };
+    usage.messages += Number(added !== null) - Number(removed !== null);
+    usage.bytes += (added?.storedBytes ?? 0) - (removed?.storedBytes ?? 0);
+    if (usage.messages === 0) this.tenants.delete(tenant);
+    else this.tenants.set(tenant, usage);
   }
 
   /** Returns the root and the topic's existing levels. */
@@ -207,6 +228,7 @@ export class MemoryRetainedStore implements RetainedStore {
     this.#count--;
     this.#expiring -= expires(leaf.message);
     this.#bytes -= memoryBytes(leaf.message);
+    this.#countForTenant(topic, leaf.message, null);
     leaf.message = null;
     // Remove levels that are no longer used, or a million topics used once would take memory forever.
     for (let depth = parts.length; depth > 0; depth--) {

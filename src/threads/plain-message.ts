@@ -6,6 +6,7 @@ import { plainClient } from "../operations/mod.ts";
 export interface PlainMessage {
   readonly client: Client | null;
   readonly publisherId: string;
+  readonly tenant?: string;
   readonly topic: string;
   readonly payload: Uint8Array;
   readonly qos: Qos;
@@ -15,9 +16,18 @@ export interface PlainMessage {
 
 /** Converts a message to plain values. */
 export function plainMessage(message: ReadonlyMessage): PlainMessage {
-  const { publisherId, topic, payload, qos, retain, properties } = message;
+  const { publisherId, tenant, topic, payload, qos, retain, properties } = message;
   const client = message.client === null ? null : plainClient(message.client);
-  return { client, publisherId, topic, payload, qos, retain, properties: { ...properties } };
+  return {
+    client,
+    publisherId,
+    ...(tenant === undefined ? {} : { tenant }),
+    topic,
+    payload,
+    qos,
+    retain,
+    properties: { ...properties },
+  };
 }
 
 /** Rebuilds a message that another thread has posted, in the form that hooks receive. */
@@ -29,9 +39,10 @@ export function readMessage(message: PlainMessage): ReadonlyMessage {
 
 /** Converts a message to be published to plain values. */
 export function plainOutgoing(message: OutgoingMessage): OutgoingMessage {
-  const { topic, payload, qos, retain, properties, publisherId, userName } = message;
+  const { topic, tenant, payload, qos, retain, properties, publisherId, userName } = message;
   return {
     topic,
+    ...(tenant === undefined ? {} : { tenant }),
     ...(payload === undefined ? {} : { payload }),
     ...(qos === undefined ? {} : { qos }),
     ...(retain === undefined ? {} : { retain }),

@@ -7,23 +7,25 @@ import type {
   PublishReport,
   ReadonlyMessage,
   SubscribeOptions,
+  TenantChoice,
 } from "../hooks/mod.ts";
 import { assert } from "../base/mod.ts";
 import { type CallOperation, operationOf } from "../operations/mod.ts";
-import { isEventRoute, isReservedTopic, isTopicName, parseFilter } from "../protocol/mod.ts";
+import { isReservedTopic, isTopicName } from "../protocol/mod.ts";
 import {
   type BanChange,
   type Broker,
   type BrokerListener,
   type BrokerState,
-  Lifetime,
-  openSystemTopics,
-  type SystemStats,
-  type EmbeddedStats,
   ClientMethods,
   type ClusterAddresses,
   type ClusterChange,
+  type EmbeddedStats,
+  Lifetime,
   noCluster,
+  openSystemTopics,
+  subscriptionTargets,
+  type SystemStats,
   withDeprecatedAliases,
 } from "../shard/mod.ts";
 import { checkOutgoing } from "./check-outgoing.ts";
@@ -52,7 +54,7 @@ export class ThreadedBroker extends ClientMethods implements Broker {
     this.#threads = threads;
     this.#audience = audience;
     const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats() };
-    const systemTopics = openSystemTopics(config, { actions: { publish }, clock, read });
+    const systemTopics = openSystemTopics(config, { actions: { publish, call: this.call }, clock, read });
     this.#lifetime = new Lifetime(() => {
       systemTopics?.stop();
       return threads.stop();
@@ -142,14 +144,14 @@ export class ThreadedBroker extends ClientMethods implements Broker {
     receive: (message: ReadonlyMessage) => void,
     options?: SubscribeOptions,
   ): Promise<LocalSubscription> {
-    const target = parseFilter(filter);
-    if (target === null || isEventRoute(target.filter)) throw new TypeError(`not a topic filter: ${filter}`);
+    // Validated here, so that the caller gets the error.
+    subscriptionTargets(filter, options?.tenant);
     return this.#audience.subscribe({ filter, receive, options });
   }
 
-  async mayPublish(clientId: string, topic: string): Promise<boolean> {
+  async mayPublish(clientId: string, topic: string, tenant?: TenantChoice): Promise<boolean> {
     if (!isTopicName(topic) || isReservedTopic(topic)) return clientId === "" && isTopicName(topic);
-    return clientId === "" || (await this.call("mayPublish", { clientId, topic })) === true;
+    return clientId === "" || (await this.call("mayPublish", { clientId, tenant, topic })) === true;
   }
 
   on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable {

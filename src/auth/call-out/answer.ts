@@ -1,6 +1,7 @@
 import { ReasonCode } from "../../protocol/mod.ts";
 import type { Verdict } from "../authenticator.ts";
 import { isRecord, readGrants } from "../grants.ts";
+import { isTenantName } from "../../base/mod.ts";
 
 const denied: Verdict = {
   kind: "refused",
@@ -10,7 +11,7 @@ const denied: Verdict = {
 
 /**
  * Parses the response of an HTTP authenticator: `{ "result": "allow" | "deny" | "ignore" }`. An allow response can add
- * `user_name`, `groups`, `acl`, `limits` and `expires_in_seconds`.
+ * `user_name`, `tenant`, `groups`, `acl`, `limits` and `expires_in_seconds`.
  *
  * @param userName the name in CONNECT, used unless the response overrides it
  * @param wallTime the current time in Unix milliseconds, from which the expiry counts
@@ -36,10 +37,12 @@ export function readAnswer(
   if (name !== null && typeof name !== "string") return failed("a response whose user_name is not a string");
   const grants = readGrants({ groups: response["groups"], acl: response["acl"], limits: response["limits"] });
   if ("wrong" in grants) return failed(`a response with invalid grants: ${grants.wrong}`);
+  const tenant = response["tenant"] ?? null;
+  if (tenant !== null && !isTenantName(tenant)) return failed("a response whose tenant is not a valid name");
   const seconds = response["expires_in_seconds"];
   if (seconds !== undefined && !(Number.isSafeInteger(seconds) && (seconds as number) > 0)) {
     return failed("a response whose expires_in_seconds is not an integer");
   }
   const expiry = seconds === undefined ? {} : { expiresAt: wallTime + (seconds as number) * 1000 };
-  return { kind: "accepted", userName: name, ...grants, ...expiry };
+  return { kind: "accepted", userName: name, ...(tenant === null ? {} : { tenant }), ...grants, ...expiry };
 }

@@ -2,7 +2,7 @@
 
 import { errors, type JWTPayload } from "jose";
 
-import type { Clock } from "../../base/mod.ts";
+import { type Clock, isTenantName } from "../../base/mod.ts";
 import { ReasonCode } from "../../protocol/mod.ts";
 import type {
   Accepted,
@@ -33,6 +33,8 @@ export interface JwtOptions {
   readonly userNameClaim: string;
   /** The claim that must be the client identifier. Null: none. */
   readonly clientIdClaim: string | null;
+  /** The claim that must contain the tenant. Default: tokens specify no tenant. */
+  readonly tenantClaim?: string | null;
   readonly groupsClaim: string;
   readonly aclClaim: string;
   readonly limitsClaim: string;
@@ -127,7 +129,11 @@ export class JwtAuthenticator implements Authenticator {
     const grants = readGrants({ groups: claims[groupsClaim], acl: claims[aclClaim], limits: claims[limitsClaim] });
     if ("wrong" in grants) return refusal(`the token has invalid grants: ${grants.wrong}`);
     const expiry = claims.exp === undefined ? {} : { expiresAt: (claims.exp + toleranceSeconds) * 1000 };
-    return { kind: "accepted", userName, ...grants, ...expiry };
+    const accepted: Accepted = { kind: "accepted", userName, ...grants, ...expiry };
+    const { tenantClaim = null } = this.#options;
+    if (tenantClaim === null) return accepted;
+    const tenant = claims[tenantClaim];
+    return isTenantName(tenant) ? { ...accepted, tenant } : refusal(`the token has no valid tenant in ${tenantClaim}`);
   }
 }
 

@@ -1,0 +1,109 @@
+import { tenantOf } from "../protocol/mod.ts";
+
+/** The broker-wide limits of one tenant. Infinity: no limit. */
+export interface TenantQuotas {
+  readonly connectionsMax: number;
+  readonly sessionsMax: number;
+  /** Bytes in the queues of the tenant's sessions, in memory and in the store, and in its delayed messages. */
+  readonly queuedBytesMax: number;
+  readonly retainedBytesMax: number;
+}
+
+/** The quotas of all tenants. */
+export interface TenantSettings {
+  readonly listed: ReadonlyMap<string, TenantQuotas>;
+  /** The quotas of each tenant that is not listed. */
+  readonly defaults: TenantQuotas;
+}
+
+/** The gauges that shards exchange, because quotas apply to the whole broker. */
+export const tenantGauges = ["clients", "sessions", "queuedBytes"] as const;
+
+/** One of {@link tenantGauges}. */
+export type TenantGauge = (typeof tenantGauges)[number];
+
+/** The usage and the counters of one tenant on one shard. */
+export class Tenant {
+  messagesReceived = 0;
+  payloadBytesReceived = 0;
+  messagesSent = 0;
+  payloadBytesSent = 0;
+  messagesDropped = 0;
+  /** Connections and messages that were rejected or dropped because of a quota. */
+  quotaRejections = 0;
+  clients = 0;
+  sessions = 0;
+  subscriptions = 0;
+  queuedBytes = 0;
+  readonly otherShards: Record<TenantGauge, number> = { clients: 0, sessions: 0, queuedBytes: 0 };
+  /** The values that the other shards last got from this shard. */
+  readonly reported: Record<TenantGauge, number> = { clients: 0, sessions: 0, queuedBytes: 0 };
+  readonly name: string;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  /** Returns true if the broker-wide gauge can grow by `more` without exceeding `max`. Counts a rejection otherwise. */
+  admits(gauge: TenantGauge, more: number, max: number): boolean {
+    if (this[gauge] + this.otherShards[gauge] + more <= max) return true;
+    this.quotaRejections++;
+    return false;
+  }
+
+  /** True if only counters would be lost with this record. */
+  get isIdle(): boolean {
+    return tenantGauges.every((gauge) => this[gauge] + this.otherShards[gauge] + this.reported[gauge] === 0);
+  }
+}
+
+/** Number of tenants above which idle tenants are forgotten. */
+const keptMin = 10_000;
+
+/** The tenants that one shard has seen. */
+export class Tenants {
+  readonly all: Map<string, Tenant> = new Map();
+  /** Tenants whose number of clients or sessions has changed. Null unless other shards need to know. */
+  changed: Set<Tenant> | null = null;
+  #pruneAbove = keptMin;
+
+  /** Returns the record of a tenant, which is created on first use. */
+  named(name: string): Tenant {
+    const known = this.all.get(name);
+    if (known !== undefined) return known;
+    if (this.all.size > this.#pruneAbove) this.#prune();
+    const tenant = new Tenant(name);
+    this.all.set(name, tenant);
+    return tenant;
+  }
+
+  /** Returns the tenant of a session key or a topic, or null if it has none. */
+  of(qualifiedName: string): Tenant | null {
+    const name = tenantOf(qualifiedName);
+    return name === undefined ? null : this.named(name);
+  }
+
+  /** Changes the number of a tenant's clients or sessions. */
+  count(tenant: Tenant | null, gauge: "clients" | "sessions", change: number): void {
+    if (tenant === null) return;
+    tenant[gauge] += change;
+    this.changed?.add(tenant);
+  }
+
+  #prune(): void {
+    for (const [name, tenant] of this.all) if (tenant.isIdle) this.all.delete(name);
+    this.#pruneAbove = Math.max(keptMin, 2 * this.all.size);
+  }
+}
+
+const unlimited: TenantQuotas = {
+  connectionsMax: Infinity,
+  sessionsMax: Infinity,
+  queuedBytesMax: Infinity,
+  retainedBytesMax: Infinity,
+};
+
+/** Returns the quotas that currently apply to a tenant. */
+export function quotasOf({ tenants }: { readonly tenants?: TenantSettings }, name: string): TenantQuotas {
+  return tenants === undefined ? unlimited : (tenants.listed.get(name) ?? tenants.defaults);
+}
