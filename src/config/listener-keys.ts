@@ -1,5 +1,3 @@
-import { tenantNamePattern, tenantNameRule } from "../base/mod.ts";
-
 /** The address of `mqtt` and `ws`. */
 export const addressKeys = {
   addr: {
@@ -93,8 +91,8 @@ export const clientListenerKeys = {
   },
   tenant: {
     type: ["string", "null"],
-    pattern: tenantNamePattern.source,
-    expects: tenantNameRule,
+    pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$",
+    expects: "1 to 64 letters, digits, dots, hyphens or underscores, starting with a letter or digit",
     default: null,
     description: [
       "Tenant of all clients of this listener. Clients whose credentials specify another tenant are refused. null: the",
