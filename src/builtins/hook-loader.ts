@@ -1,5 +1,5 @@
 import { importUncached, nextTurn, AkasaError } from "../base/mod.ts";
-import { type HookModule, hookPointNames, type Hooks, lifecycleNames } from "../hooks/mod.ts";
+import { checkHooks, type HookModule } from "../hooks/mod.ts";
 import { OptionError, builtInHooks } from "./builtin-hooks.ts";
 
 /** A hook module entry in the configuration. */
@@ -13,8 +13,6 @@ export interface HookReference {
   /** Location of each option in the configuration file, for error messages. The empty key is the module itself. */
   readonly places?: Readonly<Record<string, string>>;
 }
-
-const known: ReadonlySet<string> = new Set(["name", ...hookPointNames, ...lifecycleNames]);
 
 /**
  * Loads or reloads hook modules. Files that a module imports by a relative path are reloaded too; packages are not.
@@ -81,21 +79,4 @@ function moduleOf(module: string, exported: unknown): HookModule {
 /** Returns the default export, or else the export named `hooks`. */
 function exportOf(namespace: Readonly<Record<string, unknown>>): unknown {
   return namespace["default"] ?? namespace["hooks"];
-}
-
-/**
- * Validates a hooks object.
- * @throws TypeError if the value is not an object, or has a property that is not a hook
- */
-export function checkHooks(value: unknown): Hooks {
-  if (typeof value !== "object" || value === null) {
-    throw new TypeError(
-      "exports no hooks: expected `export const hooks = defineHooks({ ... })`, or a function that returns them",
-    );
-  }
-  for (const [name, hook] of Object.entries(value)) {
-    if (!known.has(name)) throw new TypeError(`${name} is not a hook point`);
-    if (typeof hook !== (name === "name" ? "string" : "function")) throw new TypeError(`${name} is not a function`);
-  }
-  return value;
 }

@@ -1,8 +1,28 @@
-// Starts, reloads and stops hook modules, including the state transfer on reload.
+// Validates, starts, reloads and stops hook modules, including the state transfer on reload.
 import { AkasaError } from "../base/mod.ts";
-import type { Generation, HookModule } from "./hook-point.ts";
+import { type Generation, type HookModule, hookPointNames, lifecycleNames } from "./hook-point.ts";
 import type { HookRunner } from "./hook-runner.ts";
 import { isRuleHooks } from "./hook-statistics.ts";
+import type { Hooks } from "./hooks.ts";
+
+const known: ReadonlySet<string> = new Set(["name", ...hookPointNames, ...lifecycleNames]);
+
+/**
+ * Validates a hooks object.
+ * @throws TypeError if the value is not an object, or has a property that is not a hook
+ */
+export function checkHooks(value: unknown): Hooks {
+  if (typeof value !== "object" || value === null) {
+    throw new TypeError(
+      "exports no hooks: expected `export const hooks = defineHooks({ ... })`, or a function that returns them",
+    );
+  }
+  for (const [name, hook] of Object.entries(value)) {
+    if (!known.has(name)) throw new TypeError(`${name} is not a hook point`);
+    if (typeof hook !== (name === "name" ? "string" : "function")) throw new TypeError(`${name} is not a function`);
+  }
+  return value;
+}
 
 /**
  * Starts modules and activates them for the next packet.

@@ -1,6 +1,6 @@
 import { AkasaError } from "../base/mod.ts";
 import { isRuleHooks, type RuleChange, type RuleCounts, type RuleReport, type TrialMessage } from "../hooks/mod.ts";
-import { RuleTrial, type TrialStep } from "../builtins/mod.ts";
+import type { RuleTrial, TrialStep } from "../builtins/mod.ts";
 import type { ShadowStats } from "../rules/mod.ts";
 import type { OperationShard } from "./operation.ts";
 
@@ -94,7 +94,8 @@ export async function tryRule(
   // Sample even if the expressions are invalid, so that messages are available once they are fixed.
   const messages = hooks.samples();
   try {
-    const trial = await RuleTrial.ofExpressions(text, file);
+    const builtins = await import("../builtins/mod.ts");
+    const trial = await builtins.RuleTrial.ofExpressions(text, file);
     return { problem: "", tried: messages.map((message) => tried(trial, message)) };
   } catch (error) {
     if (error instanceof AkasaError) return { problem: error.message, tried: [] };

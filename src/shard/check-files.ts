@@ -1,10 +1,10 @@
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { readRuleFile } from "../access/mod.ts";
-import { type Logger, systemClock, randomToken, AkasaError } from "../base/mod.ts";
+import { type Logger, systemClock, AkasaError } from "../base/mod.ts";
 import { type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
-import { loadHookModules } from "../builtins/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
+import { loadModules } from "./hook-set.ts";
 import { Authenticators } from "./authenticators.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 
@@ -26,7 +26,7 @@ export async function problemsInFiles(config: Config, logger: Logger): Promise<r
     ...tlsListeners(config.listeners).map(({ name, tls }) => () => {
       return checkTlsFiles({ ...tls, ticketSecret: null }, { ...services, name });
     }),
-    ...config.hooks.map((module) => async () => modules.push(...(await loadHookModules([module], randomToken())))),
+    ...config.hooks.map((module) => async () => modules.push(...(await loadModules([module])))),
   ];
   const problems: AkasaError[] = [];
   for (const check of checks) {

@@ -1,7 +1,7 @@
 import { type Logger, randomToken } from "../base/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
-import { checkHooks, loadHookModules } from "../builtins/mod.ts";
 import {
+  checkHooks,
   type HookLimits,
   type HookModule,
   type HookPointName,
@@ -29,6 +29,13 @@ export function disabledPoints({ hook }: Config): ReadonlySet<HookPointName> {
   return new Set(names.filter((name) => !hook[name]).flatMap((name) => [...hookSwitches[name]]));
 }
 
+/** Loads hook modules from scratch. A broker without any does not load the loader and the built-in hooks. */
+export async function loadModules(references: readonly HookReference[]): Promise<readonly HookModule[]> {
+  if (references.length === 0) return [];
+  const { loadHookModules } = await import("../builtins/mod.ts");
+  return loadHookModules(references, randomToken());
+}
+
 /** The hooks of one shard: the configured modules, followed by the embedding application's hooks. */
 export class HookSet {
   readonly #runner: HookRunner;
@@ -53,7 +60,7 @@ export class HookSet {
 
   async start(references: readonly HookReference[]): Promise<void> {
     this.#references = references;
-    const modules = [...(await loadHookModules(references, randomToken())), ...this.#own];
+    const modules = [...(await loadModules(references)), ...this.#own];
     this.#warnOfSwitches(modules);
     await startHooks(this.#runner, modules);
     this.#onLoaded();
@@ -82,7 +89,7 @@ export class HookSet {
   }
 
   async #reload(references: readonly HookReference[]): Promise<void> {
-    const modules = await loadHookModules(references, randomToken());
+    const modules = await loadModules(references);
     await replaceHooks(this.#runner, modules, this.#own);
     this.#references = references;
     this.#warnOfSwitches(modules);

@@ -52,7 +52,7 @@ it("a broker that only speaks MQTT over TCP starts without the code for anything
   for (const name of ["archive", "cluster", "flow", "http", "rules"]) assert.equal(layers.has(name), false, name);
   // Each costs time at every start and memory for ever: load what few need where it is needed, instead of raising this.
   const files = loaded.filter((url) => url.startsWith("file:"));
-  assert.ok(files.length <= 590, `${files.length} files`);
+  assert.ok(files.length <= 550, `${files.length} files`);
 });
 
 it("the command runs a broker with the options of Node.js for it, also where env takes none", async () => {
