@@ -277,8 +277,6 @@ export const webSocketKeys = {
   },
 } as const;
 
-const headerName = { type: "string", pattern: "^[A-Za-z0-9-]+$" } as const;
-
 /** Additional keys of `http`. */
 export const httpKeys = {
   prometheus: { type: "boolean", default: true, description: "Serve metrics at /metrics, in addition to /health." },
@@ -336,7 +334,11 @@ export const httpKeys = {
     description: "Origins whose pages may show the dashboard in a frame. Empty: none.",
   },
   proxy_user_header: {
-    anyOf: [headerName, { type: "array", items: headerName, minItems: 1 }, { type: "null" }],
+    anyOf: [
+      { type: "string", pattern: "^[A-Za-z0-9-]+$" },
+      { type: "array", items: { type: "string", pattern: "^[A-Za-z0-9-]+$" }, minItems: 1 },
+      { type: "null" },
+    ],
     expects: "a header name, a list of header names, or null",
     default: null,
     description: [
@@ -345,7 +347,7 @@ export const httpKeys = {
     ],
   },
   proxy_groups_header: {
-    anyOf: [headerName, { type: "null" }],
+    anyOf: [{ type: "string", pattern: "^[A-Za-z0-9-]+$" }, { type: "null" }],
     expects: "a header name, or null",
     default: null,
     description: "Header in which that proxy lists the user's groups, separated by commas or vertical bars.",
