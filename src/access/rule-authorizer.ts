@@ -55,6 +55,8 @@ export class RuleAuthorizer implements Authorizer {
   readonly #byListener = new Map<string, RuleAuthorizer>();
   /** By options. An authorizer stays open after its listener has changed, because connected clients still use it. */
   readonly #byOptions = new Map<string, RuleAuthorizer>();
+  /** For clients with external access rights, which a default of `allow` would make meaningless. */
+  readonly #explicitSource: RuleSource;
 
   private constructor(file: WatchedFile<RuleSet> | null, options: RuleAuthorizerOptions, services: Services) {
     const { fallback: wanted } = options;
@@ -70,6 +72,12 @@ export class RuleAuthorizer implements Authorizer {
         return file === null ? none : file.content;
       },
       fallback,
+    };
+    this.#explicitSource = {
+      get rules(): RuleSet {
+        return file === null ? none : file.content;
+      },
+      fallback: "deny",
     };
   }
 
@@ -115,6 +123,10 @@ export class RuleAuthorizer implements Authorizer {
     const ofListener = this.#byListener.get(principal.listener);
     if (ofListener !== undefined) return ofListener.permissionsOf(principal);
     const { identity } = principal;
+    if (identity.externalAccess !== undefined) {
+      const client = { subject: this.#subjectOf(principal), own: [] };
+      return identity.externalAccess.extend(new ClientPermissions(this.#explicitSource, client));
+    }
     const grants = identity.acl;
     if (this.#open && grants === undefined) return null;
     const subject = this.#subjectOf(principal);
@@ -131,6 +143,16 @@ export class RuleAuthorizer implements Authorizer {
   explain(principal: Principal, question: AccessQuestion): AccessAnswer {
     const ofListener = this.#byListener.get(principal.listener);
     if (ofListener !== undefined) return ofListener.explain(principal, question);
+    const { externalAccess } = principal.identity;
+    if (externalAccess === undefined || question.action === "connect") return this.#explainRules(principal, question);
+    const { rules } = this.#source;
+    const explicit = new ClientRules(rules.bind(this.#subjectOf(principal)), rules.shared, "deny");
+    return judge(explicit, question).allowed
+      ? this.#explainRules(principal, question)
+      : externalAccess.explain(question);
+  }
+
+  #explainRules(principal: Principal, question: AccessQuestion): AccessAnswer {
     const grants = principal.identity.acl;
     if (this.#open && grants === undefined) return { allowed: true, explanation: "there are no access rules" };
     const subject = this.#subjectOf(principal);

@@ -1,3 +1,5 @@
+import type { ExternalAccess } from "./authorizer.ts";
+
 /** An action that an {@link AclGrant} allows or denies. */
 export type AclAction = "publish" | "subscribe" | "receive";
 
@@ -44,6 +46,8 @@ export interface AuthenticationResult {
   readonly limits?: ClientLimits;
   /** Rules for this client, evaluated in order before the configured rules. */
   readonly acl?: readonly AclGrant[];
+  /** Set by authenticators whose database or service also decides what the client may do. */
+  readonly externalAccess?: ExternalAccess;
   /**
    * Expiry of the credentials, in Unix milliseconds. The client is then disconnected unless it has re-authenticated.
    */

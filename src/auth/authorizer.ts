@@ -23,6 +23,8 @@ export type Decision =
       readonly allowed: false;
       /** The Reason String. Never reveals the permissions of other clients. */
       readonly reason: string;
+      /** True if the request could not be checked, so the client should try again later. */
+      readonly isTemporary?: boolean;
     };
 
 /** The shared allow decision, which avoids an allocation per check. */
@@ -41,6 +43,29 @@ export interface Permissions {
   maySubscribe(target: FilterTarget): Decision | Promise<Decision>;
   /** Checked before each delivery, including retained, queued and shared messages. */
   mayReceive(topic: TopicName): boolean;
+  /** If present, `mayReceive` is only a prediction, and every message must also pass this gate when it is sent. */
+  readonly receiveGate?: ReceiveGate | undefined;
+}
+
+/** Delays deliveries until a database or service has decided on their topics. */
+export interface ReceiveGate {
+  /**
+   * Returns whether a QoS 1 or 2 message may be sent. Null: not known yet, so the message stays in its queue until the
+   * gate calls `sender.pumpLater`.
+   */
+  decide(topic: TopicName, sender: { pumpLater(): void }): boolean | null;
+  /** Returns whether a QoS 0 message may be sent. Null: the caller must {@link hold} the message. */
+  decideInOrder(topic: TopicName): boolean | null;
+  /** Calls `release` after the decision, in the order of the calls. Returns false if too much is held already. */
+  hold(topic: TopicName, bytes: number, release: (decision: Decision) => void): boolean;
+}
+
+/** The access rights of one client that are kept in a database or service. */
+export interface ExternalAccess {
+  /** Returns permissions that allow what either the external rights or `configured` allow. */
+  extend(configured: Permissions): Permissions;
+  /** Explains the external decision from cached results. */
+  explain(question: Exclude<AccessQuestion, { readonly action: "connect" }>): AccessAnswer;
 }
 
 /** A request to authorize. */

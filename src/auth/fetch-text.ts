@@ -1,12 +1,15 @@
+import type { RequestOptions } from "node:https";
 import { type Clock, decodeText, isError } from "../base/mod.ts";
 import { HttpLimitError, sendHttpRequest } from "../runtime/mod.ts";
 
 /** A request over HTTP. */
 export interface TextRequest {
   readonly url: string;
-  readonly method: "GET" | "POST";
+  readonly method: "GET" | "POST" | "PUT";
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string;
+  /** Agent and TLS options. */
+  readonly connection?: RequestOptions;
   readonly timeoutMilliseconds: number;
   /** Maximum size of the response, in bytes. */
   readonly bytesMax: number;
@@ -27,8 +30,9 @@ export async function fetchText(request: TextRequest, clock: Clock): Promise<Tex
     const response = await sendHttpRequest({
       url: new URL(url),
       method,
-      headers: method === "POST" ? { ...headers, "content-length": Buffer.byteLength(body) } : headers,
+      headers: method !== "GET" || body !== "" ? { ...headers, "content-length": Buffer.byteLength(body) } : headers,
       body,
+      connection: request.connection ?? {},
       timeout: { clock, milliseconds: timeoutMilliseconds },
       limit: { bytes: bytesMax, excess: "fail" },
       retriesStaleConnection: true,

@@ -27,6 +27,7 @@ export {
   type Decision,
   type Permissions,
   type Principal,
+  type ReceiveGate,
 } from "./authorizer.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export { type Digest, type PasswordEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
@@ -34,8 +35,8 @@ export { countUsers, insertUser, listUsers, type NewUser, removeUser } from "./p
 export { changeUserFile, type FileMode, type UserFile } from "./user-file.ts";
 export { userNameProblem } from "./password-line.ts";
 export { PasswordFileAuthenticator, type PasswordFileDependencies } from "./password-file-authenticator.ts";
-export { defaultHashing, hashPassword } from "./password-hash.ts";
-export { ScramAuthenticator, type ScramSource } from "./scram/authenticator.ts";
+export { defaultHashing, generateSecret, hashPassword } from "./password-hash.ts";
+export type { ScramSource } from "./scram/authenticator.ts";
 export { credentialOf, iterationsMin, newCredential, type ScramCredential } from "./scram/credential.ts";
 export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";
 export { type ScramMechanism, scramMechanisms } from "./scram/mechanism.ts";
@@ -44,6 +45,6 @@ export { addUser, scramNameProblem, type ScramUsers } from "./scram/text.ts";
 export { AuthenticationCounters } from "./authentication-counters.ts";
 export type { WorkLimits } from "./bounded-work.ts";
 export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticator.ts";
-export { askServer, openCallOut } from "./call-out/open.ts";
+export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";

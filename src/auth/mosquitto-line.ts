@@ -20,7 +20,7 @@ export function parseMosquittoLine(line: string): PasswordLine {
   const text = line.trim();
   const [userName = "", hash = ""] = text.split(":", 2).map((part) => part.trim());
   if (text.startsWith("#") || userName === "" || hash === "") return { kind: "blank" };
-  const entry = parseHash(hash);
+  const entry = parseMosquittoHash(hash);
   return typeof entry === "string" ? { kind: "malformed", wrong: entry } : { kind: "user", userName, entry };
 }
 
@@ -30,7 +30,7 @@ export function isMosquittoLine(line: string): boolean {
 }
 
 /** Parses a hash. Returns the entry, or an error message that does not quote the input. */
-function parseHash(text: string): PasswordEntry | string {
+export function parseMosquittoHash(text: string): PasswordEntry | string {
   const [before = "", kind = "", ...parts] = text.split("$");
   if (before !== "") return "the password is not hashed; run: mosquitto_passwd -U FILE";
   const hashing = hashingOf(kind, parts);

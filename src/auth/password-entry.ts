@@ -5,6 +5,8 @@ import { isTenantName, tenantNameRule } from "../base/mod.ts";
 /** A hash algorithm and its parameters. */
 export type PasswordHashing =
   | { readonly kind: "digest"; readonly digest: Digest }
+  /** Salted SHA-256 of a secret from `generateSecret`, which is too long to guess at any speed. */
+  | { readonly kind: "generated" }
   | { readonly kind: "pbkdf2"; readonly digest: Digest; readonly iterations: number }
   | { readonly kind: "scrypt"; readonly cost: number; readonly blockSize: number; readonly parallelization: number }
   | {
@@ -47,6 +49,7 @@ const recommendedArgonWork = 7168 * 5;
 export function hashBytes(hashing: PasswordHashing): number {
   switch (hashing.kind) {
     case "scrypt":
+    case "generated":
       return 32;
     // The size that mosquitto_passwd writes.
     case "argon2id":
@@ -68,6 +71,8 @@ export function isWeakHash(hashing: PasswordHashing): boolean {
   switch (hashing.kind) {
     case "digest":
       return true;
+    case "generated":
+      return false;
     case "pbkdf2":
       return hashing.iterations < recommendedIterations[hashing.digest];
     case "scrypt":
@@ -88,6 +93,8 @@ function hashingFields(hashing: PasswordHashing): (string | number)[] {
   switch (hashing.kind) {
     case "digest":
       return [hashing.digest];
+    case "generated":
+      return ["generated"];
     // The Rust original uses this spelling in its files and on its command line.
     case "pbkdf2":
       return [`${hashing.digest}-pkbdf2`, hashing.iterations];
@@ -133,6 +140,8 @@ function parseHashing(name: string, numbers: readonly string[]): PasswordHashing
   const [first = 0, second = 0, third = 0] = values;
   const hasCount = (count: number): boolean => numbers.length === count;
   switch (name) {
+    case "generated":
+      return hasCount(0) ? { kind: "generated" } : "expected generated,SALT,HASH";
     case "sha256":
     case "sha512":
       return hasCount(0) ? { kind: "digest", digest: name } : `expected ${name},SALT,HASH`;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createHash } from "node:crypto";
+import { createHash, scryptSync } from "node:crypto";
 import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
@@ -19,6 +19,11 @@ const limits = { concurrentMax: 3, waitingMax: 256 };
 function line(userName: string, password: string): string {
   const hash = createHash("sha256").update(password).update(salt).digest("base64").replaceAll("=", "");
   return `${userName}:sha256,${salt.toString("base64")},${hash}\n`;
+}
+
+function slowLine(userName: string, password: string): string {
+  const hash = scryptSync(password, salt, 32, { cost: 1024 }).toString("base64").replaceAll("=", "");
+  return `${userName}:scrypt,1024,8,1,${salt.toString("base64")},${hash}\n`;
 }
 
 function request(userName: string | null, password: string | null): AuthenticationRequest {
@@ -108,6 +113,7 @@ describe("authentication by password file", () => {
   }
 
   it("does the same work for an unknown user as for a known one", async () => {
+    writeFileSync(file, slowLine("ann", "secret"));
     const authenticator = await open({ limits: { concurrentMax: 1, waitingMax: 0 } });
     const unknown = judge(authenticator, request("eve", "x"));
     // The unknown user's hash takes the only place there is.
@@ -117,6 +123,7 @@ describe("authentication by password file", () => {
   });
 
   it("does not hash for a client that has gone while it waited", async () => {
+    writeFileSync(file, slowLine("ann", "secret") + slowLine("bob", "other"));
     const authenticator = await open({ limits: { concurrentMax: 1, waitingMax: 1 } });
     const first = authenticator.authenticate(request("ann", "secret"));
     let waiting = true;
@@ -128,6 +135,7 @@ describe("authentication by password file", () => {
   });
 
   it("reads the password before the bytes are used for something else", async () => {
+    writeFileSync(file, slowLine("ann", "secret"));
     const authenticator = await open();
     const connect = request("ann", "secret");
     const verdict = authenticator.authenticate(connect);

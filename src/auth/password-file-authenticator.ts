@@ -1,4 +1,4 @@
-// The `password_file` authenticator. Hashes run in worker threads, and verified passwords are cached.
+// The `password_file` authenticator. `checks/` verifies the passwords, and is loaded on demand.
 
 import { createHash } from "node:crypto";
 import {
@@ -10,14 +10,13 @@ import {
   WatchedFile,
 } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
-import type { AuthenticationRequest, Authenticator, Verdict } from "./authenticator.ts";
-import type { AuthenticationCounters } from "./authentication-counters.ts";
-import { BoundedWork, type WorkLimits } from "./bounded-work.ts";
-import { HashThreads } from "./hash-threads.ts";
+import type { AuthenticationRequest, Authenticator, Refused, Verdict } from "./authenticator.ts";
+import { AuthenticationCounters } from "./authentication-counters.ts";
+import type { WorkLimits } from "./bounded-work.ts";
+import type { PasswordChecks } from "./checks/password-checks.ts";
 import { passwordFileOptions } from "./password-file.ts";
 import { PasswordSet } from "./password-set.ts";
 import { parsePasswords, type PasswordFormat } from "./password-text.ts";
-import { VerifiedPasswords } from "./verified-passwords.ts";
 
 /** Dependencies of a {@link PasswordFileAuthenticator}. */
 export interface PasswordFileDependencies {
@@ -35,18 +34,11 @@ export interface PasswordFileDependencies {
 
 const warning = "password file contains weak hashes; set these passwords again with a stronger hash";
 const skippedWarning = "password file: users whose names are not UTF-8 cannot log in; save the file as UTF-8";
-const refusedPassword = refusal("the password is wrong");
 const refusedUser = refusal("there is no such user");
 const refusedClosed = refusal("the broker is stopping");
-const refusedDisconnected = refusal("the client has disconnected");
 const unknown: Verdict = { kind: "unknown" };
-const refusedBusy: Verdict = {
-  kind: "refused",
-  reasonCode: ReasonCode.serverBusy,
-  reason: "too many pending password checks",
-};
 
-function refusal(reason: string): Verdict {
+function refusal(reason: string): Refused {
   return { kind: "refused", reasonCode: ReasonCode.badUserNameOrPassword, reason };
 }
 
@@ -57,16 +49,12 @@ function refusal(reason: string): Verdict {
  */
 export class PasswordFileAuthenticator implements Authenticator {
   readonly #file: WatchedFile<PasswordSet>;
-  readonly #work: BoundedWork;
-  readonly #threads: HashThreads;
-  readonly #verified: VerifiedPasswords;
+  readonly #checks: PasswordChecks;
   #closed = false;
 
-  private constructor(file: WatchedFile<PasswordSet>, verified: VerifiedPasswords, services: PasswordFileDependencies) {
+  private constructor(file: WatchedFile<PasswordSet>, checks: PasswordChecks) {
     this.#file = file;
-    this.#verified = verified;
-    this.#work = new BoundedWork(services.limits, services.counters);
-    this.#threads = new HashThreads(services.clock);
+    this.#checks = checks;
   }
 
   /**
@@ -75,7 +63,9 @@ export class PasswordFileAuthenticator implements Authenticator {
    * @throws AkasaError `file_missing`, `file_unreadable`, or `file_malformed` with the number of the bad line.
    */
   static async open(path: string, services: PasswordFileDependencies): Promise<PasswordFileAuthenticator> {
-    const verified = new VerifiedPasswords();
+    const { PasswordChecks } = await import("./checks/password-checks.ts");
+    const { clock, limits, counters = new AuthenticationCounters() } = services;
+    const checks = new PasswordChecks({ clock, limits, counters, verifiedMax: Infinity });
     const options = {
       path,
       name: "password file",
@@ -83,7 +73,7 @@ export class PasswordFileAuthenticator implements Authenticator {
         const text = await loadTextBytes(path, passwordFileOptions);
         const users = await finishInSlices(parsePasswords(text, path, services.format));
         warnOfInvalidLines(services.logger, skippedWarning, path, users.skippedLines);
-        await finishInSlices(verified.keep(users));
+        await finishInSlices(checks.keepUsers((userName) => users.get(userName) !== null));
         services.onRead?.(users.names());
         return new PasswordSet(users);
       },
@@ -93,7 +83,7 @@ export class PasswordFileAuthenticator implements Authenticator {
     const file = await WatchedFile.open(options, services);
     const users = file.content.users.quicklyGuessed;
     if (users > 0) services.logger.warn(warning, { file: path, users });
-    return new PasswordFileAuthenticator(file, verified, services);
+    return new PasswordFileAuthenticator(file, checks);
   }
 
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict> {
@@ -106,21 +96,10 @@ export class PasswordFileAuthenticator implements Authenticator {
       userName,
       ...(entry.tenant === undefined ? {} : { tenant: entry.tenant }),
     };
-    const user = { userName, entry };
-    if (this.#verified.has(user, password)) return accepted;
-    // The transport reuses the buffer before the queued task runs.
-    const copy = Buffer.from(password);
-    const check = (): Verdict | Promise<Verdict> => {
-      const verdict = this.#work.run(async () => {
-        if (request.isWaiting?.() === false) return refusedDisconnected;
-        const isValid = !this.#closed && (await this.#threads.matches(copy, entry)) && real;
-        if (isValid) this.#verified.add(user, copy);
-        if (isValid) return accepted;
-        return real ? refusedPassword : refusedUser;
-      });
-      return verdict ?? refusedBusy;
-    };
-    return real ? check() : { kind: "unknown", decoy: check };
+    if (real) return this.#checks.check({ request, userName, password, stored: entry }, accepted);
+    // The transport may reuse the buffer before the decoy runs.
+    const attempt = { request, userName, password: Buffer.from(password), stored: entry };
+    return { kind: "unknown", decoy: () => this.#checks.check(attempt, refusedUser, refusedUser) };
   }
 
   /** Returns a fingerprint that changes with the user's password or tenant; null for an unknown user. */
@@ -137,7 +116,7 @@ export class PasswordFileAuthenticator implements Authenticator {
   close(): void {
     this.#closed = true;
     this.#file.close();
-    this.#threads.close();
+    this.#checks.close();
   }
 
   /** Checks the file immediately, and reloads it if it has changed. */

@@ -8,6 +8,21 @@ export const defaultHashing: PasswordHashing = { kind: "scrypt", cost: 16384, bl
 
 /** Hashes a password with a new salt. */
 export function hashPassword(password: Uint8Array, hashing: PasswordHashing): PasswordEntry {
+  if (hashing.kind === "generated") throw new TypeError("only generateSecret may use the hash for generated secrets");
+  return newEntry(password, hashing);
+}
+
+/**
+ * Generates a secret of 32 letters and digits (about 190 bits), and its entry with a fast hash. The secret begins with
+ * a letter, so that no shell or spreadsheet interprets it.
+ */
+export function generateSecret(): { readonly secret: string; readonly entry: PasswordEntry } {
+  let secret = "";
+  while (!/^[A-Za-z][A-Za-z0-9]{31}$/.test(secret)) secret = randomBytes(24).toString("base64");
+  return { secret, entry: newEntry(Buffer.from(secret), { kind: "generated" }) };
+}
+
+function newEntry(password: Uint8Array, hashing: PasswordHashing): PasswordEntry {
   const salt = randomBytes(saltBytes);
   return { hashing, salt, hash: derive(password, hashing, { salt, length: hashBytes(hashing) }) };
 }
@@ -25,6 +40,8 @@ function derive(
   switch (hashing.kind) {
     case "digest":
       return createHash(hashing.digest).update(password).update(salt).digest();
+    case "generated":
+      return createHash("sha256").update(password).update(salt).digest();
     case "pbkdf2":
       return pbkdf2Sync(password, salt, hashing.iterations, length, hashing.digest);
     case "scrypt": {

@@ -6,7 +6,6 @@ import { parseEntry } from "./password-entry.ts";
 import { parseLine, userNameProblem } from "./password-line.ts";
 import { parsePasswords, type PasswordFormat, withoutUser, withUser } from "./password-text.ts";
 import type { PasswordUsers } from "./password-users.ts";
-import { VerifiedPasswords } from "./verified-passwords.ts";
 
 const stored = "sha256,MDEyMzQ1Njc4OWFi,AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 const parsed = parseEntry(stored);
@@ -105,20 +104,4 @@ describe("a password file of mosquitto", () => {
     const message = /line 1: this is a line of mosquitto_passwd: set format to mosquitto/;
     assert.throws(() => read(`ann:${ofMosquitto}`, "akasa"), message);
   });
-});
-
-it("a password that was checked counts for as long as its user's entry stays the same", () => {
-  const verified = new VerifiedPasswords();
-  const password = Buffer.from("secret");
-  const userOf = (text: string, userName: string) => {
-    const found = read(text).get(userName) ?? assert.fail("no such user");
-    return { userName, entry: found };
-  };
-  const before = `ann:${stored}\nbob:${stored}\n`;
-  for (const name of ["ann", "bob"]) verified.add(userOf(before, name), password);
-  const after = `bob:${ofMosquitto}\nann:${stored}\n`;
-  assert.equal(verified.has(userOf(after, "ann"), password), true);
-  assert.equal(verified.has(userOf(after, "bob"), password), false);
-  finishNow(verified.keep(read("")));
-  assert.equal(verified.has(userOf(after, "ann"), password), false);
 });

@@ -195,6 +195,134 @@ export const callOutKeys = {
   },
 } as const;
 
+/** The keys that SQL authenticators and `go_auth_http` share. */
+export const lookupKeys = {
+  timeout_milliseconds: {
+    type: "integer",
+    minimum: 1,
+    maximum: 60000,
+    default: 3000,
+    unit: "milliseconds",
+    description: "Timeout for a lookup. The login, publication or subscription that needs the result is then refused.",
+  },
+  cache_seconds: {
+    type: "integer",
+    minimum: 0,
+    maximum: 86400,
+    default: 60,
+    unit: "seconds",
+    description: [
+      "How long successful logins and access rights are cached. 0: logins are not cached, and access rights are",
+      "cached for one second.",
+    ],
+  },
+  max_cache_entries: {
+    type: "integer",
+    minimum: 0,
+    maximum: 10000000,
+    default: 10000,
+    description: "Maximum number of cached results. The oldest are evicted.",
+  },
+} as const;
+
+/** The keys that authenticators of the kinds `postgresql`, `mysql` and `sqlite` share. */
+export const userQueryKeys = {
+  password_query: {
+    type: "string",
+    pattern: "\\S",
+    expects: "an SQL query",
+    description: [
+      "Query with the user name as its parameter. Returns the password hash in the first column, and optionally the",
+      "columns groups and tenant. No row: the next authenticator is tried.",
+    ],
+  },
+  superuser_query: {
+    type: ["string", "null"],
+    pattern: "\\S",
+    expects: "an SQL query",
+    default: null,
+    description: "Query with the user name as its parameter. A number above 0, or true, allows every topic.",
+  },
+  acl_query: {
+    type: ["string", "null"],
+    pattern: "\\S",
+    expects: "an SQL query",
+    default: null,
+    description: [
+      "Query with the user name and the access (1: receive, 2: publish, 4: subscribe) as its parameters. Returns the",
+      "allowed topic filters, which may contain %u and %c. null: only acl.file restricts the users.",
+    ],
+  },
+  salt_encoding: {
+    enum: ["base64", "utf-8"],
+    default: "base64",
+    description: "Encoding of the salt in PBKDF2 hashes of mosquitto-go-auth.",
+  },
+  max_connections: {
+    type: "integer",
+    minimum: 1,
+    maximum: 100,
+    default: 4,
+    description: "Maximum number of database connections for each shard.",
+  },
+} as const;
+
+/** The additional keys of an authenticator of kind `sqlite`. */
+export const sqliteKeys = {
+  file: { type: "string", description: "The database file, which is opened read-only." },
+} as const;
+
+/** The keys of an authenticator of kind `go_auth_http`, except `tls`. */
+export const goAuthHttpKeys = {
+  user_url: {
+    type: "string",
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    description: "URL that gets username, password and clientid for each login.",
+  },
+  superuser_url: {
+    type: ["string", "null"],
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    default: null,
+    description: "URL that gets username. Approval allows every topic.",
+  },
+  acl_url: {
+    type: ["string", "null"],
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    default: null,
+    description: [
+      "URL that gets username, clientid, topic and acc (1: receive, 2: publish, 4: subscribe). null: only acl.file",
+      "restricts the users.",
+    ],
+  },
+  method: { enum: ["POST", "PUT", "GET"], default: "POST", description: "Method of JSON requests. Forms use POST." },
+  params_mode: { enum: ["json", "form"], default: "json", description: "Encoding of the request body." },
+  response_mode: {
+    enum: ["status", "text", "json"],
+    default: "status",
+    description: 'What an approval needs besides a 2xx status. status: nothing. text: the body ok. json: "ok": true.',
+  },
+  user_agent: {
+    type: "string",
+    pattern: "^[ -~]+$",
+    expects: "printable ASCII characters",
+    default: "akasa",
+    description: "Value of the User-Agent header.",
+  },
+  max_concurrent: {
+    type: "integer",
+    minimum: 1,
+    maximum: 10000,
+    default: 64,
+    description: "Maximum number of simultaneous requests.",
+  },
+} as const;
+
 /** The keys that all entries of `authenticators` share. */
 export const authenticatorKeys = {
   name: {

@@ -5,7 +5,18 @@ import { clientListeners } from "./listeners.ts";
 import type { Problem } from "./problem.ts";
 
 /** Kinds of entries of `authenticators`. */
-export const authenticatorKinds = ["password_file", "scram", "jwt", "http", "client_certificate", "anyone"] as const;
+export const authenticatorKinds = [
+  "password_file",
+  "scram",
+  "jwt",
+  "http",
+  "go_auth_http",
+  "postgresql",
+  "mysql",
+  "sqlite",
+  "client_certificate",
+  "anyone",
+] as const;
 
 /** A kind of authenticator. */
 export type AuthenticatorKind = (typeof authenticatorKinds)[number];

@@ -8,13 +8,18 @@ import type {
   authenticatorKeys,
   callOutKeys,
   clientCertificateKeys,
+  goAuthHttpKeys,
   listenerAccessKeys,
   jwtKeys,
+  lookupKeys,
   passwordFileKeys,
   scramFileKeys,
+  sqliteKeys,
+  userQueryKeys,
 } from "./authenticator-keys.ts";
 import type { passwordKeys, saslMechanisms, scramUserKeys, tokenKeys } from "./authentication-keys.ts";
 import type { clusterKeys, clusterTlsKeys } from "./cluster-keys.ts";
+import type { clientTlsKeys, databaseLoginKeys, databaseTlsKeys, mysqlLoginKeys } from "./connection-keys.ts";
 import type { listenerLimitKeys } from "./listener-limit-keys.ts";
 import type { hookKeys } from "./hook-keys.ts";
 import type { groupLimitKeys, limitKeys, TenantQuotaName } from "./limit-keys.ts";
@@ -69,12 +74,22 @@ export type HttpListenerConfig = Values<typeof socketAddressKeys & typeof listen
   readonly tls: CertificateConfig | null;
 };
 
+type DatabaseAuthenticatorConfig = Values<typeof databaseLoginKeys & typeof userQueryKeys & typeof lookupKeys> & {
+  readonly tls: Values<typeof clientTlsKeys & typeof databaseTlsKeys> | null;
+};
+
 /** An entry of `authenticators`: exactly one of its kinds is not null. */
 export interface AuthenticatorConfig extends Values<typeof authenticatorKeys> {
   readonly password_file: Values<typeof passwordFileKeys> | null;
   readonly scram: Values<typeof scramFileKeys> | null;
   readonly jwt: Values<typeof jwtKeys> | null;
   readonly http: Values<typeof callOutKeys> | null;
+  readonly go_auth_http:
+    | (Values<typeof goAuthHttpKeys & typeof lookupKeys> & { readonly tls: Values<typeof clientTlsKeys> | null })
+    | null;
+  readonly postgresql: DatabaseAuthenticatorConfig | null;
+  readonly mysql: (DatabaseAuthenticatorConfig & Values<typeof mysqlLoginKeys>) | null;
+  readonly sqlite: Values<typeof sqliteKeys & typeof userQueryKeys & typeof lookupKeys> | null;
   readonly client_certificate: Values<typeof clientCertificateKeys> | null;
   readonly anyone: Readonly<Record<string, never>> | null;
 }

@@ -31,6 +31,7 @@ export {
   nodeName,
   parseNodeAddress,
 } from "./cluster-addresses.ts";
+export { databaseKeys, databaseTlsKey, mysqlConnectionKeys, tlsKey } from "./connection-keys.ts";
 export { changedKeys } from "./changed-keys.ts";
 export {
   type ClientListener,

@@ -8,12 +8,17 @@ import {
   authenticatorKeys,
   callOutKeys,
   clientCertificateKeys,
+  goAuthHttpKeys,
   listenerAccessKeys,
   jwtKeys,
+  lookupKeys,
   passwordFileKeys,
   scramFileKeys,
+  sqliteKeys,
+  userQueryKeys,
 } from "./authenticator-keys.ts";
 import { clusterKeys, clusterTlsKeys } from "./cluster-keys.ts";
+import { databaseKeys, mysqlConnectionKeys, tlsKey } from "./connection-keys.ts";
 import { hookKeys, hookModules } from "./hook-keys.ts";
 import { type KeySchema, type KeySchemas, section } from "./key-schema.ts";
 import { listenerLimitKeys } from "./listener-limit-keys.ts";
@@ -97,6 +102,18 @@ const authenticators: KeySchema = {
     scram: kind("SCRAM (enhanced authentication, MQTT 5.0), from a file.", scramFileKeys),
     jwt: kind("A JSON Web Token as password, as user name, or by the method OAUTHBEARER.", jwtKeys),
     http: kind("An HTTP service that authenticates each client.", callOutKeys),
+    go_auth_http: kind("An HTTP service written for the HTTP backend of mosquitto-go-auth.", {
+      ...goAuthHttpKeys,
+      ...lookupKeys,
+      tls: { ...tlsKey, description: "TLS for https URLs. null: trust the public CAs built into Node.js." },
+    }),
+    postgresql: kind("Users and access rules in PostgreSQL.", { ...databaseKeys, ...userQueryKeys, ...lookupKeys }),
+    mysql: kind("Users and access rules in MySQL or MariaDB.", {
+      ...mysqlConnectionKeys,
+      ...userQueryKeys,
+      ...lookupKeys,
+    }),
+    sqlite: kind("Users and access rules in an SQLite file.", { ...sqliteKeys, ...userQueryKeys, ...lookupKeys }),
     client_certificate: kind(
       "The client's TLS certificate. use_identity_as_username of the listener selects the user name in it.",
       clientCertificateKeys,

@@ -165,11 +165,14 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
       if (this.rateLimiter !== null) this.rateLimiter.bytes(end - start);
       if (this.connectBytes === 0) recognizeProtocol(this, bytes[start] as number);
       if (this.#buffersInput) {
+        if (this.#watchesLogin && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);
+        if (this.#watchesLogin) this.channel.pause();
         keep(this, bytes, start, end);
         if (this.session === null) notePendingConnection(this);
         return;
       }
       parseFrames(this, bytes, start, end);
+      if (this.#watchesLogin) this.channel.resume();
     } catch (error) {
       closeOnError(this, error);
     }
@@ -182,6 +185,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.lastReceived = this.context.turn.now;
     handleFrame(this, first, bytes, start, end);
     return !this.#buffersInput && !this.isOver;
+  }
+
+  /** True while the client waits for its authentication and has sent nothing since CONNECT: see `Hold.login`. */
+  get #watchesLogin(): boolean {
+    return (this.held & Hold.login) !== 0 && this.partial === null && !this.isOver;
   }
 
   /** True while input is buffered instead of parsed. */

@@ -1,4 +1,4 @@
-import { allowed, type AuthenticationRequest, type Permissions } from "../auth/mod.ts";
+import { allowed, type AuthenticationRequest, type Permissions, type Verdict } from "../auth/mod.ts";
 import type { Peer } from "../base/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
 import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
@@ -31,6 +31,7 @@ import {
 } from "./negotiate.ts";
 import { permissionsOf } from "./principal.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
+import { Hold } from "./state.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 
 /** Handles CONNECT (MQTT 5.0 section 3.1), up to and including CONNACK. */
@@ -131,7 +132,15 @@ function* authenticate(
     hooks.authenticate === null
       ? authenticator.authenticate(request)
       : authenticateByHooks(connection, packet, hooks.authenticate, request);
-  return { verdict: answer instanceof Promise ? yield* awaitResult(answer) : answer, data: null };
+  return { verdict: answer instanceof Promise ? yield* awaitLogin(connection, answer) : answer, data: null };
+}
+
+function* awaitLogin(connection: Connection, pending: Promise<Verdict>): PacketSteps<Verdict> {
+  connection.hold(Hold.login);
+  const verdict = yield* awaitResult(pending);
+  connection.channel.pause();
+  connection.release(Hold.login);
+  return verdict;
 }
 
 /**

@@ -62,6 +62,10 @@ function publishIfAllowed(
 ): PacketSteps | null {
   const { publishFrame, statistics } = connection.context;
   if (decision.allowed) return publish(connection, session, publishFrame, topic);
+  // MQTT 3.1.1 could only acknowledge and discard the message. After a disconnect, the client sends it again.
+  if (decision.isTemporary === true && publishFrame.qos > 0) {
+    throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
+  }
   statistics.denied[DeniedAction.publish] = (statistics.denied[DeniedAction.publish] as number) + 1;
   reportDenied(connection, "publish", localName(topic.name), ReasonCode.notAuthorized, decision.reason);
   refusePublish(connection, publishFrame, ReasonCode.notAuthorized, decision.reason);

@@ -5,6 +5,7 @@ import {
   noProperties,
   PacketType,
   parseFilter,
+  ProtocolError,
   ReasonCode,
   type SubackPacket,
   type SubscribeEntry,
@@ -115,6 +116,12 @@ function* authorizeFilters(
     else decisions[index] = decision;
   }
   if (late.length > 0) yield Promise.all(late);
+  for (const decision of decisions) {
+    // Clients repeat their subscriptions after a disconnect, but not after a refusal.
+    if (!decision.allowed && decision.isTemporary === true) {
+      throw new ProtocolError(ReasonCode.serverBusy, "4.13", decision.reason);
+    }
+  }
   return decisions;
 }
 

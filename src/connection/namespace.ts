@@ -3,7 +3,7 @@
 //     client's name   a/b
 //     local name      site/a/b                      with the listener's mount point; access rules and hooks see this
 //     qualified name  $akasa-tenant/acme/site/a/b   with the client's tenant; the router and the store see this
-import type { Decision, Permissions } from "../auth/mod.ts";
+import type { Decision, Permissions, ReceiveGate } from "../auth/mod.ts";
 import {
   type FilterTarget,
   filterText,
@@ -131,10 +131,17 @@ export class Namespaces {
 
 /** The permissions of a tenant's client. Access rules are written for local names, so the tenant is removed. */
 export class TenantPermissions implements Permissions {
+  readonly receiveGate: ReceiveGate | undefined;
   readonly #local: Permissions;
   readonly #namespaces: Namespaces;
 
   constructor(local: Permissions, namespaces: Namespaces) {
+    const gate = local.receiveGate;
+    this.receiveGate = gate && {
+      decide: (topic, sender) => gate.decide(namespaces.localName(topic), sender),
+      decideInOrder: (topic) => gate.decideInOrder(namespaces.localName(topic)),
+      hold: (topic, bytes, release) => gate.hold(namespaces.localName(topic), bytes, release),
+    };
     this.#local = local;
     this.#namespaces = namespaces;
   }

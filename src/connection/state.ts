@@ -28,6 +28,8 @@ export const Hold = {
   rate: 16,
   /** It added data while the store is behind. Input that has already arrived is still handled. */
   store: 32,
+  /** Authentication is pending. The channel is read until more input arrives, so that a disconnect is noticed. */
+  login: 64,
 } as const;
 
 /** One of {@link Hold}'s values. */

@@ -71,10 +71,7 @@ export function refusalIn(error: unknown): RowError | null {
   return error instanceof RangeError && !("code" in error) ? new RowError(error.message, { cause: error }) : null;
 }
 
-/** A configuration error that an operator must fix, such as a wrong password or a missing table. */
-export class SetupError extends Error {
-  override readonly name = "SetupError";
-}
+export { SetupError } from "../outbound/mod.ts";
 
 /** The sink has durably stored some of the rows. The others must be retried. */
 export class PartlyWritten extends Error {

@@ -272,7 +272,7 @@ export interface ApiSchemas {
     readonly error: number;
   };
   readonly RateLimits: {
-    readonly scope: "client" | "user" | "group" | "listener";
+    readonly scope: "client" | "user" | "group" | "listener" | "tenant";
     readonly name: string;
     readonly messagesIn?: number;
     readonly bytesIn?: number;

@@ -1,4 +1,4 @@
-import type { Permissions } from "../auth/mod.ts";
+import type { Permissions, ReceiveGate } from "../auth/mod.ts";
 import type { TimerWheel } from "../base/mod.ts";
 import { isFailure, type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
@@ -206,11 +206,47 @@ export class Session implements Receiver {
   /** Like {@link deliver}, for a message that has already passed the access rules and hooks. */
   deliverAdmitted(publication: Publication, subscription: Subscription, retain: boolean): void {
     const qos = deliveryQos(publication.qos, subscription.qos, this.qosMin);
+    if (this.permissions?.receiveGate !== undefined && !this.#passesGate(publication, subscription, retain, qos))
+      return;
     // QoS 1 and 2 are handled separately to keep this method small enough to inline (see bench/publish-path.ts).
     if (qos !== 0) {
       this.#deliverWithAck(publication, subscription, retain, qos);
       return;
     }
+    this.#deliverWithoutAck(publication, subscription, retain);
+  }
+
+  /** Returns false if the receive gate has denied the message, or if the message now waits for a decision. */
+  #passesGate(publication: Publication, subscription: Subscription, retain: boolean, qos: 0 | 1 | 2): boolean {
+    const { writer } = this;
+    const gate = this.permissions?.receiveGate;
+    // Messages for an offline client pass the gate when they leave the queue.
+    if (writer === null || gate === undefined) return true;
+    const topic = publication.accessTopic;
+    const isAllowed = qos === 0 ? gate.decideInOrder(topic) : gate.decide(topic, writer);
+    if (isAllowed === false) this.drop(DropReason.denied, publication);
+    if (isAllowed !== null) return isAllowed;
+    if (qos === 0) this.#holdAtGate(gate, publication.keep(), subscription, retain);
+    else this.#enqueue((this.#outbox ??= new Outbox(this.durable !== null)), publication, subscription, retain);
+    return false;
+  }
+
+  #holdAtGate(gate: ReceiveGate, kept: Publication, subscription: Subscription, retain: boolean): void {
+    const isHeld = gate.hold(kept.accessTopic, kept.keptBytes, ({ allowed }) => {
+      // The client may have reconnected as another user.
+      if (allowed && this.permissions?.receiveGate === gate) this.#deliverWithoutAck(kept, subscription, retain);
+      else this.drop(DropReason.denied, kept);
+    });
+    if (!isHeld) this.drop(DropReason.slowConsumer, kept);
+  }
+
+  /** Returns whether a queued message may be sent, or null while the receive gate waits for a decision. */
+  #maySend(writer: ClientWriter, { accessTopic }: Publication): boolean | null {
+    const gate = this.permissions?.receiveGate;
+    return gate === undefined ? this.mayReceive(accessTopic) : gate.decide(accessTopic, writer);
+  }
+
+  #deliverWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): void {
     const { writer } = this;
     if (writer === null) return;
     const flags = retain ? PublishFlag.retain : 0;
@@ -268,12 +304,12 @@ export class Session implements Receiver {
       const position = outbox.next;
       if (position < 0 || outbox.inflight >= writer.sendQuota || writer.congested) break;
       if (outbox.state(position) !== OutState.queued) {
-        this.#resend(writer, outbox, position);
+        if (!this.#resend(writer, outbox, position)) break;
       } else if (this.#isHeld(outbox, position)) {
         this.#context.pumpWhenCommitted(this);
         break;
-      } else {
-        this.#sendFirst(outbox, position);
+      } else if (!this.#sendFirst(writer, outbox, position)) {
+        break;
       }
       if (sent === pumpedMax - 1) unfinished = outbox.queued > 0;
     }
@@ -326,17 +362,20 @@ export class Session implements Receiver {
     return undefined;
   }
 
-  #sendFirst(outbox: Outbox, position: number): void {
+  /** Sends or drops a queued message. Returns false if the message must wait. */
+  #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): boolean {
     const publication = outbox.publication(position) as Publication;
     const subscription = outbox.subscription(position);
     // [MQTT-3.3.2-5]
     const expired = publication.secondsLeft(this.#context.now()) === 0;
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
-    if (expired || !this.mayReceive(publication.accessTopic)) {
+    const maySend = !expired && this.#maySend(writer, publication);
+    if (maySend === null) return false;
+    if (!maySend) {
       this.durable?.finished(outbox, position);
       outbox.dropNext();
       this.drop(expired ? DropReason.expired : DropReason.denied, publication);
-      return;
+      return true;
     }
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     if (this.durable !== null) {
@@ -345,21 +384,31 @@ export class Session implements Receiver {
     }
     const packetId = outbox.sendNext(this.#mustKeep(subscription));
     this.#transmit(publication, subscription, flags, packetId);
+    return true;
   }
 
-  /** [MQTT-4.4.0-1] Resends a PUBLISH or PUBREL that was unacknowledged on the previous connection. */
-  #resend(writer: ClientWriter, outbox: Outbox, position: number): void {
+  /**
+   * [MQTT-4.4.0-1] Resends a PUBLISH or PUBREL that was unacknowledged on the previous connection. Returns false if the
+   * message must wait.
+   */
+  #resend(writer: ClientWriter, outbox: Outbox, position: number): boolean {
     const publication = outbox.publication(position);
+    const maySend = publication === null || this.#maySend(writer, publication);
+    if (maySend === null) return false;
     const packetId = outbox.sendNext(true);
-    if (publication === null) return writer.sendPubrel(packetId);
-    if (!this.mayReceive(publication.accessTopic)) {
+    if (publication === null) {
+      writer.sendPubrel(packetId);
+      return true;
+    }
+    if (!maySend) {
       this.drop(DropReason.denied, publication);
       this.#finish(outbox, outbox.find(packetId));
-      return;
+      return true;
     }
     // [MQTT-3.3.1-1] [MQTT-4.3.3-7] Message expiry applies only before the first send.
     const flags = PublishFlag.dup | (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     this.#transmit(publication, outbox.subscription(position), flags, packetId);
+    return true;
   }
 
   /** The outgoing QoS 1 and 2 messages; null until first needed. */

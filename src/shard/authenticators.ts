@@ -7,9 +7,11 @@ import {
   AuthenticatorChain,
   CertificateAuthenticator,
   openCallOut,
+  openDatabaseAuthenticator,
+  openGoAuthHttp,
   openJwtAuthenticator,
+  openScram,
   PasswordFileAuthenticator,
-  ScramAuthenticator,
   type WorkLimits,
 } from "../auth/mod.ts";
 import { assert, type Clock, type Logger } from "../base/mod.ts";
@@ -114,20 +116,26 @@ function openOne(config: Config, { from }: NamedAuthenticator, services: Opening
   }
   if (from === "original_scram") {
     const users = originalScramUsers(config, services.logger);
-    return ScramAuthenticator.open(config.sasl_mechanisms, { kind: "users", users }, services);
+    return openScram(config.sasl_mechanisms, { kind: "users", users }, services);
   }
   return openEntry(from, services);
 }
 
 async function openEntry(entry: AuthenticatorConfig, services: Opening): Promise<Authenticator> {
-  const { password_file, scram, jwt, http, client_certificate, anyone } = entry;
+  const { password_file, scram, jwt, http, go_auth_http, postgresql, mysql, sqlite, client_certificate, anyone } =
+    entry;
   if (password_file !== null) {
     const { file, format } = password_file;
     return PasswordFileAuthenticator.open(file, { ...services, format, limits: services.passwordLimits });
   }
-  if (scram !== null) return ScramAuthenticator.open(scram.mechanisms, { kind: "file", path: scram.file }, services);
+  if (scram !== null) return openScram(scram.mechanisms, { kind: "file", path: scram.file }, services);
   if (jwt !== null) return openJwt(jwt, services);
   if (http !== null) return openHttp(http, services);
+  if (go_auth_http !== null) return openGoAuthHttp(go_auth_http, services);
+  const forDatabase = { ...services, limits: services.passwordLimits };
+  if (postgresql !== null) return openDatabaseAuthenticator({ kind: "postgresql", settings: postgresql }, forDatabase);
+  if (mysql !== null) return openDatabaseAuthenticator({ kind: "mysql", settings: mysql }, forDatabase);
+  if (sqlite !== null) return openDatabaseAuthenticator({ kind: "sqlite", settings: sqlite }, forDatabase);
   if (anyone !== null) return new AnonymousAuthenticator("everyone");
   assert(client_certificate !== null, "a validated authenticator has a kind");
   return new CertificateAuthenticator({ matchClientId: client_certificate.match_client_id });

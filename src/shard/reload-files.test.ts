@@ -6,12 +6,7 @@ import { describe, it } from "node:test";
 import { leastOf, longestStretch, temporaryFolder } from "../../test/kit/mod.ts";
 import { RuleAuthorizer } from "../access/mod.ts";
 import { BanList } from "../admission/mod.ts";
-import {
-  AuthenticationCounters,
-  openJwtAuthenticator,
-  PasswordFileAuthenticator,
-  ScramAuthenticator,
-} from "../auth/mod.ts";
+import { AuthenticationCounters, openJwtAuthenticator, openScram, PasswordFileAuthenticator } from "../auth/mod.ts";
 import { ManualClock, silentLogger } from "../base/mod.ts";
 import { OperatorBans } from "./kept-bans.ts";
 
@@ -51,7 +46,7 @@ const kinds: readonly (readonly [what: string, line: (user: number) => string, o
   [
     "users of SCRAM",
     (user) => `user${user}:${scram}`,
-    (path) => ScramAuthenticator.open(["SCRAM-SHA-256"], { kind: "file", path }, services),
+    (path) => openScram(["SCRAM-SHA-256"], { kind: "file", path }, services),
   ],
   ["banned clients", (user) => `client user${user} until 2030-01-31T12:00:00Z`, openBans],
   ["banned ranges of addresses", (user) => `address 10.${user >> 8}.${user & 255}.0/24`, openBans],

@@ -1,8 +1,8 @@
 // One network connection to another MQTT broker, from CONNECT until it closes. It never reconnects.
 import type { IClientOptions, IConnackPacket, MqttClient } from "mqtt";
 import { withSummary } from "../../base/mod.ts";
+import { readTls } from "../../outbound/mod.ts";
 import { SetupError } from "../driver.ts";
-import { readTls } from "../sinks/tls.ts";
 import type { MqttSettings } from "./mqtt-settings.ts";
 
 /** The connection to the other broker ended during an operation. */

@@ -1,7 +1,7 @@
 // The `mqtt` section of a connection file.
-import type { KeySchemas } from "../../config/mod.ts";
+import { type KeySchemas, tlsKey } from "../../config/mod.ts";
+import type { TlsSettings } from "../../outbound/mod.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
-import { tlsKey, type TlsSettings } from "../sinks/tls.ts";
 
 /** The `mqtt` section of a connection. */
 export interface MqttSettings {

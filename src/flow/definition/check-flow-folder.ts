@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { missingPackage, missingPackageText } from "../installed-packages.ts";
+import { missingPackage, missingPackageText } from "../../outbound/mod.ts";
 import type { SinkType } from "../sinks/mod.ts";
 import { protoProblemOf } from "../steps/decode-step.ts";
 import type { ConnectionDefinition, FlowDefinition } from "./flow-definition.ts";

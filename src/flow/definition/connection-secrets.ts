@@ -1,9 +1,8 @@
 import { Redactor } from "../../base/mod.ts";
 import type { KeySchema } from "../../config/mod.ts";
+import { type SecretSources, withSecrets, databasePassword } from "../../outbound/mod.ts";
 import { SetupError } from "../driver.ts";
 import type { ConnectionDefinition, Settings } from "./flow-definition.ts";
-import { type SecretSources, withSecrets } from "./secrets.ts";
-import { databasePassword } from "../sinks/database-url.ts";
 import { connectionSchema } from "../sinks/mod.ts";
 
 /** Headers whose values are not credentials. */

@@ -3,8 +3,8 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
+import { withSecrets } from "../../outbound/mod.ts";
 import { readFlowFolder } from "./flow-files.ts";
-import { withSecrets } from "./secrets.ts";
 
 const connection = "mysql: { host: db, database: plant, user: akasa, password: secret }\n";
 const flow = 'from: ["a/#"]\nto: { connection: db, table: t, values: { id: id, c: payload.c } }\n';

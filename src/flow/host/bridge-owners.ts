@@ -1,9 +1,9 @@
 // Finds connection files that name the same remote session, as the old and the new file do during a rename. Two
 // connections to one session would disconnect each other, and each would discard the messages for the other's flows.
+import { type SecretSources, withSecrets } from "../../outbound/mod.ts";
 import { sessionOf } from "../bridge/mqtt-link.ts";
 import { type MqttSettings, urlsOf } from "../bridge/mqtt-settings.ts";
 import type { ConnectionDefinition } from "../definition/flow-definition.ts";
-import { type SecretSources, withSecrets } from "../definition/secrets.ts";
 
 /** The values of `MqttLink.session` for all addresses of a bridge. */
 export function sessionsOf(connection: ConnectionDefinition, sources: SecretSources): readonly string[] {

@@ -7,11 +7,11 @@ import { Mariadb } from "../../../test/kit/mariadb.ts";
 import { Postgresql } from "../../../test/kit/postgresql.ts";
 import { SkipTest } from "../../../test/kit/skip-test.ts";
 import { TestAuthority } from "../../../test/kit/test-certificates.ts";
+import type { DatabaseType } from "../../outbound/mod.ts";
 import { reportedError } from "../contract/driver-contract.ts";
 import { batchOf, openWriter } from "../contract/system-under-test.ts";
 import type { Settings } from "../definition/flow-definition.ts";
 import { problemOf } from "../problem.ts";
-import type { DatabaseType } from "./database-url.ts";
 import { completeSettings, testConnection } from "./mod.ts";
 
 /** Starts a server for the current suite. Returns a function that declares a test for it. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { Settings } from "../definition/flow-definition.ts";
-import { type DatabaseLogin, databaseLogin, type DatabaseSettings } from "./database-login.ts";
+import { type DatabaseLogin, databaseLogin, type DatabaseSettings } from "../../outbound/mod.ts";
 import { completeSettings } from "./mod.ts";
 
 function loginOf(url: string, others: Settings = {}): DatabaseLogin {

@@ -2,6 +2,7 @@
 import { createHmac } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { withSummary } from "../../base/mod.ts";
+import type { TlsSettings } from "../../outbound/mod.ts";
 import { plainValue } from "../../rules/mod.ts";
 import type { ExpressionText } from "../definition/flow-definition.ts";
 import {
@@ -18,7 +19,6 @@ import { problemOf } from "../problem.ts";
 import { webhookUrl } from "./endpoint-url.ts";
 import { errorOf, RowsSender } from "./http-request.ts";
 import { dependsOnMessage, type Route, routeOf, type RouteTarget } from "./http-route.ts";
-import type { TlsSettings } from "./tls.ts";
 
 /** The `http` section of a connection. */
 export interface HttpSettings {

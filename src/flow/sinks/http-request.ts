@@ -2,8 +2,8 @@
 import type { Agent, IncomingHttpHeaders } from "node:http";
 import { systemClock, withSummary } from "../../base/mod.ts";
 import { keepAliveAgent, sendHttpRequest } from "../../runtime/mod.ts";
+import { readTls, type TlsSettings } from "../../outbound/mod.ts";
 import { RetryLater, RowError, SetupError } from "../driver.ts";
-import { readTls, type TlsSettings } from "./tls.ts";
 
 /** An HTTP request to a sink. */
 export interface RowsRequest {

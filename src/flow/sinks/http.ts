@@ -1,10 +1,10 @@
+import { tlsKey } from "../../config/mod.ts";
 import { expressionKey, expressionMap } from "../definition/flow-keys.ts";
 import { HttpDriver, type HttpSettings, type HttpTarget } from "./http-driver.ts";
 import { errorOf, RowsSender } from "./http-request.ts";
 import { routeExpressions } from "./http-route.ts";
 import { defaultDocument } from "./default-document.ts";
 import type { Sink } from "./sink.ts";
-import { tlsKey } from "./tls.ts";
 
 const defaultBody = defaultDocument;
 

@@ -1,5 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { withSummary } from "../../base/mod.ts";
+import { tlsKey } from "../../config/mod.ts";
+import type { TlsSettings } from "../../outbound/mod.ts";
 import { type Driver, type Refusal, type Row, RowError, SetupError } from "../driver.ts";
 import { expressionKey, expressionMap } from "../definition/flow-keys.ts";
 import { withPath } from "./endpoint-url.ts";
@@ -16,7 +18,6 @@ import {
 } from "./line-protocol.ts";
 import { replacesKey } from "./named-values.ts";
 import type { Sink } from "./sink.ts";
-import { tlsKey, type TlsSettings } from "./tls.ts";
 
 /** The `influxdb` section of a connection. */
 interface InfluxdbSettings {

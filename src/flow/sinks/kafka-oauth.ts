@@ -1,10 +1,10 @@
 // SASL OAUTHBEARER (RFC 7628) for Kafka, with a static token, a token file, or the client credentials grant.
 import type * as KafkaLibrary from "@platformatic/kafka";
 import type { Clock } from "../../base/mod.ts";
-import type { KeySchemas } from "../../config/mod.ts";
+import { type KeySchemas, tlsKey } from "../../config/mod.ts";
+import { readTls, type TlsSettings } from "../../outbound/mod.ts";
 import { checkedToken, credentialError, membersOf, readCredentialFile, requestCredential } from "./credential-input.ts";
 import { type LoadedCredential, RefreshedCredential } from "./refreshed-credential.ts";
-import { readTls, tlsKey, type TlsSettings } from "./tls.ts";
 
 /** The OAuth keys of a `kafka` connection. */
 export interface OauthSettings {

@@ -1,5 +1,7 @@
 import type * as KafkaLibrary from "@platformatic/kafka";
 import { attachedSummary, type Clock, pause, systemClock, withSummary } from "../../base/mod.ts";
+import { tlsKey } from "../../config/mod.ts";
+import { optionalLibrary, readTls, type TlsSettings } from "../../outbound/mod.ts";
 import { payloadOf, plainValue } from "../../rules/mod.ts";
 import { AmbiguousRejection, type Driver, PartlyWritten, type Refusal, type Row, SetupError } from "../driver.ts";
 import type { ExpressionText } from "../definition/flow-definition.ts";
@@ -7,8 +9,7 @@ import { expressionKey } from "../definition/flow-keys.ts";
 import { oauthKeys, oauthOptions, oauthProblem, type OauthSettings, tokenSourceOf } from "./kafka-oauth.ts";
 import { RecordSender, type TopicRecord } from "./kafka-sender.ts";
 import { rememberedTopicsMax } from "./kafka-topics.ts";
-import { optionalLibrary, type Sink } from "./sink.ts";
-import { readTls, tlsKey, type TlsSettings } from "./tls.ts";
+import type { Sink } from "./sink.ts";
 
 /** The `kafka` section of a connection. */
 export interface KafkaSettings extends OauthSettings {

@@ -2,9 +2,9 @@
 // statement with such a name uses the library's placeholders.
 import type { Connection, ResultSetHeader, RowDataPacket } from "mysql2/promise";
 import { withSummary } from "../../base/mod.ts";
+import { isMysqlDataError, mysqlNumberOf, mysqlSetupErrorOr } from "../../outbound/mod.ts";
 import { type Row, RowError, SetupError } from "../driver.ts";
 import { type MysqlColumn, mysqlEncoder, mysqlKind, mysqlTypes } from "./mysql-columns.ts";
-import { isDataError, numberOf, setupErrorOr } from "./mysql-errors.ts";
 import {
   DuplicateKey,
   LayoutChanged,
@@ -66,7 +66,7 @@ export class MysqlTable implements SqlTable {
     try {
       definition = await this.#transaction(() => this.#definition());
     } catch (error) {
-      if (create && error instanceof SetupError && numberOf(error.cause) === noSuchTable) return null;
+      if (create && error instanceof SetupError && mysqlNumberOf(error.cause) === noSuchTable) return null;
       throw error;
     }
     // Without this index, ON DUPLICATE KEY UPDATE would silently insert a row for each message.
@@ -126,8 +126,8 @@ export class MysqlTable implements SqlTable {
       await this.#connection.query(sql);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      if (columnErrors.has(numberOf(error))) throw new RowError(error.message, { cause: error });
-      if (numberOf(error) !== commandDenied) throw setupErrorOr(error);
+      if (columnErrors.has(mysqlNumberOf(error))) throw new RowError(error.message, { cause: error });
+      if (mysqlNumberOf(error) !== commandDenied) throw mysqlSetupErrorOr(error);
       const summary = `create: the user cannot ${action} the table ${this.#target.table}`;
       throw withSummary(new SetupError(`${summary}: ${error.message}`, { cause: error }), summary);
     } finally {
@@ -159,7 +159,7 @@ export class MysqlTable implements SqlTable {
   }
 
   #classified(error: unknown): unknown {
-    const number = numberOf(error);
+    const number = mysqlNumberOf(error);
     const { all_fields, upsert } = this.#target;
     if (number === failedCheck && upsert.length > 0) {
       const reason = "upsert: duplicate value in another unique key, which belongs to a different row";
@@ -167,7 +167,7 @@ export class MysqlTable implements SqlTable {
     }
     // With all_fields, the message decides which columns are set.
     const lacksKey = error instanceof Error && number === noDefaultValue && all_fields !== null;
-    if (!lacksKey && !isDataError(error)) return setupErrorOr(error);
+    if (!lacksKey && !isMysqlDataError(error)) return mysqlSetupErrorOr(error);
     return new (duplicateErrors.has(number) ? DuplicateKey : RowError)(error.message, { cause: error });
   }
 
@@ -192,7 +192,7 @@ export class MysqlTable implements SqlTable {
     if (names.length === 0) return [];
     const [shown] = await this.#select(`SHOW CREATE TABLE ${this.#table}`).catch((error: unknown) => {
       // A user with only column privileges may still write, and the server rejects invalid JSON.
-      if (numberOf(error) === commandDenied) return [];
+      if (mysqlNumberOf(error) === commandDenied) return [];
       throw error;
     });
     return names.filter((name) => String(shown?.["Create Table"]).includes(`CHECK (json_valid(${quoted(name)}))`));
@@ -235,8 +235,8 @@ export class MysqlTable implements SqlTable {
       if (Array.isArray(results) && results.length === statements.length) return true;
       this.#canCombine = false;
     } catch (error) {
-      if (numberOf(error) === syntaxError) this.#canCombine = false;
-      else if (numberOf(error) !== failedCheck) {
+      if (mysqlNumberOf(error) === syntaxError) this.#canCombine = false;
+      else if (mysqlNumberOf(error) !== failedCheck) {
         await this.#rollBack();
         throw this.#classified(error);
       }

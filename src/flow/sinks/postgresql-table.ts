@@ -2,10 +2,10 @@
 // transaction on another server connection.
 import type { Client } from "pg";
 import { withSummary } from "../../base/mod.ts";
+import { postgresqlCodeOf, isPostgresqlDataError, postgresqlSetupErrorOr } from "../../outbound/mod.ts";
 import { type Row, RowError, SetupError } from "../driver.ts";
 import type { SqlValue } from "./column-encoders.ts";
 import { postgresqlEncoder, postgresqlKind, postgresqlTypes } from "./postgresql-columns.ts";
-import { codeOf, isDataError, setupErrorOr } from "./postgresql-errors.ts";
 import {
   DuplicateKey,
   type EncodedRow,
@@ -94,8 +94,8 @@ export class PostgresqlTable implements SqlTable {
     try {
       described = (await this.#client.query<Column>(columnsQuery, [this.#table])).rows;
     } catch (error) {
-      if (this.#target.create && codeOf(error) === undefinedTable) return null;
-      throw setupErrorOr(error);
+      if (this.#target.create && postgresqlCodeOf(error) === undefinedTable) return null;
+      throw postgresqlSetupErrorOr(error);
     }
     const signature = described[0]?.signature ?? "";
     const description = { signature, columns: new Map(described.map((column) => [column.name, column])) };
@@ -128,10 +128,10 @@ export class PostgresqlTable implements SqlTable {
       await this.#transaction([lockTimeout, { text, values: [] }]);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      const code = codeOf(error);
+      const code = postgresqlCodeOf(error);
       if (columnErrors.has(code)) throw new RowError(error.message, { cause: error });
       // A concurrent CREATE TABLE violates a unique index of the catalog.
-      if (code !== uniqueViolation && code !== insufficientPrivilege) throw setupErrorOr(error);
+      if (code !== uniqueViolation && code !== insufficientPrivilege) throw postgresqlSetupErrorOr(error);
       const summary = `create: the user cannot ${action} the table ${this.#target.table} (SQLSTATE ${code})`;
       throw withSummary(new SetupError(`${summary}: ${error.message}`, { cause: error }), summary);
     }
@@ -156,14 +156,14 @@ export class PostgresqlTable implements SqlTable {
 
   #writeError(error: unknown, statements: readonly Statement[]): unknown {
     const { table, upsert } = this.#target;
-    if (upsert.length > 0 && codeOf(error) === noMatchingIndex) {
+    if (upsert.length > 0 && postgresqlCodeOf(error) === noMatchingIndex) {
       return withSummary(new SetupError(missingUniqueKey(table, upsert), { cause: error }));
     }
-    if (!isDataError(error)) return setupErrorOr(error);
+    if (!isPostgresqlDataError(error)) return postgresqlSetupErrorOr(error);
     // A payload may contain the marker too. Such a row must be rejected, not retried forever.
     const hasMarker = ({ values }: Statement): boolean => values.some((value) => String(value).includes(staleMarker));
     if (error.message.includes(staleMarker) && !statements.some(hasMarker)) return new LayoutChanged();
-    return new (codeOf(error) === uniqueViolation ? DuplicateKey : RowError)(error.message, { cause: error });
+    return new (postgresqlCodeOf(error) === uniqueViolation ? DuplicateKey : RowError)(error.message, { cause: error });
   }
 
   async #transaction(statements: readonly Statement[]): Promise<void> {
@@ -214,7 +214,7 @@ export class PostgresqlTable implements SqlTable {
       const { rows } = await this.#client.query<{ readonly id: string }>(text, [ids.map(String)]);
       return rows.map(({ id }) => id);
     } catch (error) {
-      throw setupErrorOr(error);
+      throw postgresqlSetupErrorOr(error);
     }
   }
 }

@@ -2,6 +2,8 @@ import { createHash, getFips } from "node:crypto";
 import { crc32, gzipSync } from "node:zlib";
 import { AwsV4Signer } from "aws4fetch";
 import { Redactor, systemClock, withSummary } from "../../base/mod.ts";
+import { tlsKey } from "../../config/mod.ts";
+import type { TlsSettings } from "../../outbound/mod.ts";
 import { plainValue } from "../../rules/mod.ts";
 import { type Driver, type Refusal, RetryLater, type Row, SetupError } from "../driver.ts";
 import { expressionKey } from "../definition/flow-keys.ts";
@@ -17,7 +19,6 @@ import {
   credentialsProblem,
 } from "./s3-credentials.ts";
 import type { Sink } from "./sink.ts";
-import { tlsKey, type TlsSettings } from "./tls.ts";
 
 /** The `s3` section of a connection. */
 interface S3Settings extends CredentialSettings {

@@ -1,7 +1,6 @@
 import type { KeySchemas } from "../../config/mod.ts";
 import type { ExpressionText } from "../definition/flow-definition.ts";
-import { type ConnectionSettings, type Driver, type DriverSettings, SetupError, type WriteOverlap } from "../driver.ts";
-import { missingPackage, missingPackageText } from "../installed-packages.ts";
+import type { ConnectionSettings, Driver, DriverSettings, WriteOverlap } from "../driver.ts";
 
 /** A sink type. Only `open` and `test` need its client library. */
 export interface Sink<Connection, Target> {
@@ -24,20 +23,4 @@ export interface Sink<Connection, Target> {
   readonly open: (settings: DriverSettings<Connection, Target>) => Promise<Driver>;
   /** Connects, authenticates and disconnects. Rejects as {@link open} does. */
   readonly test: (settings: ConnectionSettings<Connection>) => Promise<void>;
-}
-
-/**
- * Loads a client library that users install only if they need it.
- * @throws SetupError with installation instructions if it is missing
- */
-export async function optionalLibrary<Library>(name: string, load: () => Promise<Library>): Promise<Library> {
-  if (missingPackage(name, import.meta.dirname) !== null) throw new SetupError(missingPackageText(name));
-  try {
-    return await load();
-  } catch (error) {
-    const isMissing = error instanceof Error && "code" in error && String(error.code).endsWith("MODULE_NOT_FOUND");
-    if (!isMissing) throw error;
-    // Node.js has now cached the failure.
-    throw new SetupError(`${missingPackageText(name)}, then restart the broker`, { cause: error });
-  }
 }

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { temporaryFolder, TestAuthority } from "../../../test/kit/mod.ts";
-import { withSecrets } from "../definition/secrets.ts";
+import { withSecrets } from "../../outbound/mod.ts";
 import type { Settings } from "../definition/flow-definition.ts";
 import { completeSettings, type SinkType, testConnection } from "./mod.ts";
 
@@ -82,7 +82,7 @@ describe("the tls section of a connection", () => {
 
   it("trusts the CA store of the operating system", { skip: process.platform !== "linux" && "needs Linux" }, () => {
     const settings = { ca_file: null, ca_dir: null, system_ca: true, cert_file: null, key_file: null, alpn: [] };
-    const script = `const { readTls } = await import(${JSON.stringify(import.meta.resolve("./tls.ts"))});
+    const script = `const { readTls } = await import(${JSON.stringify(import.meta.resolve("../../outbound/mod.ts"))});
       console.log(readTls({ ...${JSON.stringify(settings)}, server_name: null }).ca);`;
     const env = { SSL_CERT_FILE: authority.caFile, SSL_CERT_DIR: temporaryFolder("system-ca") };
     const output = execFileSync(process.execPath, ["--input-type=module", "-e", script], { env, encoding: "utf8" });

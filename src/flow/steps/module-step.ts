@@ -8,10 +8,10 @@ import {
   WatchedFile,
   AkasaError,
 } from "../../base/mod.ts";
+import { missingPackage, missingPackageText } from "../../outbound/mod.ts";
 import { encodeForwardedProperties } from "../../codec/mod.ts";
 import { isTopicName } from "../../protocol/mod.ts";
 import { UnknownUserName } from "../../rules/mod.ts";
-import { missingPackage, missingPackageText } from "../installed-packages.ts";
 import type { FlowMessage, FlowModule, FlowOutput } from "./flow-module.ts";
 import { ModulePayloads } from "./module-payload.ts";
 import type { ModuleResult, StepModule, ModuleDependencies } from "./step-module.ts";

@@ -1,8 +1,8 @@
 // The connection keys that PostgreSQL and MySQL share, and how they combine with a URL.
-import { type KeySchema, type KeySchemas, withDefaults } from "../../config/mod.ts";
-import { SetupError } from "../driver.ts";
+import { databaseTlsKey, withDefaults } from "../config/mod.ts";
+import { SetupError } from "./setup-error.ts";
 import { type DatabaseType, type DatabaseUrl, parseDatabaseUrl } from "./database-url.ts";
-import { tlsKey, type TlsSettings } from "./tls.ts";
+import type { TlsSettings } from "./tls.ts";
 
 /** The `tls` section of a database connection. */
 export interface DatabaseTls extends TlsSettings {
@@ -35,40 +35,7 @@ export interface DatabaseLogin {
 const defaultHost = "127.0.0.1";
 const defaultPorts: Readonly<Record<DatabaseType, number>> = { mysql: 3306, postgresql: 5432 };
 
-const optionalText = { type: ["string", "null"], default: null } as const;
-
-const databaseTlsKey: KeySchema = {
-  ...tlsKey,
-  properties: {
-    ...tlsKey.properties,
-    verify_hostname: {
-      type: "boolean",
-      default: true,
-      description: "false: accept any name in a certificate that the CA of ca_file or ca_dir has signed.",
-    },
-  },
-};
-
-/** The schema of {@link DatabaseSettings}. */
-export function databaseKeys(type: DatabaseType): KeySchemas {
-  return {
-    url: { ...optionalText, secret: true, description: "Connection URL. The other keys add what it does not set." },
-    host: { ...optionalText, description: `Name, address or Unix socket. null: ${defaultHost}.` },
-    port: {
-      type: ["integer", "null"],
-      minimum: 1,
-      maximum: 65_535,
-      default: null,
-      description: `Server port. null: ${defaultPorts[type]}.`,
-    },
-    database: { ...optionalText, description: "Database." },
-    user: { ...optionalText, description: "User." },
-    password: { type: "string", default: "", secret: true, description: "Password." },
-    tls: databaseTlsKey,
-  };
-}
-
-/** Implements `Sink.connectionProblem`. A URL with a reference is checked when the connection is opened. */
+/** Returns the problem of the settings, or null. A URL with a reference is checked on connect. */
 export function databaseProblem(type: DatabaseType, settings: DatabaseSettings): string | null {
   if (settings.url?.includes("${") === true) return null;
   try {

@@ -1,8 +1,7 @@
 import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { decodeText, systemReason } from "../../base/mod.ts";
-import { SetupError } from "../driver.ts";
-import type { Settings } from "./flow-definition.ts";
+import { decodeText, systemReason } from "../base/mod.ts";
+import { SetupError } from "./setup-error.ts";
 
 const reference = /\$\{(env|file):([^}]+)\}/g;
 
@@ -22,7 +21,7 @@ const pathName = /^directory$|_file$|^ca_dir$/;
  * Replaces `${env:NAME}` and `${file:PATH}` with their current values, and makes paths absolute.
  * @throws SetupError with the name of a missing variable or file, never its contents
  */
-export function withSecrets(settings: Settings, sources: SecretSources): Settings {
+export function withSecrets<Settings extends object>(settings: Settings, sources: SecretSources): Settings {
   return replaced(settings, sources) as Settings;
 }
 

@@ -2,9 +2,9 @@
 // password. The URL class is not used, because it rejects `postgres://ann@/plant?host=/run/postgresql`.
 import { isIPv6 } from "node:net";
 import { isAbsolute } from "node:path";
-import { SetupError } from "../driver.ts";
+import { SetupError } from "./setup-error.ts";
 
-/** The SQL sink types. */
+/** The kinds of SQL server. */
 export type DatabaseType = "mysql" | "postgresql";
 
 /** A setting that a URL can contain. `host` is a path for a Unix socket. */

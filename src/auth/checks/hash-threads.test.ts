@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { getPriority } from "node:os";
 import { test } from "node:test";
-import { ManualClock } from "../base/mod.ts";
+import { ManualClock } from "../../base/mod.ts";
 import { HashThreads } from "./hash-threads.ts";
-import { hashPassword } from "./password-hash.ts";
+import { hashPassword } from "../password-hash.ts";
 
 const right = Buffer.from("open sesame");
 const wrong = Buffer.from("open sesamE");

@@ -1,12 +1,11 @@
-import type { Clock } from "../base/mod.ts";
-import { WorkerPool } from "../runtime/mod.ts";
-import type { PasswordEntry, PasswordHashing } from "./password-entry.ts";
-import { matchesNow } from "./password-hash.ts";
+import type { Clock } from "../../base/mod.ts";
+import { WorkerPool } from "../../runtime/mod.ts";
+import type { StoredHash, StoredHashing } from "./hash-cost.ts";
 
 /** A task for a hashing thread. */
 export interface HashTask {
   readonly password: Uint8Array;
-  readonly hashing: PasswordHashing;
+  readonly hashing: StoredHashing;
   readonly salt: Uint8Array;
   readonly hash: Uint8Array;
 }
@@ -30,9 +29,7 @@ export class HashThreads {
   }
 
   /** True if the password matches the entry; false after close. Rejects if a thread fails to start or exits. */
-  async matches(password: Uint8Array, entry: PasswordEntry): Promise<boolean> {
-    // A plain digest takes about a microsecond, which is less than the cost of using a thread.
-    if (entry.hashing.kind === "digest") return matchesNow(password, entry);
+  async matches(password: Uint8Array, entry: StoredHash): Promise<boolean> {
     try {
       // Send copies: cloning a view clones its whole underlying buffer.
       return await this.#pool.run({

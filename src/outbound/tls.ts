@@ -3,9 +3,8 @@ import { readdirSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { checkServerIdentity, type ConnectionOptions, getCACertificates } from "node:tls";
-import { readPemFile, AkasaError, systemReason } from "../../base/mod.ts";
-import { section, type KeySchema } from "../../config/mod.ts";
-import { SetupError } from "../driver.ts";
+import { readPemFile, AkasaError, systemReason } from "../base/mod.ts";
+import { SetupError } from "./setup-error.ts";
 
 /** The `tls` section of a connection. */
 export interface TlsSettings {
@@ -26,34 +25,6 @@ export interface TlsOptions extends Pick<ConnectionOptions, "checkServerIdentity
   readonly key?: string;
   readonly ALPNProtocols?: string[];
 }
-
-const pathKey = { type: ["string", "null"], default: null } as const;
-
-/** The schema of `tls`. Null disables TLS. */
-export const tlsKey: KeySchema = {
-  ...section("TLS; the server's certificate is always checked.", {
-    ca_file: { ...pathKey, description: "CA certificates to trust instead of the public CAs built into Node.js." },
-    ca_dir: { ...pathKey, description: "Folder with CA certificates (*.pem, *.crt, *.cer, *.0), used like ca_file." },
-    system_ca: { type: "boolean", default: false, description: "Trust the CA store of the operating system." },
-    cert_file: { ...pathKey, description: "Client certificate." },
-    key_file: { ...pathKey, description: "Client private key." },
-    server_name: {
-      type: ["string", "null"],
-      pattern: "^[^\\s/@]+$",
-      expects: "a host name",
-      default: null,
-      description: "Name that is sent as SNI and that the certificate must match. null: the host.",
-    },
-    alpn: {
-      type: "array",
-      items: { type: "string", pattern: "^[!-~]{1,255}$", expects: "a protocol name", description: "Protocol." },
-      default: [],
-      description: "Protocols to offer with ALPN.",
-    },
-  }),
-  type: ["object", "null"],
-  default: null,
-};
 
 /** Common extensions of certificates, and the names that `openssl rehash` creates. */
 const certificateName = /\.(?:pem|crt|cer|\d+)$/i;

@@ -1,5 +1,5 @@
 // Classifies the errors of MySQL, MariaDB and their client library.
-import { SetupError } from "../driver.ts";
+import { SetupError } from "./setup-error.ts";
 
 /**
  * Data errors without a specific SQLSTATE class: invalid value for the column (1265, 1366), check constraint violation
@@ -8,10 +8,10 @@ import { SetupError } from "../driver.ts";
 const dataErrors: ReadonlySet<number> = new Set([1118, 1153, 1265, 1366, 1526, 3819]);
 
 /** SQLSTATE 22 is a data exception, 23 a constraint violation, and 45 an error raised by a trigger. */
-export function isDataError(error: unknown): error is Error {
+export function isMysqlDataError(error: unknown): error is Error {
   if (!(error instanceof Error)) return false;
   const { sqlState = "" } = error as { sqlState?: string };
-  return /^(?:22|23|45)/.test(sqlState) || dataErrors.has(numberOf(error));
+  return /^(?:22|23|45)/.test(sqlState) || dataErrors.has(mysqlNumberOf(error));
 }
 
 /** Per-user connection and query limits. They are temporary, although their SQLSTATE suggests a setup error. */
@@ -23,7 +23,7 @@ const userLimitErrors: ReadonlySet<number> = new Set([1203, 1226]);
 const setupErrors: ReadonlySet<number> = new Set([1129, 1130, 1364]);
 
 /** SQLSTATE 28 is an authentication error, 42 an unknown name or a missing permission. */
-export function setupErrorOr(error: unknown): unknown {
+export function mysqlSetupErrorOr(error: unknown): unknown {
   if (!(error instanceof Error)) return error;
   const { sqlState = "", code, syscall } = error as { sqlState?: string; code?: string; syscall?: string };
   // The library replaces the certificate error code with its own.
@@ -31,13 +31,13 @@ export function setupErrorOr(error: unknown): unknown {
   if (isTlsError) return new SetupError(`TLS handshake failed: ${error.message}${tlsAdvice(error)}`, { cause: error });
   const problem = loginProblem(error, code ?? "");
   if (problem !== null) return new SetupError(problem, { cause: error });
-  if (numberOf(error) === 3159) return new SetupError("the server requires TLS; set tls", { cause: error });
-  const isSetup = /^(?:28|42)/.test(sqlState) && !userLimitErrors.has(numberOf(error));
-  return isSetup || setupErrors.has(numberOf(error)) ? new SetupError(error.message, { cause: error }) : error;
+  if (mysqlNumberOf(error) === 3159) return new SetupError("the server requires TLS; set tls", { cause: error });
+  const isSetup = /^(?:28|42)/.test(sqlState) && !userLimitErrors.has(mysqlNumberOf(error));
+  return isSetup || setupErrors.has(mysqlNumberOf(error)) ? new SetupError(error.message, { cause: error }) : error;
 }
 
 /** The server's error number, or 0. */
-export function numberOf(error: unknown): number {
+export function mysqlNumberOf(error: unknown): number {
   return error instanceof Error && "errno" in error ? Number(error.errno) : 0;
 }
 

@@ -1,24 +1,24 @@
 // Classifies the errors of a PostgreSQL server by their SQLSTATE.
-import { SetupError } from "../driver.ts";
+import { SetupError } from "./setup-error.ts";
 
 /**
  * SQLSTATE 22 is a data exception, 23 a constraint violation, P0001 an error raised by a trigger, 54000 a value that is
  * too long for an index, and 21000 an upsert with two spellings of the same key.
  */
-export function isDataError(error: unknown): error is Error {
-  return /^(?:2[23]...|P0001|54000|21000)$/.test(codeOf(error));
+export function isPostgresqlDataError(error: unknown): error is Error {
+  return /^(?:2[23]...|P0001|54000|21000)$/.test(postgresqlCodeOf(error));
 }
 
 /**
  * SQLSTATE 28 is an authentication error, 3D and 3F an unknown database or schema, 42 a name, type or permission error.
  * Returns other errors unchanged.
  */
-export function setupErrorOr(error: unknown): unknown {
-  const isSetup = error instanceof Error && /^(?:28|3D|3F|42)...$/.test(codeOf(error));
+export function postgresqlSetupErrorOr(error: unknown): unknown {
+  const isSetup = error instanceof Error && /^(?:28|3D|3F|42)...$/.test(postgresqlCodeOf(error));
   return isSetup ? new SetupError(error.message, { cause: error }) : error;
 }
 
 /** The SQLSTATE or Node.js code of an error, or an empty string. */
-export function codeOf(error: unknown): string {
+export function postgresqlCodeOf(error: unknown): string {
   return error instanceof Error && "code" in error ? String(error.code) : "";
 }

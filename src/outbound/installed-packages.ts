@@ -3,6 +3,7 @@
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { isBuiltin } from "node:module";
 import { dirname, join } from "node:path";
+import { SetupError } from "./setup-error.ts";
 
 /** Packages that this thread has found missing. Like the cache of Node.js, this state belongs to the thread. */
 const awaited = new Set<string>();
@@ -37,6 +38,22 @@ export function missingPackage(specifier: string, from: string): string | null {
 /** The error text for a missing package. */
 export function missingPackageText(name: string): string {
   return `the package ${name} is missing: install it with "npm install ${name}"`;
+}
+
+/**
+ * Loads a client library that users install only if they need it.
+ * @throws SetupError with installation instructions if it is missing
+ */
+export async function optionalLibrary<Library>(name: string, load: () => Promise<Library>): Promise<Library> {
+  if (missingPackage(name, import.meta.dirname) !== null) throw new SetupError(missingPackageText(name));
+  try {
+    return await load();
+  } catch (error) {
+    const isMissing = error instanceof Error && "code" in error && String(error.code).endsWith("MODULE_NOT_FOUND");
+    if (!isMissing) throw error;
+    // Node.js has now cached the failure.
+    throw new SetupError(`${missingPackageText(name)}, then restart the broker`, { cause: error });
+  }
 }
 
 /** False if Akasa is bundled with its dependencies, or if a custom loader may resolve packages differently. */

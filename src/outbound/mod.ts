@@ -1,0 +1,11 @@
+/** Connections to other servers, shared by flows and authenticators: TLS options, secret references and SQL logins. */
+export { type DatabaseLogin, databaseLogin, databaseProblem, type DatabaseSettings } from "./database-login.ts";
+export { databasePassword, type DatabaseType } from "./database-url.ts";
+export { missingPackage, missingPackageText, optionalLibrary } from "./installed-packages.ts";
+export { connectMysql, type MysqlConnection, type MysqlSettings } from "./mysql-connection.ts";
+export { isMysqlDataError, mysqlNumberOf, mysqlSetupErrorOr } from "./mysql-errors.ts";
+export { connectPostgresql } from "./postgresql-connection.ts";
+export { isPostgresqlDataError, postgresqlCodeOf, postgresqlSetupErrorOr } from "./postgresql-errors.ts";
+export { type SecretSources, withSecrets } from "./secrets.ts";
+export { SetupError } from "./setup-error.ts";
+export { readTls, type TlsOptions, type TlsSettings } from "./tls.ts";
