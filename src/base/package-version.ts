@@ -8,11 +8,10 @@ export function packageVersion(): string {
 }
 
 /**
- * Versions of the cluster protocol: peer frames, mesh batches, log records and etcd values. Add a version for every
- * change that an older node would misread. Releases with the same format can run in one cluster. For a rolling upgrade,
- * a release can keep writing the old format while it also reads the new one.
+ * Versions of the frames and mesh batches between nodes. Add a version for every change that an older node would
+ * misread, and keep an encoding for the previous version: see docs/internals/protocol-versions.md.
  */
 const WireFormat = { first: 1, servingNodes: 2, retainedCopies: 3, oldSlotKeepsAll: 4, publishedTopics: 5 } as const;
 
-/** The wire format that this build sends. Changing it requires a new version of Akasa. */
+/** The newest wire format of this build. Changing it requires a new version of Akasa. */
 export const wireFormat: number = WireFormat.publishedTopics;

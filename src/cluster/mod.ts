@@ -2,6 +2,16 @@
 export { ClusterRecovery, type RecoveryReport } from "./log/cluster-recovery.ts";
 export { restoreCluster } from "./restore/restore-cluster.ts";
 export { resizeCluster } from "./lifecycle/resize-cluster.ts";
+export {
+  type Encodings,
+  encodings,
+  type FrameEncoding,
+  Protocol,
+  type RecordEncoding,
+  supportedBy,
+} from "./lifecycle/protocol.ts";
+export { admit, type ClusterVersions, raise } from "./lifecycle/version-negotiation.ts";
+export { ClusterDrain } from "./lifecycle/cluster-drain.ts";
 export { ClusterNode } from "./node/cluster-node.ts";
 export type { ClusterNodeConfig } from "./node/incarnation.ts";
 export { EtcdClient } from "./etcd/etcd-client.ts";

@@ -49,6 +49,16 @@ export interface ApiSchemas {
     readonly behind: number;
     readonly clients: number;
     readonly version: string | null;
+    readonly supportedVersions: {
+      readonly wire: {
+        readonly min: number;
+        readonly max: number;
+      };
+      readonly log: {
+        readonly min: number;
+        readonly max: number;
+      };
+    } | null;
     readonly clockAheadSeconds: number | null;
   };
   readonly RefusedNode: {
@@ -67,6 +77,8 @@ export interface ApiSchemas {
     readonly obstacleCause: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | null;
     readonly leader: string | null;
     readonly etcdRestarts: number;
+    readonly wireVersion: number | null;
+    readonly logVersion: number | null;
     readonly nodes: readonly ApiSchemas["ClusterNode"][];
     readonly refused: readonly ApiSchemas["RefusedNode"][];
   };

@@ -23,6 +23,8 @@ export interface NodeStatus {
   readonly clients: number;
   /** The node's Akasa version; null if it is not running. */
   readonly version: string | null;
+  /** The wire and log versions that the node supported when it last joined. Null or absent if unknown. */
+  readonly supportedVersions?: Readonly<Record<"wire" | "log", { readonly min: number; readonly max: number }>> | null;
   /** Seconds by which the node's clock is ahead of the reporting node's; null if unknown. */
   readonly clockAheadSeconds: number | null;
 }
@@ -72,6 +74,10 @@ export interface ClusterStatus {
   readonly leader: string | null;
   /** Number of unexpected exits of this node's etcd member. */
   readonly etcdRestarts: number;
+  /** The version of the frames between nodes. Null or absent if unknown. */
+  readonly wireVersion?: number | null;
+  /** The version of new log records. Null or absent if unknown. */
+  readonly logVersion?: number | null;
   /** All nodes, in list order. */
   readonly nodes: readonly NodeStatus[];
   readonly refused: readonly RefusedNode[];

@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import type { ConfigSettings } from "../../src/config/mod.ts";
 import { askEtcd, etcdArguments, etcdOf, needEtcd } from "./etcd.ts";
 import { freePort, freePortRow } from "./free-ports.ts";
+import type { Release } from "./next-release.ts";
 import { transportUnderTest } from "./transport-under-test.ts";
 
 /** Where what runs on one machine listens, as `host:port`. */
@@ -52,10 +53,13 @@ export interface ClusterMachinesOptions {
 export interface ProgramStart {
   /** Milliseconds by which the clock on the wall is ahead for it, or behind. */
   readonly aheadMilliseconds?: number;
+  /** The release that a node pretends to be. Default: this release. */
+  readonly release?: Release | undefined;
 }
 
 const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const installed = fileURLToPath(new URL("../../bin/akasa.js", import.meta.url));
+const nextRelease = new URL("next-release.ts", import.meta.url).href;
 const aheadClock = new URL("ahead-clock.ts", import.meta.url).href;
 
 /** As bin/akasa.js gives them. */
@@ -152,7 +156,7 @@ export class ClusterMachines implements AsyncDisposable {
     const log = openSync(join(this.#options.logs, `${name}.log`), "a");
     // Other tests want nothing stored; here the file says what is.
     const { AKASA_DURABILITY: _, ...others } = process.env;
-    const env = { ...others, TEST_AHEAD_MILLISECONDS: `${start.aheadMilliseconds ?? 0}` };
+    const env = { ...others, TEST_AHEAD_MILLISECONDS: `${start.aheadMilliseconds ?? 0}`, TEST_RELEASE: start.release };
     const child = spawn(command, words, { stdio: ["ignore", log, log], env });
     closeSync(log);
     this.#running.set(name, child);
@@ -198,7 +202,7 @@ export class ClusterMachines implements AsyncDisposable {
     return isOwn && pid !== null ? etcdOf(pid) : pid;
   }
 
-  #nodeCommand(machine: number, { aheadMilliseconds = 0 }: ProgramStart): readonly string[] {
+  #nodeCommand(machine: number, { aheadMilliseconds = 0, release }: ProgramStart): readonly string[] {
     const { machines } = this.site;
     const { node, mqtt } = machines[machine] as MachineAddresses;
     const {
@@ -227,7 +231,8 @@ export class ClusterMachines implements AsyncDisposable {
     const file = join(this.#options.logs, `node-${machine}.yaml`);
     writeFileSync(file, JSON.stringify(config));
     const clock = aheadMilliseconds === 0 ? [] : ["--import", aheadClock];
-    const program = asInstalled ? [...installedFlags, ...clock, installed] : [...clock, main];
+    const preloads = release === undefined ? clock : [...clock, "--import", nextRelease];
+    const program = asInstalled ? [...installedFlags, ...preloads, installed] : [...preloads, main];
     return [process.execPath, ...program, "start", "--config", file];
   }
 

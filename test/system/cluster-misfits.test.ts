@@ -4,7 +4,7 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 
-const preloads = ["ahead-clock.ts", "other-build.ts"].map((name) => new URL(`../kit/${name}`, import.meta.url).href);
+const preloads = ["ahead-clock.ts", "other-build.ts", "next-release.ts"].map((name) => new URL(`../kit/${name}`, import.meta.url).href);
 
 describe("a node that does not fit to the others", () => {
   let cluster: TestCluster | null = null;
@@ -79,8 +79,8 @@ describe("a node that does not fit to the others", () => {
   });
 
   test("waits if it speaks a newer format, until the others are upgraded too", async (nodes) => {
-    variables = [`TEST_NODE_ABOUT=${JSON.stringify({ version: "99.0.0", format: 99 })}`];
-    const why = /Akasa 99\.0\.0, wire format \d+\) is incompatible with/;
+    variables = ["TEST_RELEASE=later"];
+    const why = /the cluster uses wire version \d+, but this node supports \d+; first upgrade all nodes/;
     for (const node of [0, 1]) {
       await nodes.node(node).process.stop();
       await nodes.launch(node).line(why);

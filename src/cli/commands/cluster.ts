@@ -106,6 +106,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
   const lines = [
     `node     ${response.node}${response.obstacle === null ? "" : ` (${response.obstacle})`}`,
     `etcd     ${response.leader === null ? "no leader" : `leader ${response.leader}`}`,
+    ...(response.wireVersion ? [`versions wire ${response.wireVersion}, log ${response.logVersion}`] : []),
     ...(rows.length === 0
       ? []
       : ["", ...tableLines([["NODE", "STATE", "STORAGE", "VERSION", "CLIENTS", "LAG", "OWNED SLOTS"], ...rows])]),

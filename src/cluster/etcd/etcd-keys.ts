@@ -10,6 +10,9 @@ export const listKey = "akasa/list";
 /** Key of the cluster-wide bans; see `SharedBans`. */
 export const bansKey = "akasa/bans";
 
+/** Key of the wire and log versions in use; see `ClusterVersions`. */
+export const versionsKey = "akasa/versions";
+
 /** Prefixes of Akasa's other etcd keys. */
 export const Prefix = {
   /** `node/<node>`: a running node, attached to its lease; see `NodeEntry`. */

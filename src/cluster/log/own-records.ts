@@ -1,7 +1,8 @@
 import type { Clock, Logger, Timer } from "../../base/mod.ts";
 import type { TurnEvents } from "../../store/mod.ts";
 import type { NodeLog } from "./node-log.ts";
-import { type NodeRecord, type SentFrames, writeRecord } from "./record-bytes.ts";
+import { Protocol } from "../lifecycle/protocol.ts";
+import type { NodeRecord, SentFrames } from "./record-bytes.ts";
 
 /** The part of a record that counts the frames which its node sent before the record. */
 export type RecordHead = Pick<NodeRecord, "run" | "sent">;
@@ -20,6 +21,8 @@ export interface OwnRecordsOptions {
   /** ID of this incarnation. */
   readonly run: string;
   readonly frames: FrameCounts;
+  /** Default: the oldest supported versions. */
+  readonly protocol?: Protocol;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Called when this incarnation has been evicted and can no longer commit. */
@@ -41,6 +44,7 @@ const commitTimeoutMilliseconds = 3000;
 export class OwnRecords {
   /** True while there is no quorum. */
   isQuorumLost = false;
+  readonly protocol: Protocol;
   readonly #options: OwnRecordsOptions;
   readonly #listener: OwnRecordsListener;
   /** Number of records that this incarnation has appended. */
@@ -57,6 +61,7 @@ export class OwnRecords {
   constructor(options: OwnRecordsOptions, listener: OwnRecordsListener) {
     this.#options = options;
     this.#listener = listener;
+    this.protocol = options.protocol ?? new Protocol();
   }
 
   /** True if the log has accepted the record in flight. */
@@ -76,7 +81,7 @@ export class OwnRecords {
     this.#pending = number;
     let reason = "no response";
     this.#commitTimer = clock.after(commitTimeoutMilliseconds, () => this.#setQuorumLost(true, reason));
-    const record = writeRecord({ run, number, sent: frames.sent(), segments });
+    const record = this.protocol.writeRecord({ run, number, sent: frames.sent(), segments });
     const onFailed = (why: string): void => {
       reason = why;
     };

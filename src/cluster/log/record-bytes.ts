@@ -26,7 +26,7 @@ export interface NodeRecord {
 }
 
 /** Format version, stored in the first byte. */
-const version = 1;
+export const recordVersion = 1;
 
 /** Size of the header of each segment: slot (2), length (4). */
 const segmentHeaderBytes = 6;
@@ -39,7 +39,7 @@ export function writeRecord({ run, number, sent, segments }: NodeRecord): Buffer
   const headBytes = 2 + run.length + 7 + sent.length * 7;
   const size = segments.reduce((bytes, { events }) => bytes + segmentHeaderBytes + events.length, headBytes);
   const bytes = Buffer.allocUnsafe(size);
-  bytes[0] = version;
+  bytes[0] = recordVersion;
   bytes[1] = run.length;
   let at = 2 + bytes.write(run, 2, "latin1");
   at = bytes.writeUIntBE(number, at, numberBytes);
@@ -58,11 +58,9 @@ export function writeRecord({ run, number, sent, segments }: NodeRecord): Buffer
 
 /**
  * Decodes a record from {@link writeRecord}. The segments are views into `bytes`.
- * @throws RangeError if the record has an unknown version or is truncated
+ * @throws RangeError if the record is truncated
  */
 export function readRecord(bytes: Buffer): NodeRecord {
-  if (bytes[0] !== version)
-    throw new RangeError(`log record has version ${bytes[0]}; this node supports version ${version}`);
   let at = 2 + bytes.readUInt8(1);
   const run = bytes.toString("latin1", 2, at);
   const number = bytes.readUIntBE(at, numberBytes);

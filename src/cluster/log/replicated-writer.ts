@@ -17,7 +17,7 @@ import {
 } from "../../store/mod.ts";
 import type { LogRecord, NodeLog } from "./node-log.ts";
 import { OwnRecords, type OwnRecordsOptions, type RecordHead } from "./own-records.ts";
-import { type NodeRecord, readRecord } from "./record-bytes.ts";
+import type { NodeRecord } from "./record-bytes.ts";
 
 /** Options of a {@link ReplicatedWriter}. */
 export interface ReplicatedWriterOptions extends OwnRecordsOptions {
@@ -263,7 +263,7 @@ export class ReplicatedWriter implements SharedWriter {
 
   /** Queues a log record for applying. The next record is delivered when the promise resolves. */
   async #take({ position, node, bytes }: LogRecord): Promise<void> {
-    const record = bytes.length === 0 ? null : readRecord(bytes);
+    const record = bytes.length === 0 ? null : this.#own.protocol.readRecord(bytes);
     if (record !== null) {
       this.heads.set(node, { run: record.run, sent: record.sent });
       await this.#options.frames.arrived(node, record);

@@ -15,6 +15,7 @@ import {
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { ClusterDrain, drainTargets } from "../lifecycle/cluster-drain.ts";
+import { raiseVersions } from "../lifecycle/stored-versions.ts";
 import { ClusterBans } from "./cluster-bans.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -175,6 +176,8 @@ export class ClusterNode implements ClusterPeers {
       etcdRestarts: this.#etcd?.restarts ?? 0,
       nodes: this.#latest === null ? [] : readNodes(this.#latest, index, this.#current?.run.relay ?? null),
       refused: refusalsIn(this.#latest),
+      wireVersion: this.#latest?.versions?.wire ?? null,
+      logVersion: this.#latest?.versions?.log ?? null,
     };
   }
 
@@ -343,6 +346,7 @@ export class ClusterNode implements ClusterPeers {
     if (threads.isStopping) return undefined;
     const isShardStarting = [...state.slots.keys()].some((slot) => threads.stateOf(slot) === "begins");
     if (!isShardStarting && failover.uptime > spareMilliseconds) this.#spare.prepare();
+    await raiseVersions(this.#options, state);
     await this.bans.refresh(state.bansRevision);
     await this.#warnings.check(run, state);
     await this.#partitions.resolve(run, state);

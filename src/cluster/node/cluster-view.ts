@@ -30,6 +30,7 @@ export function readNodes(
         behind: progress?.behind ?? 0,
         clients: entry === undefined ? 0 : (progress?.clients ?? 0),
         version: entry?.version ?? null,
+        supportedVersions: state.versions?.members[name] ?? null,
         clockAheadSeconds: ahead === null || entry === undefined ? null : Math.round(ahead / 100) / 10,
       },
     ];

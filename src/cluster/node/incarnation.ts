@@ -3,6 +3,8 @@ import type { ClusterConfig, Config } from "../../config/mod.ts";
 import { type ClusterState, Membership, replicasIn } from "./membership.ts";
 import { type ListedNode, nodesMax } from "./node-list.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
+import { Protocol } from "../lifecycle/protocol.ts";
+import { admissionIn, recordSupport } from "../lifecycle/stored-versions.ts";
 import { LogRetention } from "../log/log-retention.ts";
 import { waitForSpace } from "./full-etcd.ts";
 import { NodeLog } from "../log/node-log.ts";
@@ -83,6 +85,7 @@ export class Incarnation {
   /** etcd revision at which this node joined. */
   readonly enteredAt: number;
   readonly #options: IncarnationOptions;
+  readonly #protocol: Protocol;
   readonly #lease: Lease;
   #leaseTimer: Timer;
   /** The node list as last read. */
@@ -98,6 +101,7 @@ export class Incarnation {
     state: ClusterState,
     dependencies: Pick<Incarnation, "membership" | "relay" | "data" | "log" | "retention"> & {
       readonly lease: Lease;
+      readonly protocol: Protocol;
       readonly slots: UsedSlots;
     },
   ) {
@@ -111,6 +115,7 @@ export class Incarnation {
     this.log = dependencies.log;
     this.retention = dependencies.retention;
     this.#lease = dependencies.lease;
+    this.#protocol = dependencies.protocol;
     this.#leaseTimer = options.clock.after(leaseCheckMilliseconds, () => this.#checkLease());
   }
 
@@ -132,7 +137,9 @@ export class Incarnation {
     membership.onExpired = () => onGone("lease expired");
     const { host, port } = addressOf(name);
     const { run } = membership;
+    const protocol = new Protocol();
     const relay = await Relay.listen({
+      protocol,
       index,
       run,
       host,
@@ -153,7 +160,8 @@ export class Incarnation {
       await waitUntilJoinable(options, async () => {
         const before = await read();
         if (!isListed(before, options)) throw new NodeRemovedError(`${name} was removed from the cluster`);
-        const reason = incompatibleIn(before, options);
+        const admission = admissionIn(before, options);
+        const reason = admission.ok ? incompatibleIn(before, options) : admission.error;
         if (reason !== null || options.servesOnly) return reason;
         return (await fullDisk(config.data_dir, before, index)) ?? diskBackoff(options, before);
       });
@@ -162,14 +170,15 @@ export class Incarnation {
       void retention.run();
       await waitForSpace(options, retention, logId);
       retention.isJoined = true;
+      await negotiate(options, membership, protocol);
       log.begin(await register(options, membership));
       const state = await read();
       const meet = (now: ClusterState): void => relay.setPeers(peersIn(options, now), now.revision);
       meet(state);
       const slots = new UsedSlots();
-      const parts = { membership, relay, log, lease, slots: () => slots.count, onGone };
+      const parts = { membership, relay, log, lease, protocol, slots: () => slots.count, onGone };
       data = options.servesOnly ? statelessData(options, parts) : await storageData(options, { ...parts, state, meet });
-      own = new Incarnation(options, state, { membership, relay, data, log, retention, lease, slots });
+      own = new Incarnation(options, state, { membership, relay, data, log, retention, lease, protocol, slots });
       await unlessStopped(options, own.#begin());
       return own;
     } catch (error) {
@@ -191,6 +200,10 @@ export class Incarnation {
     this.#know(state);
     if (state.revision < this.#revision) return;
     this.#revision = state.revision;
+    // Another node can change the wire version between this node's negotiation and its registration.
+    if (state.versions !== undefined && !this.#protocol.use(state.versions)) {
+      this.#options.onGone("the cluster uses a version that this node does not support");
+    }
     this.relay.setPeers(peersIn(this.#options, state), state.revision);
     this.data.meet(state);
   }
@@ -384,6 +397,16 @@ function retentionOf(
     logger,
   });
   return retention;
+}
+
+/** Waits until this node supports the cluster's versions, and switches to them. */
+function negotiate(options: IncarnationOptions, membership: Membership, protocol: Protocol): Promise<void> {
+  return waitUntilJoinable(options, async () => {
+    const admission = await retryUntilAvailable(options, () => recordSupport(options, () => membership.read()));
+    if (!admission.ok) return admission.error;
+    protocol.use(admission.versions);
+    return null;
+  });
 }
 
 /** Registers an incarnation in etcd, and returns the position of its first log record. */

@@ -11,8 +11,10 @@ import {
   Prefix,
   putOf,
   valueOf,
+  versionsKey,
 } from "../etcd/etcd-keys.ts";
 import { LeaseRenewal, renewalMilliseconds } from "../lease/lease-renewal.ts";
+import type { ClusterVersions } from "../lifecycle/version-negotiation.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { ListedNode, NodeList } from "./node-list.ts";
 import { fenceValue } from "../log/node-log.ts";
@@ -81,6 +83,8 @@ export interface ClusterState {
   readonly log: bigint;
   /** Revision of the latest change to the bans; 0 if there was none. */
   readonly bansRevision: number;
+  /** The versions in use, with the revision of their latest change. Absent until a node has negotiated them. */
+  readonly versions?: (ClusterVersions & { readonly revision: number }) | undefined;
   /** Recent join failures, each with the revision at which it was reported. */
   readonly refusals: readonly (Refusal & { readonly revision: number })[];
 }
@@ -303,6 +307,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     { ...allWith(Prefix.log), ...newest },
     { key: encoded(bansKey), keys_only: true },
     allWith(Prefix.busy),
+    { key: encoded(versionsKey) },
   ];
   const success = ranges.map((range) => ({ request_range: range }));
   const answer = (await client.call("/v3/kv/txn", { success })) as EtcdTransaction;
@@ -310,6 +315,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
   const [list = [], nodes = [], slots = [], progress = [], refusals = [], log = [], bans = [], busy = []] =
     responses.map(({ response_range }) => response_range?.kvs ?? []);
   if (list[0] === undefined) return null;
+  const versions = responses.at(-1)?.response_range?.kvs?.[0];
   const whole = valueOf(list[0]) as NodeList;
   return {
     revision: Number(header.revision),
@@ -331,6 +337,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     end: Number(log[0]?.mod_revision ?? 0),
     log: BigInt(whole.log),
     bansRevision: Number(bans[0]?.mod_revision ?? 0),
+    versions: versions && { ...(valueOf(versions) as ClusterVersions), revision: Number(versions.mod_revision) },
     refusals: refusals.map((entry) => ({ ...(valueOf(entry) as Refusal), revision: Number(entry.mod_revision) })),
   };
 }

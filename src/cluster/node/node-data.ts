@@ -1,5 +1,6 @@
 import { unpredictableRandom, type Lease } from "../../base/mod.ts";
 import { type ClusterState, type Membership, replicasIn } from "./membership.ts";
+import type { Protocol } from "../lifecycle/protocol.ts";
 import type { NodeLog } from "../log/node-log.ts";
 import { nodesMax } from "./node-list.ts";
 import type { Relay } from "../peer/relay.ts";
@@ -47,6 +48,7 @@ export interface IncarnationParts {
   readonly relay: Relay;
   readonly log: NodeLog;
   readonly lease: Lease;
+  readonly protocol: Protocol;
   /** Upper bound (exclusive) of the slots that have ever had a shard. */
   readonly slots: () => number;
   /** Ends the incarnation. `sign` describes the cause. */
@@ -78,7 +80,10 @@ export async function storageData(
   );
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
   const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger };
-  const writer = await ReplicatedWriter.open({ ...common, onFenced: () => onGone(fenced) }, folder);
+  const writer = await ReplicatedWriter.open(
+    { ...common, protocol: parts.protocol, onFenced: () => onGone(fenced) },
+    folder,
+  );
   const store = new StoreServer(writer, nodesMax, lease, slots);
   writer.given = () => store.lastNumbers;
   const service = new ReplicaService({ server: store, writer, send: (to, message) => relay.fromReplica(to, message) });
@@ -116,6 +121,7 @@ export function statelessData({ index, clock, logger }: Joining, parts: Incarnat
     lease,
     slots,
     frames: relay,
+    protocol: parts.protocol,
     clock,
     logger,
     send: (to, message) => relay.toReplica(to, message),

@@ -1,6 +1,8 @@
 import { readlinkSync } from "node:fs";
 import { hostname } from "node:os";
-import { type Clock, packageVersion, wireFormat } from "../../base/mod.ts";
+import { type Clock, packageVersion } from "../../base/mod.ts";
+import { encodings, supportedBy } from "../lifecycle/protocol.ts";
+import type { SupportedVersions, VersionRange } from "../lifecycle/version-negotiation.ts";
 
 /** The information that a node publishes about itself. */
 export interface NodeInfo {
@@ -15,20 +17,29 @@ export interface NodeInfo {
   readonly clientAddresses?: Readonly<Record<string, string>>;
   /** The Akasa version. */
   readonly version: string;
-  /** The {@link wireFormat} that the node writes. */
+  /** The oldest wire version that the node supports. */
   readonly format: number;
-  /** The newest format that the node can read. Default: `format`. */
+  /** The newest wire version that the node supports. Default: `format`. */
   readonly newestFormat?: number;
+  /** The log versions that the node supports. Default: version 1. */
+  readonly logVersions?: VersionRange;
 }
 
 /** Describes this process. */
 export function localNodeInfo(clock: Clock): NodeInfo {
   const boot = clock.uptime?.()?.boot ?? "";
   const machine = boot === "" ? "" : `${boot} ${ownNetwork()}`;
-  return { host: hostname(), machine, version: packageVersion(), format: wireFormat };
+  const { wire, log } = supportedBy(encodings);
+  const versions = { format: wire.min, newestFormat: wire.max, logVersions: log };
+  return { host: hostname(), machine, version: packageVersion(), ...versions };
 }
 
-/** True if each node can read the format that the other writes. */
+/** The versions that a node advertises. */
+export function supportedIn({ format, newestFormat = format, logVersions }: NodeInfo): SupportedVersions {
+  return { wire: { min: format, max: newestFormat }, log: logVersions ?? { min: 1, max: 1 } };
+}
+
+/** True if two nodes have a wire version in common. */
 export function areCompatible(one: NodeInfo, other: NodeInfo): boolean {
   return one.format <= (other.newestFormat ?? other.format) && other.format <= (one.newestFormat ?? one.format);
 }

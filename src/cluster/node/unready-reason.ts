@@ -4,7 +4,8 @@ import { pause } from "../../base/mod.ts";
 import { skewMillisecondsMax, isClockOutlier } from "./clock-skew.ts";
 import { type ClusterState, replicasIn } from "./membership.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
-import { type NodeInfo, areCompatible } from "./node-info.ts";
+import { describeRange } from "../lifecycle/version-negotiation.ts";
+import { type NodeInfo, areCompatible, supportedIn } from "./node-info.ts";
 import { noteRefusal } from "./refusal.ts";
 import type { Waiting } from "./retry.ts";
 
@@ -64,10 +65,10 @@ export function incompatibleIn(
 ): string | null {
   const incompatible = [...nodes].filter(([node, other]) => node !== index && !areCompatible(about, other));
   if (incompatible.length === 0) return null;
-  const names = incompatible
-    .map(([node, { version, format }]) => `${list[node]?.name} (Akasa ${version}, wire format ${format})`)
-    .join(", ");
-  const own = `this node (Akasa ${about.version}, wire format ${about.format})`;
+  const buildOf = (info: NodeInfo): string =>
+    `(Akasa ${info.version}, wire format ${describeRange(supportedIn(info).wire)})`;
+  const names = incompatible.map(([node, other]) => `${list[node]?.name} ${buildOf(other)}`).join(", ");
+  const own = `this node ${buildOf(about)}`;
   return `${own} is incompatible with ${names}; waiting until the incompatible nodes have stopped`;
 }
 

@@ -1,11 +1,14 @@
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/mod.ts";
+import { type FrameEncoding, Protocol } from "../lifecycle/protocol.ts";
 import { ClockOffset } from "./clock-offset.ts";
 import { Frame, frameHead, greetingBytesMax, readFrames } from "./frame.ts";
 
 /** Options of a {@link NodeLink}. */
 export interface NodeLinkOptions {
   readonly clock: Clock;
+  /** Default: the oldest supported versions. */
+  readonly protocol?: Protocol | undefined;
   /** Called exactly once for each counted frame, in order. */
   readonly onFrame: (kind: Frame, body: Buffer<ArrayBuffer>) => void;
   /** Returns false while the local shards are congested. Acknowledgements are then withheld as backpressure. */
@@ -52,6 +55,11 @@ export class NodeLink {
   #socket: Socket | null = null;
   /** Unacknowledged frames. The last one has the number {@link sent}. */
   readonly #unacked: Sent[] = [];
+  readonly #protocol: Protocol;
+  /** The wire version that was last announced on the current connection; null before the first counted frame. */
+  #outgoing: { readonly version: number; readonly encoding: FrameEncoding } | null = null;
+  /** The encoding that the peer last announced on the current connection. */
+  #incoming: FrameEncoding | null = null;
   #acked = 0;
   #ackTimer: Timer | null = null;
   #ackTimeout: Timer | null = null;
@@ -59,6 +67,7 @@ export class NodeLink {
 
   constructor(options: NodeLinkOptions) {
     this.#options = options;
+    this.#protocol = options.protocol ?? new Protocol();
     this.offset = new ClockOffset(options.clock);
     this.#awaitedSince = options.clock.now();
   }
@@ -98,6 +107,8 @@ export class NodeLink {
   attach(socket: Socket, taken: number): void {
     this.detach();
     this.#socket = socket;
+    this.#outgoing = null;
+    this.#incoming = null;
     socket.on("close", () => {
       if (this.#socket === socket) this.#socket = null;
     });
@@ -115,8 +126,12 @@ export class NodeLink {
       this.offset.note(body.readUIntBE(numberBytes, numberBytes));
       return this.#onAck(body.readUIntBE(0, numberBytes));
     }
+    if (kind === Frame.version) this.#incoming = this.#protocol.frameEncoding(body.readUInt16BE(0));
+    // Never guess at an unsupported version. One of the two nodes is about to notice that it cannot be a member.
+    if (this.#incoming === null) return this.detach();
+    if (kind === Frame.version) return;
     this.received++;
-    this.#options.onFrame(kind, body);
+    this.#options.onFrame(kind, this.#incoming.read(kind, body));
     if (this.received - this.#acked === framesPerAck) this.#sendAck();
     else this.#ackTimer ??= this.#options.clock.after(ackDelayMilliseconds, () => this.#sendAck());
   }
@@ -133,9 +148,21 @@ export class NodeLink {
     const socket = this.#socket;
     if (socket === null) return;
     socket.cork();
-    socket.write(head);
-    if (body !== null) socket.write(body);
+    if (head[4] === Frame.taken) socket.write(head);
+    else this.#encodingOn(socket).write(head, body, socket);
     process.nextTick(() => socket.uncork());
+  }
+
+  /** Returns the encoding of the cluster's wire version, and announces the version if it is new on this connection. */
+  #encodingOn(socket: Socket): FrameEncoding {
+    const { wire: version } = this.#protocol.versions;
+    if (this.#outgoing?.version !== version) {
+      this.#outgoing = { version, encoding: this.#protocol.frameEncoding(version) as FrameEncoding };
+      const announcement = frameHead(Frame.version, 2, 0);
+      announcement.writeUInt16BE(version, announcement.length - 2);
+      socket.write(announcement);
+    }
+    return this.#outgoing.encoding;
   }
 
   /** Handles an acknowledgement of the first `count` frames. */

@@ -8,6 +8,7 @@ import { newChannel, type PortEnd, shardsMax } from "../../mesh/mod.ts";
 import { Frame, frameHead, readFrames } from "./frame.ts";
 import { askFlushed, type FlushedRequest, greetingFrame } from "./ask-flushed.ts";
 import type { FlushedReport } from "../log/log-retention.ts";
+import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink, readLink } from "./node-link.ts";
 import type { FrameCounts, RecordHead } from "../log/own-records.ts";
 import type { SentFrames } from "../log/record-bytes.ts";
@@ -45,6 +46,8 @@ export interface RelayOptions {
   readonly host: string;
   readonly port: number;
   readonly tls: NodeTls | null;
+  /** Default: the oldest supported versions. */
+  readonly protocol?: Protocol;
   /** The slot count. A shard's number modulo this count is its slot. */
   readonly slots: number;
   /** Bytes that may be queued for the local shards before peers get backpressure. */
@@ -395,6 +398,7 @@ export class Relay implements FrameCounts {
       clock: this.#options.clock,
       onFrame: (kind, body) => this.#take(connected, kind, body),
       hasRoom: () => this.#hasRoom(),
+      protocol: this.#options.protocol,
     });
     const state = { listed: Promise.withResolvers<void>(), isLate: false, wasConnected: false, waiting: [] };
     const connected: PeerState = { peer, link, shards: new Map(), ...state };

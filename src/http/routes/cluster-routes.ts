@@ -4,6 +4,8 @@ import { type Broker, type DrainChange, obstacleCauses } from "../../broker/mod.
 import { Problem } from "../problem.ts";
 import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
 
+const versionRange = Type.Object({ min: Type.Integer(), max: Type.Integer() });
+
 const ClusterNode = Type.Object(
   {
     name: Type.String({ description: "The address on which the node accepts peer connections." }),
@@ -24,6 +26,9 @@ const ClusterNode = Type.Object(
     behind: deprecatedField(Type.Integer(), "lag"),
     clients: Type.Integer({ description: "Connected clients. Sampled every few seconds." }),
     version: orNull(Type.String(), { description: "Akasa version. Null if the node is down." }),
+    supportedVersions: orNull(Type.Object({ wire: versionRange, log: versionRange }), {
+      description: "The versions that the node supported when it last joined. Null if it never has.",
+    }),
     clockAheadSeconds: orNull(Type.Number(), {
       description: "Clock offset from the responding node; positive if ahead. Null if unknown.",
     }),
@@ -55,6 +60,8 @@ const Cluster = Type.Object(
     obstacleCause: deprecatedField(orNull(oneOf(obstacleCauses)), "unreadyReason"),
     leader: orNull(Type.String(), { description: "Address of the etcd leader. Null if there is none." }),
     etcdRestarts: Type.Integer({ description: "Number of unexpected exits of this node's etcd member." }),
+    wireVersion: orNull(Type.Integer(), { description: "Version of the frames between nodes. Null if unknown." }),
+    logVersion: orNull(Type.Integer(), { description: "Version of new log records. Null if unknown." }),
     nodes: Type.Array(Type.Ref("ClusterNode")),
     refused: Type.Array(Type.Ref("RefusedNode"), { description: "Recently rejected join attempts." }),
   },
@@ -111,6 +118,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
       const nodes = cluster.nodes.map((node) => ({
         ...node,
         isDraining: node.isDraining === true,
+        supportedVersions: node.supportedVersions ?? null,
         role: node.stores ? "storage" : "stateless",
         ownedSlots: node.sessionsOf,
         lag: node.behind,
@@ -118,6 +126,8 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
       return {
         ...cluster,
         nodes,
+        wireVersion: cluster.wireVersion ?? null,
+        logVersion: cluster.logVersion ?? null,
         unreadyMessage: cluster.obstacle,
         unreadyReason: cluster.obstacleCause,
         refused: refused.map((each) => ({ ...each, time: new Date(each.time).toISOString() })),
