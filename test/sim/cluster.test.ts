@@ -19,6 +19,8 @@ test(`the same where a node dies before the last one is replaced (seed ${seed})`
 
 for (const [fault, event] of [
   ["long-down", /copying a snapshot/],
+  ["drain", /has drained \d+ clients/],
+  ["mixed-versions", /raised the versions/],
   ["full-etcd", /disarmed its NOSPACE alarm/],
   ["full-etcd-then-power", /disarmed its NOSPACE alarm/],
 ] as const) {

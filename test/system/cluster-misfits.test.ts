@@ -4,7 +4,9 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 
-const preloads = ["ahead-clock.ts", "other-build.ts", "next-release.ts"].map((name) => new URL(`../kit/${name}`, import.meta.url).href);
+const preloads = ["ahead-clock.ts", "other-build.ts", "next-release.ts"].map(
+  (name) => new URL(`../kit/${name}`, import.meta.url).href,
+);
 
 describe("a node that does not fit to the others", () => {
   let cluster: TestCluster | null = null;

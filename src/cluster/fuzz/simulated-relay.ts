@@ -2,6 +2,7 @@ import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { Frame, frameHead, readFrames } from "../peer/frame.ts";
 import { nodesMax } from "../node/node-list.ts";
+import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink } from "../peer/node-link.ts";
 import type { NodeRecord, SentFrames } from "../log/record-bytes.ts";
 import type { FrameCounts } from "../log/own-records.ts";
@@ -176,10 +177,16 @@ export class SimulatedRelay implements FrameCounts {
   readonly #run: string;
   readonly #life: Life;
   readonly #network: Network;
+  readonly #protocol: Protocol | undefined;
   readonly #own = new Map<number, SimulatedCarrier>();
   readonly #peers = new Map<number, Peer>();
 
-  constructor(network: Network, life: Life, { node, run }: { readonly node: number; readonly run: string }) {
+  constructor(
+    network: Network,
+    life: Life,
+    { node, run, protocol }: { node: number; run: string; protocol?: Protocol },
+  ) {
+    this.#protocol = protocol;
     this.#node = node;
     this.#run = run;
     this.#life = life;
@@ -259,7 +266,7 @@ export class SimulatedRelay implements FrameCounts {
 
   #meet(node: number, run: string): void {
     const onFrame = (kind: Frame, body: Buffer): void => this.#take(peer, kind, body);
-    const link = new NodeLink({ clock: this.#life, onFrame, hasRoom: () => true });
+    const link = new NodeLink({ clock: this.#life, onFrame, hasRoom: () => true, protocol: this.#protocol });
     const peer: Peer = { run, link, shards: new Set(), isListed: false, isLate: false, waiting: [] };
     this.#peers.set(node, peer);
     for (const shard of this.#own.keys()) link.send(shardsFrame(Frame.joined, [shard]));

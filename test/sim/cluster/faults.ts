@@ -1,4 +1,5 @@
 import { leaseMilliseconds } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { lifecycleFaults } from "./lifecycle-faults.ts";
 import type { SimulatedNode, Surroundings } from "./simulated-node.ts";
 
 /** What a fault can strike. */
@@ -61,6 +62,7 @@ export type FaultName =
   | "apart-then-power"
   | "power-everywhere"
   | "long-down"
+  | keyof typeof lifecycleFaults
   | "full-etcd"
   | "full-etcd-then-power";
 
@@ -141,6 +143,7 @@ export const faults: Readonly<Record<FaultName, Fault>> = {
     isDeadly: true,
     strike: (world) => all(world.nodes.map((node) => losePower(world, node))),
   },
+  ...lifecycleFaults,
   // The log outgrows its budget, so the node has to copy a snapshot when it returns.
   "long-down": {
     millisecondsMax: 4 * leaseMilliseconds,

@@ -5,6 +5,7 @@ import { faultsOf } from "./checker.ts";
 import { retainedFaults, RetainedRelay } from "./retained-order.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
+import { SimulatedVersions } from "./lifecycle-faults.ts";
 import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
 import { slots, SimulatedNode } from "./simulated-node.ts";
 import { Network } from "../../../src/cluster/fuzz/simulated-relay.ts";
@@ -47,7 +48,15 @@ class History {
     const timeline = new Timeline(seed);
     const note = (text: string): void => onLine(`${timeline.now.toFixed(3)} ${text}`);
     const machines: SimulatedNode[] = [];
-    const surroundings = { timeline, note, etcd: new SimulatedEtcd(timeline), network: new Network(), machines };
+    const versions = new SimulatedVersions(slots.length, note);
+    const surroundings = {
+      timeline,
+      note,
+      etcd: new SimulatedEtcd(timeline),
+      network: new Network(),
+      machines,
+      versions,
+    };
     machines.push(...slots.map((index) => new SimulatedNode(index, surroundings)));
     this.#world = { ...surroundings, nodes: machines };
     this.#timeline = timeline;

@@ -15,6 +15,7 @@ import {
 } from "../../../src/cluster/fuzz/simulated-etcd.ts";
 import { type Network, SimulatedCarrier, SimulatedRelay } from "../../../src/cluster/fuzz/simulated-relay.ts";
 import { Life, type Timeline } from "../../../src/base/fuzz/timeline.ts";
+import type { SimulatedVersions } from "./lifecycle-faults.ts";
 import { copyIfBehind, type Machine, retentionOf, type RetentionParts } from "./simulated-retention.ts";
 
 /** Log messages that report an internal error or lost data. */
@@ -33,6 +34,7 @@ export interface Surroundings {
   readonly timeline: Timeline;
   readonly etcd: SimulatedEtcd;
   readonly network: Network;
+  readonly versions: SimulatedVersions;
   /** All machines, by node index. */
   readonly machines: readonly Machine[];
   /** Adds a line to the history. */
@@ -93,6 +95,9 @@ export class NodeRun {
   readonly #relay: SimulatedRelay;
   readonly #log: NodeLog;
   readonly #lease: Lease;
+  readonly #versions: ReturnType<SimulatedVersions["start"]>;
+  /** Set by {@link stopShards}, and resolved when the shards have stopped. */
+  #stopped: PromiseWithResolvers<void> | null = null;
 
   constructor(node: SimulatedNode, name: string, life: Life, surroundings: Surroundings) {
     this.name = name;
@@ -101,7 +106,9 @@ export class NodeRun {
     this.#surroundings = surroundings;
     this.#etcd = surroundings.etcd;
     this.#client = new SimulatedEtcdClient(surroundings.etcd, life, node.reach);
-    this.#relay = new SimulatedRelay(surroundings.network, life, { node: node.index, run: name });
+    this.#versions = surroundings.versions.start(node.index);
+    const { protocol } = this.#versions;
+    this.#relay = new SimulatedRelay(surroundings.network, life, { node: node.index, run: name, protocol });
     this.#log = new NodeLog({ client: this.#client, node: node.index, clock: life });
     this.#lease = new Lease(life);
     const { etcd, machines, network } = surroundings;
@@ -121,6 +128,11 @@ export class NodeRun {
     for (const run of this.onEnd) run();
   }
 
+  /** Stops the shards cleanly. Call `end` afterwards. */
+  stopShards(): Promise<void> {
+    return (this.#stopped ??= Promise.withResolvers()).promise;
+  }
+
   async #live(): Promise<void> {
     const { life } = this;
     const { index } = this.#node;
@@ -137,16 +149,27 @@ export class NodeRun {
       startedAt = life.now();
     };
     life.watch(Promise.all(first).then(listen));
-    for (;;) {
+    while (this.#stopped === null) {
       await this.#look(writer, store, startedAt);
       await pause(life, lookMilliseconds);
     }
+    await Promise.all(Array.from(this.shards.keys(), (slot) => this.#stopShard(writer, store, slot)));
+    this.#stopped.resolve();
   }
 
   async #open(log: NodeLog): Promise<{ readonly writer: ReplicatedWriter; readonly store: StoreServer }> {
     const { life, run, logger } = this.#parts;
     const replica = new StoreWriter(this.#node.disk.open(life), { storeBytesMax: 1e12 }, { pace: life, logger });
-    const parts = { log, logId: 1n, replica, run, frames: this.#relay, clock: life, logger };
+    const parts = {
+      log,
+      logId: 1n,
+      replica,
+      run,
+      frames: this.#relay,
+      clock: life,
+      logger,
+      protocol: this.#versions.protocol,
+    };
     const writer = await ReplicatedWriter.open({ ...parts, onFenced: () => this.#gone("log append was fenced") }, "");
     const store = new StoreServer(writer, nodesMax, this.#lease, () => slots.length);
     writer.given = () => store.lastNumbers;
@@ -182,7 +205,11 @@ export class NodeRun {
     let begun = 0;
     // A question that is late must not bring back a run that is over.
     const enter = (): number => (begun ||= this.life.isOver ? 0 : this.#etcd.enter(index, this.name));
-    this.#log.begin(await this.#retryUntilAvailable(enter));
+    const negotiated = (): number => {
+      if (!this.life.isOver) this.#versions.negotiate();
+      return enter();
+    };
+    this.#log.begin(await this.#retryUntilAvailable(negotiated));
     this.#lease.extend(asked + leaseMilliseconds);
     this.life.watch(this.#renew());
     this.life.watch(this.#watchLease());
@@ -328,6 +355,7 @@ export class NodeRun {
       // For ever, since its life is over.
       await pause(this.life, 0);
     }
+    this.#versions.negotiate();
     this.#log.checkProgress(state.end);
     this.#relay.setPeers(state.nodes);
     return state;

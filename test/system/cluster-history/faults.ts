@@ -2,8 +2,10 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Random } from "../../../src/base/mod.ts";
 import { type ClusterMachines, leadingMachine, type MachineProgram } from "../../kit/cluster-machines.ts";
+import type { Release } from "../../kit/next-release.ts";
 import { fillDisk } from "../../kit/small-disk.ts";
 import type { SplitNetwork } from "../split-network.ts";
+import { lifecycleFaults } from "./lifecycle-faults.ts";
 
 /** Where faults strike. */
 export interface World {
@@ -15,6 +17,8 @@ export interface World {
   readonly patienceSeconds: number;
   /** Machines whose nodes may have seen their disks full. */
   readonly filled: Set<number>;
+  /** The releases that nodes start as, by machine. Default: this release. */
+  readonly releases: Map<number, Release>;
 }
 
 /** Something that goes wrong, and is put right again. */
@@ -33,8 +37,9 @@ export interface Fault {
 const clocksApart = 10_000;
 
 /** Starts a node whose clock nobody keeps right. */
-export function startNode({ machines, random }: World, machine: number): void {
-  machines.run(machine, "node", { aheadMilliseconds: random.below(clocksApart) - clocksApart / 2 });
+export function startNode({ machines, random, releases }: World, machine: number): void {
+  const aheadMilliseconds = random.below(clocksApart) - clocksApart / 2;
+  machines.run(machine, "node", { aheadMilliseconds, release: releases.get(machine) });
 }
 
 const programs: readonly MachineProgram[] = ["node", "etcd"];
@@ -162,6 +167,7 @@ export const faults: Readonly<Record<string, Fault>> = {
       return () => {};
     },
   },
+  ...lifecycleFaults(startNode),
   "two-machines-die": {
     what: "machine N and another one lose their power",
     goesOn: false,

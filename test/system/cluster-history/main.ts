@@ -11,6 +11,7 @@ import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { SplitNetwork } from "../split-network.ts";
 import { type Fault, faults, type World } from "./faults.ts";
 import { History } from "./history.ts";
+import { smallQuotaBytes } from "./lifecycle-faults.ts";
 
 const usage = `node test/system/cluster-history/main.ts [options]
 
@@ -133,6 +134,7 @@ async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, log
   const random = new SeededRandom(seed);
   const separate = inside === undefined ? null : await separateMachines(folder, stores + serving);
   const site = separate?.site ?? (await loopbackMachines(stores + serving));
+  if (names.includes("node-long-down")) process.env["ETCD_QUOTA_BACKEND_BYTES"] = `${smallQuotaBytes}`;
   await using machines = await ClusterMachines.start(site, {
     folder,
     logs: logFolder,
@@ -147,6 +149,7 @@ async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, log
     random,
     patienceSeconds: patience,
     filled: new Set(),
+    releases: new Map(),
   };
   const history = await History.begin(world);
   const possible = names
