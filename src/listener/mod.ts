@@ -9,7 +9,13 @@ export {
   newHandshakeCounters,
 } from "./handshake-counters.ts";
 export { type Admit, finalStage } from "./final-stage.ts";
-export { addHandshakes, checkTlsFiles, openChannelListener, openClientListener } from "./open-listener.ts";
+export {
+  addHandshakes,
+  checkTlsFiles,
+  loadPskFileCheck,
+  openChannelListener,
+  openClientListener,
+} from "./open-listener.ts";
 export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";

@@ -60,3 +60,12 @@ export async function checkTlsFiles(
   const { warnAboutTlsFiles } = await import("./tls-reload.ts");
   warnAboutTlsFiles(TlsMaterial.load(settings), services);
 }
+
+/**
+ * Loads the parser of key files.
+ * @returns a function that throws AkasaError `file_missing`, `file_unreadable` or `file_malformed` for an unusable file
+ */
+export async function loadPskFileCheck(): Promise<(file: string) => void> {
+  const { checkPskFile } = await import("./psk-file.ts");
+  return checkPskFile;
+}

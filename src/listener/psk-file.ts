@@ -1,7 +1,7 @@
 // Reads the pre-shared keys of a TLS-PSK listener (RFC 4279), in the format of mosquitto's `psk_file`.
 
-import type { Hash } from "node:crypto";
-import { linesOf, malformedLine, readTextFile, type Steps } from "../base/mod.ts";
+import { createHash, type Hash } from "node:crypto";
+import { finishNow, linesOf, malformedLine, readTextFile, type Steps } from "../base/mod.ts";
 
 /** Keys by identity. */
 export type PreSharedKeys = ReadonlyMap<string, Buffer>;
@@ -39,4 +39,9 @@ export function* readPskFile(file: string, digest: Hash): Steps<PreSharedKeys> {
     if (!keys.has(identity)) keys.set(identity, Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, "hex"));
   }
   return keys;
+}
+
+/** @throws AkasaError as {@link readPskFile} */
+export function checkPskFile(file: string): void {
+  finishNow(readPskFile(file, createHash("sha256")));
 }

@@ -10,8 +10,8 @@ import { stringify } from "yaml";
 
 import { type ImportedCounts, importMosquitto } from "../../archive/mod.ts";
 import { loadConfig } from "../../config/mod.ts";
+import { loadPskFileCheck } from "../../listener/mod.ts";
 import { ExitCode } from "../exit-code.ts";
-import { systemCaFile } from "../mosquitto/authorities.ts";
 import type { Conversion } from "../mosquitto/conversion.ts";
 import { convertConf } from "../mosquitto/convert-conf.ts";
 import { readConf } from "../mosquitto/read-conf.ts";
@@ -60,7 +60,7 @@ async function runImport(file: string, options: ImportOptions): Promise<void> {
   const conversion = convertConf(readConf(file), {
     hostName: hostname(),
     folder: resolve(dirname(output)),
-    systemCaFile: systemCaFile(),
+    checkPskFile: await loadPskFileCheck(),
     allowUntranslated,
   });
   for (const path of conversion.files.keys()) requireAbsent(path, "choose a file in another folder with --output");

@@ -27,15 +27,3 @@ export function userConditions(names: readonly string[]): string[] {
 export function titled(title: string, rules: readonly string[]): string[] {
   return rules.length === 0 ? [] : [`# ${title}`, ...rules, ""];
 }
-
-/** Adds a condition to every rule. */
-export function withCondition(lines: readonly string[], condition: string): string[] {
-  return lines.map((line) => (line === "" || line.startsWith("#") ? line : `${line} ${condition}`));
-}
-
-/** The rules of a listener that has no access control in mosquitto. */
-export const unrestrictedRules: readonly string[] = titled("No access control", [
-  "allow all #",
-  "allow subscribe $SYS/#",
-  "allow publish $SYS/broker/connection/+/state",
-]);

@@ -3,9 +3,9 @@ import { basename } from "node:path";
 
 import { countUsers } from "../../auth/mod.ts";
 import { readTextFile, AkasaError } from "../../base/mod.ts";
-import { translateAclFile } from "./acl-file.ts";
+import { type AclFile, readAclFile } from "./acl-file.ts";
 import { convertDynamicSecurity, type DynamicSecurity } from "./dynamic-security.ts";
-import type { Findings } from "./findings.ts";
+import { fileProblem, type Findings } from "./findings.ts";
 import type { GeneratedFiles } from "./generated-files.ts";
 import type { ConfLine } from "./read-conf.ts";
 import type { Listener, Plugin, Sections } from "./sections.ts";
@@ -16,11 +16,16 @@ export interface AccessSource {
   readonly listeners: readonly Listener[];
   /** Set if the source authenticates clients. Null: its users are not available to Akasa. */
   readonly passwordFile?: string | null;
-  /** Set if the source authorizes clients: lines of an access file. */
+  /** Set if the source authorizes clients and has to be translated: lines of an access file. */
   readonly rules?: readonly string[];
-  /** An ACL file with the same meaning as `rules`, which Akasa can read in place. */
-  readonly aclFile?: string;
+  /** Set if the source authorizes clients with a file that Akasa can read in place. */
+  readonly aclFile?: AclFile;
   readonly dynamicSecurity?: DynamicSecurity;
+}
+
+/** True if the source restricts topics. */
+export function authorizes({ rules, aclFile }: AccessSource): boolean {
+  return rules !== undefined || aclFile !== undefined;
 }
 
 const dynamicSecurityBytesMax = 64 * 1024 * 1024;
@@ -96,16 +101,16 @@ export class AccessSourceReader {
   }
 
   #aclFile(line: ConfLine, listeners: readonly Listener[]): AccessSource {
-    const rules = this.#tryRead({ line, listeners }, "its rules could not be enforced", () =>
-      translateAclFile(line.value),
+    const aclFile = this.#tryRead({ line, listeners }, "its rules could not be enforced", () =>
+      readAclFile(line.value),
     );
-    return { line, listeners, rules: rules ?? [], aclFile: line.value };
+    return aclFile === null ? { line, listeners, rules: [] } : { line, listeners, aclFile };
   }
 
   #dynamicSecurity(line: ConfLine, listeners: readonly Listener[]): AccessSource {
     const converted = this.#tryRead({ line, listeners }, "its users and rules could not be imported", () => {
       const text = readTextFile(line.value, { bytesMax: dynamicSecurityBytesMax });
-      return convertDynamicSecurity(text, line.value, this.#sections.global.value("clientid_prefixes"));
+      return convertDynamicSecurity(text, line.value);
     });
     if (converted === null) return { line, listeners, passwordFile: null, rules: [] };
     const passwordFile = this.#files.add("passwords", converted.passwords);
@@ -121,16 +126,8 @@ export class AccessSourceReader {
       return read();
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
-      this.#findings.restrict(line, `${line.value} ${problemOf(error)}, so ${consequence}`, listeners);
+      this.#findings.restrict(line, `${line.value} ${fileProblem(error)}, so ${consequence}`, listeners);
       return null;
     }
   }
-}
-
-/** Omits the parser's message, which may quote the file. The file could be a misconfigured password file. */
-function problemOf({ code, message }: AkasaError): string {
-  if (code === "file_missing") return "does not exist";
-  if (code !== "file_malformed") return "cannot be read";
-  const [, number] = /: line (\d+): /.exec(message) ?? [];
-  return number === undefined ? "is invalid" : `is invalid at line ${number}`;
 }

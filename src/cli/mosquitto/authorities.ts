@@ -1,24 +1,8 @@
-/**
- * Merges CA certificates into one file: Akasa reads one CA file, but mosquitto also reads a directory and the system
- * bundle.
- */
+/** Reads the CA certificates of a `capath` directory as OpenSSL does. */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
 import { readPemFile, AkasaError } from "../../base/mod.ts";
-
-/** Paths of the system's CA bundle on Debian and Alpine, Fedora, openSUSE, and macOS and the BSDs. */
-const systemBundles = [
-  "/etc/ssl/certs/ca-certificates.crt",
-  "/etc/pki/tls/certs/ca-bundle.crt",
-  "/etc/ssl/ca-bundle.pem",
-  "/etc/ssl/cert.pem",
-];
-
-/** The CA bundle of the operating system; null if there is none. */
-export function systemCaFile(): string | null {
-  return systemBundles.find((file) => existsSync(file)) ?? null;
-}
 
 /** Concatenates the certificates of a `capath` directory and of additional files in PEM format. */
 export function joinAuthorities(
@@ -26,18 +10,31 @@ export function joinAuthorities(
   files: readonly string[],
 ): { readonly ok: true; readonly pem: string } | { readonly ok: false; readonly error: string } {
   try {
-    const certificates = [...(folder === undefined ? [] : hashedFiles(folder)), ...files].flatMap((file) =>
-      Array.from(
-        readPemFile(file).matchAll(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g),
-        ([text]) => `${text}\n`,
-      ),
-    );
+    const certificates = [...(folder === undefined ? [] : hashedFiles(folder)), ...files].flatMap(certificatesOf);
     if (certificates.length === 0) return { ok: false, error: "no CA certificates were found" };
     return { ok: true, pem: [...new Set(certificates)].join("") };
   } catch (error) {
     if (error instanceof AkasaError) return { ok: false, error: error.message };
     throw error;
   }
+}
+
+/** True if a directory has certificates, and reading all of its PEM files adds none that OpenSSL would ignore. */
+export function hasOnlyHashedAuthorities(folder: string): boolean {
+  try {
+    const hashed = new Set(hashedFiles(folder).flatMap(certificatesOf));
+    const files = readdirSync(folder).filter((name) => /\.(pem|crt|cer|\d+)$/i.test(name));
+    const all = files.flatMap((name) => certificatesOf(join(folder, name)));
+    return hashed.size > 0 && all.every((pem) => hashed.has(pem));
+  } catch {
+    // The caller then copies the hashed files, and reports the error if they are unreadable too.
+    return false;
+  }
+}
+
+function certificatesOf(file: string): string[] {
+  const blocks = readPemFile(file).matchAll(/-----BEGIN ((?:TRUSTED )?CERTIFICATE)-----[^-]+-----END \1-----/g);
+  return Array.from(blocks, ([text]) => `${text}\n`);
 }
 
 /** OpenSSL only uses the files that `openssl rehash` has named. */

@@ -2,6 +2,9 @@
 import { isTopicFilter } from "../../protocol/mod.ts";
 import type { ConfLine } from "./read-conf.ts";
 
+/** mosquitto forwards a message over any number of bridges, and a flow by default over one. This is the maximum. */
+const hopsMax = 100;
+
 /** One direction of a `topic` line. */
 export interface Route {
   readonly line: ConfLine;
@@ -75,6 +78,6 @@ function flowOf(connection: string, routes: readonly Route[]): object {
   const rest = cut === "" ? "topic" : `topic.substring(${cut.length})`;
   const topic = cut === prefix ? {} : { topic: prefix === "" ? rest : `${JSON.stringify(prefix)} + ${rest}` };
   const topics = routes.map(({ filter }) => filter);
-  if (direction === "out") return { from: topics, to: { connection, ...topic, qos } };
-  return { source: { connection, topics, qos: Math.min(qos, 1) }, to: topic };
+  if (direction === "out") return { from: topics, to: { connection, ...topic, qos, max_hops: hopsMax } };
+  return { source: { connection, topics, qos: Math.min(qos, 1) }, to: { ...topic, max_hops: hopsMax } };
 }

@@ -1,6 +1,7 @@
 /** Translates a bridge into a connection and its flows. */
-import { joinAuthorities } from "./authorities.ts";
+import { hasOnlyHashedAuthorities, joinAuthorities } from "./authorities.ts";
 import { flowsOf, overlap, type Route, routesOf } from "./bridge-routes.ts";
+import { notificationKeys, sessionKeys } from "./bridge-session.ts";
 import type { ConversionOptions, FlowFiles, Keys } from "./conversion.ts";
 import type { Findings } from "./findings.ts";
 import type { GeneratedFiles } from "./generated-files.ts";
@@ -30,20 +31,25 @@ export class BridgeConverter {
     const { options } = bridge;
     const clientId = options.value("remote_clientid", "clientid") ?? `${this.#options.hostName}.${bridge.line.value}`;
     this.localClients.add(options.value("local_clientid") ?? `local.${clientId}`);
-    const url = this.#url(bridge);
-    if (url === null) return;
+    if (options.line("remote_clientid", "clientid") === undefined) {
+      this.#findings.note(bridge.line, `the client identifier ${clientId} contains the host name of this machine`);
+    }
+    const urls = this.#urls(bridge);
+    if (urls === null) return;
     const name = this.#uniqueName(bridge);
     const routes = this.#routes(bridge);
     const user = options.value("remote_username", "username");
     const password = options.value("remote_password", "password");
     if (password !== undefined) this.flows.set(`connections/${name}.password`, password);
     const mqtt = {
-      url,
-      client_id: clientId,
+      url: urls.length === 1 ? urls[0] : urls,
+      ...(options.isOn("round_robin") ? { round_robin: true } : {}),
+      remote_client_id: clientId,
       ...(user === undefined ? {} : { user }),
       ...(password === undefined ? {} : { password: `\${file:connections/${name}.password}` }),
       ...this.#tls(bridge),
-      ...this.#version(bridge, routes),
+      ...sessionKeys(bridge, this.#findings),
+      ...notificationKeys(bridge, clientId, this.#findings),
     };
     const extension = this.#findings.isEnabled(bridge) ? "yaml" : "yaml.disabled";
     this.flows.set(`connections/${name}.${extension}`, { mqtt });
@@ -59,53 +65,62 @@ export class BridgeConverter {
     return name;
   }
 
-  #url(bridge: Bridge): string | null {
+  #urls(bridge: Bridge): string[] | null {
     const { options } = bridge;
     const line = options.line("address", "addresses") ?? bridge.line;
-    const [address = "", ...fallbacks] = (options.value("address", "addresses") ?? "").split(/\s+/);
-    // The last colon starts the port, also in an IPv6 address. The default port is 1883 even with TLS.
-    const [, host, port = "1883"] = /^\[?([\w.-]+|[\da-f:.]+(?=\]|:\d+$))\]?(?::(\d{1,5}))?$/i.exec(address) ?? [];
-    if (host === undefined) {
-      this.#findings.reject(line, "expected an address of the form host:port; no flow was written", bridge);
-      return null;
-    }
-    if (fallbacks.length > 0) this.#findings.note(line, "the generated flows connect to the first address only");
-    const hasTlsOption =
+    const usesTls =
       options.lines.some(({ name }) => tlsOption.test(name)) ||
       options.isOn("bridge_require_ocsp") ||
       !/^(false|0)$/i.test(options.value("bridge_tls_use_os_certs") ?? "false");
-    if (!hasTlsOption && port === "8883") this.#findings.note(line, "the connection uses TLS because of port 8883");
-    return `${hasTlsOption || port === "8883" ? "mqtts" : "mqtt"}://${host.includes(":") ? `[${host}]` : host}:${port}`;
+    const urls: string[] = [];
+    for (const address of (options.value("address", "addresses") ?? "").split(/\s+/)) {
+      // The last colon starts the port, also in an IPv6 address. The default port is 1883 even with TLS.
+      const [, host, port = "1883"] = /^\[?([\w.-]+|[\da-f:.]+(?=\]|:\d+$))\]?(?::(\d{1,5}))?$/i.exec(address) ?? [];
+      if (host === undefined) {
+        this.#findings.reject(line, "expected addresses of the form host:port; no flow was written", bridge);
+        return null;
+      }
+      if (!usesTls && port === "8883") this.#findings.note(line, "the connection uses TLS because of port 8883");
+      urls.push(
+        `${usesTls || port === "8883" ? "mqtts" : "mqtt"}://${host.includes(":") ? `[${host}]` : host}:${port}`,
+      );
+    }
+    const trust = options.line("bridge_cafile", "bridge_capath", "bridge_tls_use_os_certs", "bridge_psk");
+    if (usesTls && trust === undefined) {
+      this.#findings.note(line, "the connection uses TLS and public CAs; without a CA option, mosquitto uses no TLS");
+    }
+    return urls;
   }
 
   #tls(bridge: Bridge): Keys {
-    const files = Object.entries({
-      ca_file: this.#caFile(bridge),
-      cert_file: bridge.options.value("bridge_certfile"),
-      key_file: bridge.options.value("bridge_keyfile"),
-    }).filter(([, file]) => file !== undefined);
-    return files.length === 0 ? {} : { tls: Object.fromEntries(files) };
+    const { options } = bridge;
+    const alpn = options.value("bridge_alpn");
+    const keys = Object.entries({
+      ...this.#authorities(bridge),
+      system_ca: options.isOn("bridge_tls_use_os_certs") || undefined,
+      cert_file: options.value("bridge_certfile"),
+      key_file: options.value("bridge_keyfile"),
+      alpn: alpn === undefined ? undefined : [alpn],
+    }).filter(([, value]) => value !== undefined);
+    return keys.length === 0 ? {} : { tls: Object.fromEntries(keys) };
   }
 
-  /** Returns undefined if the connection trusts the public CAs that Node.js ships with. */
-  #caFile(bridge: Bridge): string | undefined {
+  /** `ca_dir` trusts every certificate in a directory, but mosquitto only those that `openssl rehash` has linked. */
+  #authorities(bridge: Bridge): Keys {
     const { options } = bridge;
-    const { systemCaFile } = this.#options;
-    const usesSystem = options.isOn("bridge_tls_use_os_certs");
-    const line = options.line("bridge_capath", "bridge_tls_use_os_certs") ?? null;
-    const folder = options.value("bridge_capath");
-    const files = [options.value("bridge_cafile") ?? [], (usesSystem ? systemCaFile : null) ?? []].flat();
-    if (folder === undefined && files.length === 1) return files[0];
-    if (folder === undefined && files.length === 0 && !usesSystem) return undefined;
-    const joined = joinAuthorities(folder, files);
+    const [line, file] = [options.line("bridge_capath"), options.value("bridge_cafile")];
+    if (line === undefined) return { ca_file: file };
+    if (hasOnlyHashedAuthorities(line.value)) return { ca_file: file, ca_dir: line.value };
+    const joined = joinAuthorities(line.value, file === undefined ? [] : [file]);
     if (joined.ok) {
       const path = this.#files.add("authorities.pem", joined.pem);
       this.#findings.note(line, `the certificates were copied to ${path}`);
-      return path;
+      return { ca_file: path };
     }
-    if (files.length > 0) this.#findings.note(line, `${joined.error}; the bridge trusts ${files[0]} only`);
-    else this.#findings.restrict(line, `${joined.error}; the bridge would trust all public authorities`, [bridge]);
-    return files[0];
+    if (file !== undefined || options.isOn("bridge_tls_use_os_certs")) {
+      this.#findings.note(line, `${joined.error}; the directory is ignored`);
+    } else this.#findings.restrict(line, `${joined.error}; the bridge would trust all public authorities`, [bridge]);
+    return { ca_file: file };
   }
 
   #routes(bridge: Bridge): Route[] {
@@ -122,20 +137,19 @@ export class BridgeConverter {
         const consequence = "it overlaps a line with other prefixes, so messages would be forwarded to both topics";
         this.#findings.restrict(line, consequence, [bridge]);
       }
+      const repeats = (one: Route) => (other: Route) =>
+        one.direction === other.direction && one.qos !== other.qos && overlap(one.filter, other.filter);
+      if (added.some((route) => routes.some(repeats(route)))) {
+        this.#findings.note(line, "it overlaps a line with another QoS, so matching messages are forwarded twice");
+      }
+      if (added.some(({ qos }) => qos === 2)) {
+        this.#findings.note(line, "delivery is at-least-once, also with QoS 2, and the bridge subscribes with QoS 1");
+      }
+      if (added.some(({ direction, qos }) => direction === "out" && qos > 0)) {
+        this.#findings.note(bridge.line, "outgoing messages have the QoS of their topic line, even if published lower");
+      }
       routes.push(...added);
     }
     return routes;
-  }
-
-  /** Flows detect loops by a user property, which needs MQTT 5.0. */
-  #version({ options }: Bridge, routes: readonly Route[]): Keys {
-    const line = options.line("bridge_protocol_version");
-    if (line === undefined || line.value.toLowerCase() === "mqttv50") return {};
-    const canLoop = routes.some((one) =>
-      routes.some((other) => one.direction !== other.direction && overlap(one.localFilter, other.localFilter)),
-    );
-    if (!canLoop) return { version: 4 };
-    this.#findings.note(line, "the remote broker must support MQTT 5.0, because topics are bridged in both directions");
-    return {};
   }
 }

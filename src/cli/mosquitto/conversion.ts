@@ -11,8 +11,8 @@ export interface ConversionOptions {
   readonly hostName: string;
   /** Absolute path of the directory for generated files. */
   readonly folder: string;
-  /** The CA bundle of the operating system; null: none was found. */
-  readonly systemCaFile: string | null;
+  /** @throws AkasaError if a listener could not use this `psk_file` */
+  readonly checkPskFile: (file: string) => void;
   /** Enable listeners and bridges even if they lose a restriction. */
   readonly allowUntranslated: boolean;
 }

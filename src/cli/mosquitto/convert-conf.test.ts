@@ -7,17 +7,21 @@ import { parse } from "yaml";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { createConfig } from "../../config/mod.ts";
+import { loadPskFileCheck } from "../../listener/mod.ts";
 import type { Conversion, ConversionOptions, Keys } from "./conversion.ts";
 import { convertConf } from "./convert-conf.ts";
+import { mosquittoDefaults } from "./general-settings.ts";
 import { mosquittoOptions } from "./options.ts";
 import { readConf } from "./read-conf.ts";
 import { configText } from "./report.ts";
+
+const checkPskFile = await loadPskFileCheck();
 
 /** Converts a mosquitto.conf with this content. Throws if a listener is enabled and the result is invalid. */
 function converted(text: string, options: Partial<ConversionOptions> = {}): Conversion {
   const file = join(temporaryFolder("conf"), "mosquitto.conf");
   writeFileSync(file, text);
-  const defaults = { hostName: "host", folder: "/akasa", systemCaFile: "/system.pem", allowUntranslated: false };
+  const defaults = { hostName: "host", folder: "/akasa", checkPskFile, allowUntranslated: false };
   const conversion = convertConf(readConf(file), { ...defaults, ...options });
   if (conversion.hasListener) createConfig(conversion.config);
   return conversion;
@@ -29,6 +33,7 @@ function inputFile(content: string, name = "input"): string {
   return path;
 }
 
+const bridgeDefaults = { version: 4, keep_alive: 60, clean_session: false, try_private: true, send_retained: true };
 const [users, otherUsers, acl] = [inputFile(""), inputFile(""), inputFile("")];
 
 describe("a configuration of mosquitto becomes one of Akasa", () => {
@@ -37,9 +42,10 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     assert.deepEqual(config, {
       listeners: { mqtt: [{ addr: "127.0.0.1:1883" }] },
       auth: { enable: false },
+      ...mosquittoDefaults,
       durability: "local",
     });
-    assert.deepEqual(notes, []);
+    assert.match(notes.at(-1)?.text ?? "", /durability: interval and flush_interval_seconds: 1800/);
   });
 
   it("that opens no more than mosquitto did where it was told of no listener, or of no users", () => {
@@ -67,6 +73,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
       auth: { enable: true },
       authenticators: [{ name: "users", password_file: { file: users, format: "mosquitto" } }],
       acl: { file: acl, format: "mosquitto" },
+      ...mosquittoDefaults,
       durability: "memory",
     });
   });
@@ -132,7 +139,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
   });
 
   it("with the users and rules that the plugins of version 2.1 read", () => {
-    const { config, notes } = converted(
+    const { config } = converted(
       `plugin_load users /usr/lib/mosquitto_password_file.so\nplugin_opt_password_file ${users}\n` +
         `plugin_load rules /usr/lib/mosquitto_acl_file.so\nplugin_opt_acl_file ${acl}\n` +
         "listener 1883\nplugin_use users\nplugin_use rules\n",
@@ -141,7 +148,6 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
       { name: "users", password_file: { file: users, format: "mosquitto" } },
     ]);
     assert.deepEqual(config["acl"], { file: acl, format: "mosquitto" });
-    assert.deepEqual(notes, []);
   });
 
   it("with the limits in its own words, and room for the topic beside the largest payload", () => {
@@ -152,7 +158,9 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     assert.deepEqual(config, {
       listeners: { mqtt: [{ addr: "[::]:1883" }] },
       auth: { enable: false },
+      ...mosquittoDefaults,
       max_inflight_client: 65_535,
+      max_in_db_pending_messages: 0,
       max_in_mem_pending_messages: 500,
       max_session_expiry_interval: 1_209_600,
       max_packet_size_server: 69_640,
@@ -170,7 +178,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
   });
 
   it("with bridges as flows that carry the same topics, and without their sessions here", () => {
-    const { flows, notes, bridgeClients } = converted(
+    const { flows, bridgeClients } = converted(
       "allow_anonymous true\nconnection cloud\naddress example.org:8883\nremote_username u # name\nremote_password p#q\n" +
         "bridge_cafile /ca.pem\nbridge_protocol_version mqttv311\nbridge_insecure false\nnotifications false\n" +
         'topic a/# out 1 # up\ntopic b/# out 1\ntopic "" in 2 orders site/7/orders\n' +
@@ -182,29 +190,37 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
       "connections/cloud.yaml": {
         mqtt: {
           url: "mqtts://example.org:8883",
-          client_id: "host.cloud",
+          ...bridgeDefaults,
+          remote_client_id: "host.cloud",
           user: "u",
           password: "${file:connections/cloud.password}",
           tls: { ca_file: "/ca.pem" },
-          version: 4,
         },
       },
-      "cloud-out.yaml": { from: ["a/#", "b/#"], to: { connection: "cloud", qos: 1 } },
+      "cloud-out.yaml": { from: ["a/#", "b/#"], to: { connection: "cloud", qos: 1, max_hops: 100 } },
       "cloud-in.yaml": {
         source: { connection: "cloud", topics: ["site/7/orders"], qos: 1 },
-        to: { topic: '"orders" + topic.substring(13)' },
+        to: { topic: '"orders" + topic.substring(13)', max_hops: 100 },
       },
-      "connections/two.yaml": { mqtt: { url: "mqtts://10.0.0.2:1883", client_id: "host.two" } },
-      "two-out.yaml": { from: ["here/#"], to: { connection: "two", topic: '"there/" + topic.substring(5)', qos: 0 } },
+      "connections/two.yaml": {
+        mqtt: {
+          ...bridgeDefaults,
+          url: ["mqtts://10.0.0.2:1883", "mqtts://10.0.0.3:1883"],
+          remote_client_id: "host.two",
+          version: 3,
+          notifications: true,
+          tls: { alpn: ["x-amzn-mqtt-ca"] },
+        },
+      },
+      "two-out.yaml": {
+        from: ["here/#"],
+        to: { connection: "two", topic: '"there/" + topic.substring(5)', qos: 0, max_hops: 100 },
+      },
       "two-in.yaml": {
         source: { connection: "two", topics: ["there/#"], qos: 0 },
-        to: { topic: '"here/" + topic.substring(6)' },
+        to: { topic: '"here/" + topic.substring(6)', max_hops: 100 },
       },
     });
-    assert.deepEqual(
-      notes.map(({ line }) => line?.name),
-      ["bridge_alpn", "address", "bridge_protocol_version", "bridge_cafile"],
-    );
     assert.deepEqual([...bridgeClients], ["local.host.cloud", "local.host.two"]);
   });
 
@@ -253,7 +269,9 @@ describe("the import disables a listener", () => {
     "that requires certificates without authorities": `${tls}require_certificate true\ncapath /none`,
     "that takes user names from certificates that it does not require": `${tls}use_identity_as_username true`,
     "with a key and no certificate": "keyfile /k",
-    "with a lower QoS than the others": "max_qos 1",
+    "with a PSK hint and no keys": "psk_hint plant",
+    "whose key file is invalid": `psk_hint plant\npsk_file ${inputFile("pump7:xyz\n")}`,
+    "with ciphers that do not exist": `${tls}ciphers UNKNOWN`,
     "for IPv6 only": "socket_domain ipv6",
   };
   for (const [name, lines] of Object.entries(cases)) {
@@ -276,7 +294,8 @@ describe("the import writes a configuration that does not start", () => {
     "for an unreadable include_dir": "include_dir /none",
     "for a bridge option without a bridge": "bridge_cafile /a",
     "for per_listener_settings after a security option": "allow_anonymous false\nper_listener_settings true",
-    "if the only listener uses pre-shared keys": "listener 8883\npsk_hint hint\npsk_file /psk\nallow_anonymous true",
+    "if the key file of the only listener is missing":
+      "listener 8883\npsk_hint hint\npsk_file /psk\nallow_anonymous true",
     "if the only listener is mosquitto's HTTP API": "listener 8080\nprotocol http_api",
   };
   for (const [name, text] of Object.entries(cases)) {
@@ -289,7 +308,7 @@ describe("the import writes a configuration that does not start", () => {
 
 describe("listeners", () => {
   it("that are disabled work as with the override once they are uncommented", () => {
-    const text = `listener 1883\nmount_point a/\nlistener 1884\nlistener 8883\n${tls}ciphers HIGH\n`;
+    const text = `listener 1883\naccept_protocol_versions 5\nlistener 1884\nlistener 8883\n${tls}tls_engine pkcs11\n`;
     const written = configText("mosquitto.conf", converted(text), {}).replaceAll(/^( {4})# (?!Disabled)/gm, "$1");
     const { listeners: got } = parse(written) as { listeners: Record<string, Keys[]> };
     const sorted = (list: Keys[]): string[] => list.map((keys) => JSON.stringify(keys)).toSorted();
@@ -353,7 +372,7 @@ describe("a bridge", () => {
 
   it("uses TLS with the system's authorities on any port", () => {
     const { url, tls: files } = connection(converted(`${bridge}bridge_tls_use_os_certs true\n`));
-    assert.deepEqual([url, files], ["mqtts://127.0.0.1:1884", { ca_file: "/system.pem" }]);
+    assert.deepEqual([url, files], ["mqtts://127.0.0.1:1884", { system_ca: true }]);
   });
 
   it("with a pre-shared key never uses plain text, even with the override", () => {
@@ -362,7 +381,10 @@ describe("a bridge", () => {
   });
 
   it("trusts only the authorities of its capath, and is disabled if there are none", () => {
-    const conversion = converted(`${bridge}bridge_capath ${dirname(inputFile(pem("AAAA"), "0a1b2c3d.0"))}\n`);
+    const folder = dirname(inputFile(pem("AAAA"), "0a1b2c3d.0"));
+    assert.deepEqual(connection(converted(`${bridge}bridge_capath ${folder}\n`))["tls"], { ca_dir: folder });
+    writeFileSync(join(folder, "unlinked.pem"), pem("CCCC"));
+    const conversion = converted(`${bridge}bridge_capath ${folder}\n`);
     assert.deepEqual(connection(conversion)["tls"], { ca_file: "/akasa/mosquitto.authorities.pem" });
     assert.deepEqual(
       [...converted(`${bridge}bridge_capath /none\n`).flows.keys()],
@@ -389,6 +411,16 @@ describe("a bridge", () => {
   });
 });
 
+it("memory_limit leaves room for the process itself", () => {
+  assert.equal(converted("memory_limit 20000000").config["max_memory_bytes"], 20_000_000 + 256 * 1024 * 1024);
+});
+
+it("autosave_interval becomes a suggestion, and durability stays local", () => {
+  const { config, notes } = converted("persistence true\nautosave_interval 60\n");
+  assert.equal(config["durability"], "local");
+  assert.match(notes.find(({ line }) => line?.name === "autosave_interval")?.text ?? "", /flush_interval_seconds: 60;/);
+});
+
 it("a size limit of 0 becomes the largest valid packet size", () => {
   for (const line of ["message_size_limit 0", "max_packet_size 0", "message_size_limit 268435455"]) {
     assert.equal(converted(line).config["max_packet_size_server"], 268_435_460, line);
@@ -401,7 +433,12 @@ it("a BOM, CRLF, tabs and trailing spaces do not change the result", () => {
     `clientid_prefixes id-\nlistener 1883 127.0.0.1\nacl_file ${inputFile(aclText)}\n\nlistener 1884\nmount_point a/\n` +
     "connection up\naddress 127.0.0.1:1884\nremote_password secret\ntopic # both 1 a/ b/\n";
   const untidy = (text: string): string => `\uFEFF${text.replaceAll("\n", " \t\r\n")}`;
-  const result = ({ config, files, flows, disabled }: Conversion): unknown => ({ config, files, flows, disabled });
+  const result = ({ config, files, flows, disabled }: Conversion): unknown => ({
+    config: { ...config, acl: null },
+    files,
+    flows,
+    disabled,
+  });
   assert.deepEqual(
     result(converted(untidy(conf(untidy(rules)).replaceAll(" ", "\t ")))),
     result(converted(conf(rules))),
@@ -427,8 +464,7 @@ it("each restricting option disables exactly its listener or bridge, unless the 
     const own = [option.scope === "bridge" ? "bridge two" : "listener 1884"];
     assert.deepEqual(disabled, option.scope === "global" ? all : own, name);
     assert.equal(restrictions[0]?.text, option.consequence);
-    const stillDisabled = name === "psk_hint" ? ["listener 1884"] : [];
-    assert.deepEqual(converted(text, { allowUntranslated: true }).disabled, stillDisabled, name);
+    assert.deepEqual(converted(text, { allowUntranslated: true }).disabled, [], name);
   }
 });
 
@@ -472,11 +508,11 @@ it("an explicit restriction that Akasa enforces only in part disables the listen
 it("the report lists the more permissive defaults that apply, and no others", () => {
   const reportOf = (options: string, rules: string): string =>
     configText("mosquitto.conf", converted(`listener 1883\n${options}\nacl_file ${inputFile(rules)}\n`), {});
-  const all = reportOf("allow_anonymous true", "pattern read dev-%u\ntopic write $SYS/#\n");
+  const all = reportOf(`allow_anonymous true\npassword_file ${users}`, "pattern read dev-%u\ntopic write $SYS/#\n");
   const none = reportOf("check_retain_source false", "pattern read dev/%u\ntopic read $SYS/#\n");
   for (const text of ["lost write access", "inside a topic level", "empty user name", "$SYS/broker/connection/"]) {
     assert.ok(all.includes(text), text);
     assert.ok(!none.includes(text), text);
   }
-  assert.match(none, /get Akasa's defaults/);
+  assert.match(none, /may queue 10,000 messages/);
 });

@@ -2,11 +2,11 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { AccessConverter } from "./access-settings.ts";
-import { AccessSourceReader, bundledPlugin } from "./access-sources.ts";
+import { AccessSourceReader, authorizes, bundledPlugin } from "./access-sources.ts";
 import { BridgeConverter } from "./bridge-settings.ts";
 import type { Conversion, ConversionOptions, Keys } from "./conversion.ts";
 import { Findings } from "./findings.ts";
-import { generalKeys } from "./general-settings.ts";
+import { generalKeys, suggestFlushInterval } from "./general-settings.ts";
 import { GeneratedFiles } from "./generated-files.ts";
 import { kindOf, listenerKeys, mergeDualStack, sharedLimitKeys } from "./listener-settings.ts";
 import { permissiveDefaults } from "./permissive-defaults.ts";
@@ -25,14 +25,17 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   const { global, listeners, bridges, plugins } = sections;
   const sources = new AccessSourceReader(sections, files, findings).read();
   const access = new AccessConverter(sections, files, findings).convert(sources);
-  const general = { ...generalKeys(global, findings), ...sharedLimitKeys(listeners, findings) };
+  const general = { ...generalKeys(global, findings), ...sharedLimitKeys(listeners) };
   const converted = listeners.map((listener) => ({
     listener,
-    keys: { ...listenerKeys(listener, files, findings), ...access.byListener.get(listener) },
+    keys: { ...listenerKeys(listener, { ...options, sections, files, findings }), ...access.byListener.get(listener) },
   }));
   const bridgeConverter = new BridgeConverter(options, files, findings);
   for (const bridge of bridges) bridgeConverter.add(bridge);
   noteMissingTlsFiles(sections, findings);
+  for (const { line } of sources.filter(authorizes)) {
+    findings.note(line, "a client that may not publish its will is refused; mosquitto 2.0 drops the will instead");
+  }
 
   const enabled: Record<string, Keys[]> = {};
   const disabledListeners: Record<string, Keys[]> = {};
@@ -42,6 +45,10 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   }
   const hasListener = Object.keys(enabled).length > 0;
   const isPersistent = global.isOn("persistence", "retained_persistence");
+  if (isPersistent) suggestFlushInterval(global, findings);
+  for (const { line } of isPersistent ? bridges : []) {
+    findings.note(line, "messages that mosquitto has queued for this bridge are not imported");
+  }
   const usesSqlite = plugins.some((plugin) => bundledPlugin(plugin) === "persist_sqlite");
   const database = join(
     global.value("persistence_location") ?? "/",

@@ -25,11 +25,10 @@ export interface DynamicSecurity {
 
 /**
  * @param file for messages
- * @param clientIdPrefix the value of `clientid_prefixes`, or ""
  * @throws AkasaError `file_malformed`
  */
-export function convertDynamicSecurity(text: string, file: string, clientIdPrefix = ""): DynamicSecurity {
-  return new Converter(parseDynamicSecurity(text, file)).convert(clientIdPrefix);
+export function convertDynamicSecurity(text: string, file: string): DynamicSecurity {
+  return new Converter(parseDynamicSecurity(text, file)).convert();
 }
 
 /** Clients that have the same roles in the same order. */
@@ -55,7 +54,7 @@ class Converter {
     this.#file = file;
   }
 
-  convert(clientIdPrefix: string): DynamicSecurity {
+  convert(): DynamicSecurity {
     const { anonymousRoles, duplicates } = this.#file;
     for (const entry of duplicates) {
       this.#restrictions.add(`${entry} is defined more than once, so the more permissive definition could apply`);
@@ -70,7 +69,7 @@ class Converter {
       if (isDisabled) return [`deny connect ${who}`];
       if (clientId === null) return [];
       // A trailing * is a wildcard in a rule.
-      if (fitsLine(clientId) && !clientId.endsWith("*") && clientId.startsWith(clientIdPrefix)) {
+      if (fitsLine(clientId) && !clientId.endsWith("*")) {
         return [`allow connect client=${word(clientId)} ${who}`, `deny connect ${who}`];
       }
       this.#notes.add(`${who} cannot connect: no rule can allow the client identifier ${JSON.stringify(clientId)}`);

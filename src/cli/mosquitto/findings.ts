@@ -1,3 +1,4 @@
+import type { AkasaError } from "../../base/mod.ts";
 import type { ConfLine } from "./read-conf.ts";
 
 /** A listener or a bridge: the unit that the import disables. */
@@ -58,4 +59,12 @@ export class Findings {
         (canOverride && this.#allowUntranslated) || (affected !== "all" && !affected.includes(endpoint)),
     );
   }
+}
+
+/** Describes why a file is unusable. Omits the parser's message, which may quote a password from the file. */
+export function fileProblem({ code, message }: AkasaError): string {
+  if (code === "file_missing") return "does not exist";
+  if (code !== "file_malformed") return "cannot be read";
+  const [, number] = /: line (\d+): /.exec(message) ?? [];
+  return number === undefined ? "is invalid" : `is invalid at line ${number}`;
 }

@@ -10,6 +10,8 @@ const packetBytesMax = 268_435_460;
 /** A PUBLISH without payload and MQTT 5.0 properties: fixed header, the longest topic, and the packet identifier. */
 const publishHeaderBytesMax = 5 + 2 + 65_535 + 2;
 
+const flushSecondsMax = 86_400;
+
 /** A key of Akasa and its range. */
 interface Limit {
   readonly key: string;
@@ -25,11 +27,31 @@ const limits: Readonly<Record<string, Limit>> = {
   max_queued_bytes: { key: "max_queued_bytes_per_session", min: 1024, max: tebibyte, unlimited: tebibyte },
   max_packet_size: { key: "max_packet_size_server", min: 16, max: packetBytesMax, unlimited: packetBytesMax },
   max_keepalive: { key: "max_keep_alive", min: 1, max: 65_535, unlimited: 65_535 },
-  memory_limit: { key: "max_memory_bytes", min: 1, max: tebibyte, unlimited: 0 },
   global_max_clients: { key: "max_sessions", min: 1, max: uint32Max, unlimited: null },
   global_max_connections: { key: "max_connections", min: 1, max: 10_000_000, unlimited: 0 },
   sys_interval: { key: "sys_interval_seconds", min: 1, max: 86_400, unlimited: 0 },
 };
+
+/** mosquitto's behavior without any option, for the keys whose default in Akasa is different. */
+export const mosquittoDefaults: Readonly<Keys> = {
+  max_session_expiry_interval: uint32Max,
+  max_packet_size_server: packetBytesMax,
+  max_inflight_client: 20,
+  max_queued_bytes_per_session: tebibyte,
+  max_subscriptions_per_session: 10_000_000,
+  max_retained_messages: uint32Max,
+  max_client_id_bytes: 65_535,
+  // mosquitto allows 200 separators.
+  max_topic_levels: 201,
+  topic_alias_max: 10,
+  shared_subscription_mode: "round_robin",
+};
+
+/**
+ * Added to `memory_limit`. mosquitto counts only its own allocations; Akasa counts the whole process, which includes
+ * Node.js and uncollected garbage.
+ */
+const processMebibytes = 256;
 
 /** `m` is a month. */
 const secondsByUnit: Readonly<Record<string, number>> = {
@@ -43,13 +65,15 @@ const secondsByUnit: Readonly<Record<string, number>> = {
 
 /** Returns Akasa's keys for the global options. Invalid values are skipped: the option table has reported them. */
 export function generalKeys(global: Section, findings: Findings): Keys {
-  const keys: Keys = {};
+  const keys: Keys = { ...mosquittoDefaults, ...memoryKeys(global, findings) };
   for (const [name, { key, min, max, unlimited }] of Object.entries(limits)) {
     const line = global.line(name);
     const value = Number(line?.value);
     if (line === undefined || !Number.isInteger(value)) continue;
     keys[key] = value <= 0 ? unlimited : Math.min(max, Math.max(min, value));
     if (value > 0 && value < min) findings.note(line, `raised to ${min}, the lowest value of ${key}`);
+    // mosquitto's limit covers the whole queue.
+    if (name === "max_queued_messages" && value > 0) keys["max_in_db_pending_messages"] = 0;
     if (name === "max_keepalive" && value > 0 && value < max) {
       findings.restrict(line, "MQTT 3.1 and 3.1.1 clients could use a longer Keep Alive", "all");
     }
@@ -74,7 +98,7 @@ export function generalKeys(global: Section, findings: Findings): Keys {
   }
   if (global.line("retain_available") !== undefined) keys["retain_available"] = global.isOn("retain_available");
   const [, count, unit = ""] = /^(\d+)([shdwmy])$/.exec(global.value("persistent_client_expiration") ?? "") ?? [];
-  if (count !== undefined) {
+  if (Number(count) > 0) {
     keys["max_session_expiry_interval"] = Math.min(uint32Max, Number(count) * (secondsByUnit[unit] ?? 1));
   }
   for (const line of global.lines) {
@@ -83,5 +107,30 @@ export function generalKeys(global: Section, findings: Findings): Keys {
       findings.note(line, "Akasa logs to standard output (journalctl -u akasa); set log_to to log to a file");
     }
   }
+  findings.note(null, "a client has 10 seconds to send CONNECT, instead of 90 (connect_timeout_seconds)");
+  const totals = "max_sessions, max_subscription_bytes, max_queued_bytes, max_retained_bytes";
+  findings.note(null, `sessions, subscriptions and messages are limited by the available memory (${totals})`);
   return keys;
+}
+
+function memoryKeys(global: Section, findings: Findings): Keys {
+  const line = global.line("memory_limit");
+  const bytes = Number(line?.value);
+  if (line === undefined || !(bytes > 0)) return {};
+  const reason = "because it counts the whole process; above the limit, Akasa refuses new connections";
+  findings.note(line, `max_memory_bytes is ${processMebibytes} MiB higher, ${reason}`);
+  return { max_memory_bytes: Math.min(tebibyte, Math.trunc(bytes) + processMebibytes * 1024 * 1024) };
+}
+
+/** Akasa keeps its default, which loses nothing. The level that resembles mosquitto's snapshots is only suggested. */
+export function suggestFlushInterval(global: Section, findings: Findings): void {
+  const line = global.line("autosave_interval");
+  // With autosave_on_changes the value counts changes, and 0 saves at shutdown only.
+  const value = global.isOn("autosave_on_changes") ? Number.NaN : Number(line?.value);
+  const seconds = Math.min(flushSecondsMax, Number.isInteger(value) && value > 0 ? value : 1800);
+  findings.note(
+    line ?? global.line("persistence", "retained_persistence") ?? null,
+    "Akasa writes to disk before each acknowledgement. To write less, such as on an SD card, set durability: interval " +
+      `and flush_interval_seconds: ${seconds}; a crash then loses the changes since the last flush, as in mosquitto`,
+  );
 }

@@ -1,11 +1,12 @@
-/** Translates the address, TLS options and limits of listeners. */
+/** Translates the address, client identifier options and limits of listeners. */
 import { isIP } from "node:net";
+import { networkInterfaces } from "node:os";
 
-import { joinAuthorities } from "./authorities.ts";
 import type { Keys } from "./conversion.ts";
 import type { Findings } from "./findings.ts";
-import type { GeneratedFiles } from "./generated-files.ts";
-import type { Listener } from "./sections.ts";
+import { type ListenerConversion, tlsKeys } from "./listener-tls.ts";
+import { isTrue } from "./read-conf.ts";
+import { type Listener, type Sections, securityLine } from "./sections.ts";
 
 /** The kinds of listeners in Akasa's configuration. */
 export type ListenerKind = "mqtt" | "mqtts" | "ws" | "wss";
@@ -15,17 +16,6 @@ export function kindOf({ options }: Listener): ListenerKind {
   // A TLS-PSK listener must not become a plain-text listener, even if the user enables it by hand.
   if (options.line("certfile", "psk_hint") === undefined) return isWebSocket ? "ws" : "mqtt";
   return isWebSocket ? "wss" : "mqtts";
-}
-
-/** The part of the client certificate that becomes the user name; null: clients send their user names. */
-export function identityOf(listener: Listener): "cn" | "dn" | null {
-  if (!verifiesClients(listener)) return null;
-  if (listener.options.isOn("use_identity_as_username")) return "cn";
-  return listener.options.isOn("use_subject_as_username") ? "dn" : null;
-}
-
-function verifiesClients({ options }: Listener): boolean {
-  return options.line("certfile") !== undefined && options.isOn("require_certificate");
 }
 
 /**
@@ -58,11 +48,25 @@ function wildcardFamily({ address, options }: Listener): string | undefined {
 }
 
 /** Returns the keys of a listener, except for authentication. */
-export function listenerKeys(listener: Listener, files: GeneratedFiles, findings: Findings): Keys {
+export function listenerKeys(listener: Listener, conversion: ListenerConversion): Keys {
+  const { sections, findings } = conversion;
   const { options } = listener;
-  const keys: Keys = { addr: addressOf(listener, findings), ...tlsKeys(listener, files, findings) };
+  const keys: Keys = {
+    addr: addressOf(listener, findings),
+    ...interfaceKeys(listener, findings),
+    ...tlsKeys(listener, conversion),
+    ...clientIdKeys(listener, sections),
+  };
   const connectionsMax = Number(options.value("max_connections"));
-  if (connectionsMax > 0) keys["limits"] = { max_connections: Math.min(10_000_000, Math.trunc(connectionsMax)) };
+  const qosMax = [0, 1].find((qos) => options.value("max_qos", "maximum_qos") === String(qos));
+  const limits = {
+    ...(connectionsMax > 0 ? { max_connections: Math.min(10_000_000, Math.trunc(connectionsMax)) } : {}),
+    ...(qosMax === undefined ? {} : { max_qos: qosMax }),
+  };
+  if (Object.keys(limits).length > 0) keys["limits"] = limits;
+  if (kindOf(listener).startsWith("ws")) {
+    findings.note(listener.line, "WebSocket clients must use the path / or /mqtt; set path for another");
+  }
   const proxy = options.line("enable_proxy_protocol");
   if (proxy !== undefined) {
     keys["proxy_mode"] = "Normal";
@@ -74,20 +78,30 @@ export function listenerKeys(listener: Listener, files: GeneratedFiles, findings
 }
 
 /** Returns the keys for limits that mosquitto has per listener and Akasa has globally. */
-export function sharedLimitKeys(listeners: readonly Listener[], findings: Findings): Keys {
-  const qosOf = ({ options }: Listener): number =>
-    [0, 1].find((qos) => options.value("max_qos", "maximum_qos") === String(qos)) ?? 2;
-  const qosMax = listeners.length === 0 ? 2 : Math.max(...listeners.map(qosOf));
-  for (const listener of listeners.filter((one) => qosOf(one) < qosMax)) {
-    const consequence = `clients could use QoS ${qosMax}, because max_allowed_qos applies to all listeners`;
-    findings.restrict(listener.options.line("max_qos", "maximum_qos") ?? null, consequence, [listener]);
-  }
+export function sharedLimitKeys(listeners: readonly Listener[]): Keys {
   const aliases = listeners
-    .map(({ options }) => Number(options.value("max_topic_alias")))
+    .map(({ options }) => Number(options.value("max_topic_alias") ?? 10))
     .filter((count) => Number.isInteger(count) && count >= 0);
+  return aliases.length > 0 ? { topic_alias_max: Math.min(65_535, ...aliases) } : {};
+}
+
+function interfaceKeys({ options, port }: Listener, findings: Findings): Keys {
+  const line = options.line("bind_interface");
+  if (line === undefined || line.value === "" || port === 0) return {};
+  // mosquitto ignores the case of the name.
+  const name = Object.keys(networkInterfaces()).find((own) => own.toLowerCase() === line.value.toLowerCase());
+  if (name === undefined) findings.note(line, "this machine has no such interface; Akasa will not start without it");
+  return { interface: name ?? line.value };
+}
+
+function clientIdKeys(listener: Listener, sections: Sections): Keys {
+  // Despite its name, the option has one value.
+  const prefix = sections.global.value("clientid_prefixes") ?? "";
+  const allowsEmpty = isTrue(securityLine(sections, listener, "allow_zero_length_clientid")?.value ?? "true");
   return {
-    ...(qosMax < 2 ? { max_allowed_qos: qosMax } : {}),
-    ...(aliases.length > 0 ? { topic_alias_max: Math.min(65_535, ...aliases) } : {}),
+    ...(allowsEmpty ? {} : { require_client_id: true }),
+    ...(prefix === "" ? {} : { client_id_prefixes: [prefix] }),
+    ...(listener.options.isOn("use_username_as_clientid") ? { use_user_name_as_client_id: true } : {}),
   };
 }
 
@@ -104,52 +118,4 @@ function addressOf(listener: Listener, findings: Findings): string {
     findings.restrict(domain, "the listener could use the other IP version; set addr to an IP address", [listener]);
   }
   return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-}
-
-function tlsKeys(listener: Listener, files: GeneratedFiles, findings: Findings): Keys {
-  const { options } = listener;
-  const certificate = options.value("certfile");
-  if (!verifiesClients(listener)) {
-    for (const name of ["require_certificate", "use_identity_as_username", "use_subject_as_username"]) {
-      if (!options.isOn(name) || options.line("psk_hint") !== undefined) continue;
-      const missing = certificate === undefined ? "certfile" : "require_certificate";
-      const consequence = `without ${missing}, clients could connect without a certificate`;
-      findings.restrict(options.line(name) ?? null, consequence, [listener]);
-    }
-  }
-  if (certificate === undefined) {
-    const psk = options.line("psk_hint");
-    const other = options.line("keyfile", "cafile", "capath", "crlfile");
-    if (psk !== undefined) findings.reject(psk, "the listener needs cert_file and key_file in Akasa", listener);
-    else if (other !== undefined) findings.restrict(other, "without certfile, clients would not use TLS", [listener]);
-    return {};
-  }
-  const keys: Keys = { cert_file: certificate, key_file: options.value("keyfile") ?? certificate };
-  if (verifiesClients(listener)) {
-    Object.assign(keys, {
-      ca_file: caFileOf(listener, files, findings),
-      verify_peer: true,
-      fail_if_no_peer_cert: true,
-    });
-    if (options.line("crlfile") !== undefined) keys["crl_file"] = options.value("crlfile");
-    if (identityOf(listener) !== null) keys["use_identity_as_username"] = identityOf(listener);
-  }
-  if (options.value("tls_version")?.toLowerCase() === "tlsv1.3") keys["tls_version_min"] = "TLSv1.3";
-  return keys;
-}
-
-function caFileOf(listener: Listener, files: GeneratedFiles, findings: Findings): string | null {
-  const { options } = listener;
-  const [folder, file] = [options.line("capath"), options.value("cafile")];
-  if (folder === undefined && file !== undefined) return file;
-  const joined = joinAuthorities(folder?.value, file === undefined ? [] : [file]);
-  const line = folder ?? options.line("require_certificate") ?? null;
-  if (joined.ok) {
-    const path = files.add("authorities.pem", joined.pem);
-    findings.note(line, `the certificates were copied to ${path}`);
-    return path;
-  }
-  if (file === undefined) findings.reject(line, `${joined.error}, so no client could be verified`, listener);
-  else findings.note(line, `${joined.error}; add the certificates of this directory to ${file}`);
-  return file ?? null;
 }

@@ -57,9 +57,8 @@ function restricting(scope: OptionScope, consequence: string, neutral?: RegExp):
 
 const generatedIds = "client identifiers that Akasa assigns do not get this prefix";
 const engineKeys = "Akasa reads private keys from PEM files only, so the key would not be protected by the engine";
-const listenerCiphers = "clients could use ciphers that this list excludes";
 const bridgeCiphers = "the bridge could use ciphers that this list excludes";
-const bridgePsk = "Akasa does not support TLS-PSK, so the remote broker would not be authenticated by the key";
+const bridgePsk = "flows do not support TLS-PSK, so the remote broker would not be authenticated by the key";
 
 /** All options, by name. `plugin_opt_*` stands for every option with that prefix, or with `auth_opt_`. */
 export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
@@ -70,9 +69,9 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     password_file: translated("security"),
     acl_file: translated("security"),
     clientid_prefixes: translated("global"),
-    allow_zero_length_clientid: restricting("security", "clients could connect without a client identifier", on),
+    allow_zero_length_clientid: translated("security", boolean),
     auto_id_prefix: harmless("security", generatedIds),
-    psk_file: harmless("security", "Akasa does not support TLS-PSK; give these clients a password or a certificate"),
+    psk_file: translated("security"),
     check_retain_source: restricting(
       "global",
       "retained messages would still be delivered after their publisher has lost write access",
@@ -149,16 +148,9 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
       "clients could connect with any MQTT version",
       /^(?=.*3)(?=.*4)(?=.*5)[345,\s]+$/,
     ),
-    bind_interface: restricting(
-      "listener",
-      "clients could connect through other network interfaces; set addr to the address of this interface",
-    ),
+    bind_interface: translated("listener"),
     mount_point: restricting("listener", "clients could read and write topics outside the mount point"),
-    use_username_as_clientid: restricting(
-      "listener",
-      "clients could choose any client identifier, and so take over the sessions and %c topics of other users",
-      off,
-    ),
+    use_username_as_clientid: translated("listener", boolean),
     proxy_protocol_v2_require_tls: restricting("listener", "clients could reach the proxy without TLS", off),
     http_dir: harmless("listener", "Akasa does not serve files; use a web server"),
     listener_auto_id_prefix: harmless("listener", generatedIds),
@@ -174,9 +166,9 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     tls_version: translated("listener", /^tlsv1(\.[123])?$/i),
     use_identity_as_username: translated("listener", boolean),
     use_subject_as_username: translated("listener", boolean),
-    ciphers: restricting("listener", listenerCiphers),
-    "ciphers_tls1.3": restricting("listener", listenerCiphers),
-    psk_hint: restricting("listener", "Akasa does not support TLS-PSK, so clients would not need a pre-shared key"),
+    ciphers: translated("listener"),
+    "ciphers_tls1.3": translated("listener"),
+    psk_hint: translated("listener"),
     tls_engine: restricting("listener", engineKeys),
     tls_engine_kpass_sha1: restricting("listener", engineKeys),
     tls_keyform: restricting("listener", engineKeys, /^pem$/i),
@@ -200,7 +192,7 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     bridge_max_packet_size: restricting("bridge", "the bridge would forward larger messages", /^(0|-\d+)$/),
     bridge_outgoing_retain: restricting("bridge", "the remote broker would retain forwarded messages", on),
     start_type: restricting("bridge", "the bridge would connect and reconnect automatically", /^(automatic|lazy)$/i),
-    notification_topic: harmless("bridge", "flows publish no state messages; see `akasa flows` and the metrics"),
+    notification_topic: translated("bridge", /^[^#+]+$/),
     // mosquitto exempts its own bridges from authentication and access control, as Akasa exempts flows.
     local_username: harmless("bridge"),
     local_password: harmless("bridge"),
@@ -208,19 +200,19 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     bridge_max_topic_alias: harmless("bridge"),
     bridge_receive_maximum: harmless("bridge"),
     bridge_reload_type: harmless("bridge"),
-    bridge_session_expiry_interval: harmless("bridge"),
+    bridge_session_expiry_interval: translated("bridge", /^\d+$/),
     bridge_tcp_keepalive: harmless("bridge"),
     bridge_tcp_user_timeout: harmless("bridge"),
-    cleansession: harmless("bridge", "the generated flows receive through a persistent session on the remote broker"),
-    local_cleansession: harmless("bridge", "flows always queue messages while the remote broker is unreachable"),
+    cleansession: translated("bridge", boolean),
+    local_cleansession: translated("bridge", boolean),
     idle_timeout: harmless("bridge"),
-    keepalive_interval: harmless("bridge"),
-    notifications: harmless("bridge"),
-    notifications_local_only: harmless("bridge"),
-    restart_timeout: harmless("bridge"),
-    round_robin: harmless("bridge"),
+    keepalive_interval: translated("bridge", /^\d+$/),
+    notifications: translated("bridge", boolean),
+    notifications_local_only: translated("bridge", boolean),
+    restart_timeout: harmless("bridge", "flows reconnect with a backoff of up to 5 seconds"),
+    round_robin: translated("bridge", boolean),
     threshold: harmless("bridge"),
-    try_private: harmless("bridge"),
+    try_private: translated("bridge", boolean),
 
     // TLS on bridges.
     bridge_cafile: translated("bridge"),
@@ -234,8 +226,11 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     bridge_psk: restricting("bridge", bridgePsk),
     bridge_require_ocsp: restricting("bridge", "the bridge would accept a revoked server certificate", off),
     bridge_tls_version: restricting("bridge", "the bridge would also accept TLS 1.2", /^tlsv1(\.[12])?$/i),
-    bridge_alpn: harmless("bridge", "not translated; set tls.alpn in the connection file"),
-    bridge_insecure: harmless("bridge", "flows always verify the host name in the remote broker's certificate"),
+    bridge_alpn: translated("bridge", /^[!-~]{1,255}$/),
+    bridge_insecure: harmless(
+      "bridge",
+      "flows always verify the host name; set tls.server_name in the connection file to the name in the certificate",
+    ),
   }),
 );
 

@@ -59,6 +59,17 @@ export interface Sections {
   readonly plugins: readonly Plugin[];
 }
 
+/** The line of an option of scope `security` that applies to a listener. */
+export function securityLine({ global }: Sections, listener: Listener, ...names: string[]): ConfLine | undefined {
+  return listener.options.line(...names) ?? global.line(...names);
+}
+
+/** True if mosquitto accepts clients without credentials on a listener. */
+export function allowsAnonymous(sections: Sections, listener: Listener): boolean {
+  const line = listener.options.line("listener_allow_anonymous") ?? securityLine(sections, listener, "allow_anonymous");
+  return line === undefined ? listener.isLocalOnly : isTrue(line.value);
+}
+
 /** Groups the lines, and reports unknown, invalid and restricting options. */
 export function sectionsOf(lines: readonly ConfLine[], findings: Findings): Sections {
   const reader = new SectionReader(findings);

@@ -1,0 +1,89 @@
+/** Runs one configuration on mosquitto and, after the import, on Akasa, and compares what the same clients can do. */
+import assert from "node:assert/strict";
+import { existsSync, writeFileSync } from "node:fs";
+import { userInfo } from "node:os";
+import { dirname, join } from "node:path";
+
+import { startBroker } from "../../src/broker/mod.ts";
+import { loadConfig } from "../../src/config/mod.ts";
+import { type Finished, freePorts, type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { akasa } from "./akasa-process.ts";
+
+const program = "/usr/sbin/mosquitto";
+const portsPerSetup = 8;
+
+/** Lists what succeeded, one line for each outcome. */
+export type Probe = (ports: readonly number[]) => Promise<string[]>;
+
+/** A configuration and the clients that try it. */
+export interface Setup {
+  /** The text of mosquitto.conf. `PORT0` to `PORT7` stand for free ports. */
+  readonly conf: string;
+  readonly probe: Probe;
+  /** Starts the servers that the configuration connects to. It runs once for each broker. */
+  readonly prepare?: (ports: readonly number[]) => Promise<AsyncDisposable>;
+  /** Outcomes that mosquitto must show, so that the comparison cannot pass because nothing works. */
+  readonly works: readonly string[];
+  /** Outcomes that Akasa lacks, with the text that the import prints about them. Each entry must apply. */
+  readonly lost?: readonly { readonly outcome: RegExp; readonly printed: RegExp }[];
+  /** True: the import disables a listener or bridge, and exits with code 78. */
+  readonly isIncomplete?: boolean;
+}
+
+/** Writes a file into a new temporary directory, and returns its path. */
+export function inputFile(content: string, name = "input"): string {
+  const path = join(temporaryFolder("differential"), name);
+  writeFileSync(path, content);
+  return path;
+}
+
+/** Imports a configuration without its data. `config` is the path of the result. */
+export async function importConf(conf: string, ...flags: readonly string[]): Promise<Finished & { config: string }> {
+  const [config, data] = [join(dirname(conf), "akasa/akasa.yaml"), join(dirname(conf), "akasa/data")];
+  const command = akasa("import-mosquitto", conf, "--output", config, "--data-dir", data, "--no-data", ...flags);
+  return { ...(await command.finished), config };
+}
+
+/** Writes a mosquitto.conf that runs as the current user and logs to standard error. */
+export function confFile(text: string): string {
+  return inputFile(`user ${userInfo().username}\nset_tcp_nodelay true\nlog_dest stderr\n${text}\n`, "mosquitto.conf");
+}
+
+/** Starts mosquitto, and waits until it listens. */
+export async function runMosquitto(conf: string): Promise<RealClient> {
+  if (!existsSync(program)) throw new SkipTest(`${program} is not installed (Debian package mosquitto)`);
+  const mosquitto = run(program, ["-c", conf]);
+  await mosquitto.line(/running/);
+  return mosquitto;
+}
+
+/** Fails if Akasa allows more than mosquitto, or lacks an outcome that the import did not report. */
+export async function compare({ conf, probe, prepare, works, lost = [], isIncomplete = false }: Setup): Promise<void> {
+  const ports = await freePorts(portsPerSetup);
+  const path = confFile(conf.replaceAll(/PORT(\d)/g, (_, index: string) => String(ports[Number(index)])));
+  const outcomesOn = async (start: () => Promise<{ stop(): Promise<unknown> }>): Promise<string[]> => {
+    await using _servers = await prepare?.(ports);
+    const broker = await start();
+    try {
+      return [...new Set(await probe(ports))];
+    } finally {
+      await broker.stop();
+    }
+  };
+  const [original, result] = await Promise.all([outcomesOn(() => runMosquitto(path)), importConf(path)]);
+  assert.deepEqual(without(works, original), [], `mosquitto shows only:\n${original.join("\n")}`);
+  assert.equal(result.exitCode, isIncomplete ? 78 : 0, result.output + result.errors);
+  const imported = await outcomesOn(() => startBroker(loadConfig({ file: result.config, env: {} }).config));
+  const missing = without(original, imported);
+  const unreported = missing.filter((one) => !lost.some(({ outcome }) => outcome.test(one)));
+  assert.deepEqual({ gained: without(imported, original), unreported }, { gained: [], unreported: [] });
+  for (const { outcome, printed } of lost) {
+    assert.match(missing.find((one) => outcome.test(one)) ?? "", outcome);
+    assert.match(result.output, printed);
+  }
+}
+
+function without(outcomes: readonly string[], others: readonly string[]): string[] {
+  const excluded = new Set(others);
+  return outcomes.filter((outcome) => !excluded.has(outcome));
+}
