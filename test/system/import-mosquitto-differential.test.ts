@@ -27,6 +27,7 @@ function users(...names: readonly string[]): string {
 }
 
 const rules = (...lines: readonly string[]): string => `acl_file ${inputFile(`${lines.join("\n")}\n`)}`;
+const included = (text: string): string => `include_dir ${dirname(inputFile(`${text}\n`, "more.conf"))}`;
 const listener = (index: number): string => `listener PORT${index} 127.0.0.1`;
 const open = `${listener(0)}\nallow_anonymous true`;
 
@@ -104,7 +105,7 @@ const setups: Readonly<Record<string, Setup>> = {
     works: ["0:ann > w/a > 0:anonymous"],
   },
   "passwords in conf.d, as on Debian": {
-    conf: `include_dir ${dirname(inputFile(`allow_anonymous false\n${users("ann", "bob")}\n`, "auth.conf"))}\n${listener(0)}`,
+    conf: `${included(`allow_anonymous false\n${users("ann", "bob")}`)}\n${listener(0)}`,
     probe: everyPair({}),
     works: ["0:ann > secret/a > 0:bob"],
   },
@@ -152,10 +153,7 @@ const setups: Readonly<Record<string, Setup>> = {
     works: ["0:bob > w/a > 1:eve", "1:ann > secret/a > 1:ann"],
   },
   "a listener without users, which an included file cannot open": {
-    conf: perListener(
-      "allow_anonymous true",
-      `include_dir ${dirname(inputFile("allow_anonymous true\n", "late.conf"))}`,
-    ),
+    conf: perListener("allow_anonymous true", included("allow_anonymous true")),
     probe: everyPair(few, few),
     works: ["0:ann connects"],
   },
@@ -190,8 +188,24 @@ const setups: Readonly<Record<string, Setup>> = {
   "a listener with a mount point": {
     conf: `${open}\n${listener(1)}\nmount_point guests/`,
     probe: everyPair(few, few),
-    works: ["1:ann > guests/w/a > 0:ann"],
-    lost: [{ outcome: /1:/, printed: /mount_point/ }],
+    mountPoints: { 1: "guests/" },
+    works: ["1:ann > guests/w/a > 0:ann", "1:ann > w/a > 1:ann"],
+  },
+  "two customers with mount points, and an ACL file": {
+    conf: perListener(
+      `mount_point w/\n${users("ann", "bob")}\n${rules("user ann\ntopic w/w/#", "user bob\ntopic read w/#")}`,
+      "mount_point secret/\nallow_anonymous true",
+      "allow_anonymous true",
+    ),
+    probe: everyPair({}, few, few),
+    mountPoints: { 0: "w/", 1: "secret/" },
+    works: ["0:ann > w/a > 0:bob", "0:ann > w/w/a > 2:ann", "1:ann > secret/w/a > 2:ann"],
+  },
+  "a listener with a mount point that Akasa cannot express": {
+    conf: `${open}\n${listener(1)}\nmount_point $vendor/`,
+    probe: everyPair(few, few),
+    works: ["1:ann > $vendor/w/a > 0:ann"],
+    lost: [{ outcome: /1:/, printed: /mount_point: a mount point cannot begin with \$/ }],
     isIncomplete: true,
   },
   "TLS with passwords and a list of ciphers": {
@@ -269,17 +283,23 @@ const setups: Readonly<Record<string, Setup>> = {
     works: ["client as thing1 (p2, c1, k30, u'ann')"],
   },
   "a bridge with MQTT 5.0 and a password": {
-    conf: `${up}\nremote_clientid edge\nbridge_protocol_version mqttv50\nremote_username ann\nremote_password ann\nnotifications false\ntopic a/# both 2`,
+    conf:
+      `${up}\nremote_clientid edge\nbridge_protocol_version mqttv50\n` +
+      "remote_username ann\nremote_password ann\nnotifications false\ntopic a/# both 2",
     ...bridgeProbe({ remote: users("ann"), out: [["a/1"], ["a/1"]], in: [["a/2"], ["a/2"]] }),
     works: ["client as edge (p5, c0, k60, u'ann')"],
   },
   "a bridge with MQTT 3.1": {
-    conf: `${up}\nremote_clientid old\nbridge_protocol_version mqttv31\nnotifications false\ntopic "" in 0 clock site/time`,
+    conf:
+      `${up}\nremote_clientid old\nbridge_protocol_version mqttv31\n` +
+      'notifications false\ntopic "" in 0 clock site/time',
     ...bridgeProbe({ in: [["site/time"], ["clock"]] }),
     works: ["bridge as old (p1, c0, k60)"],
   },
   "a bridge whose first address is down": {
-    conf: `${open}\nconnection up\naddresses 127.0.0.1:PORT2 127.0.0.1:PORT1\nround_robin true\nrestart_timeout 1\nremote_clientid edge\nnotifications false\ntopic a/# out 1`,
+    conf:
+      `${open}\nconnection up\naddresses 127.0.0.1:PORT2 127.0.0.1:PORT1\nround_robin true\n` +
+      "restart_timeout 1\nremote_clientid edge\nnotifications false\ntopic a/# out 1",
     ...bridgeProbe({ out: [["a/1"], ["a/1"]] }),
     works: ["out live a/1"],
   },

@@ -26,6 +26,8 @@ export interface Setup {
   readonly works: readonly string[];
   /** Outcomes that Akasa lacks, with the text that the import prints about them. Each entry must apply. */
   readonly lost?: readonly { readonly outcome: RegExp; readonly printed: RegExp }[];
+  /** The mount points of the entrances, by index. */
+  readonly mountPoints?: Readonly<Record<number, string>>;
   /** True: the import disables a listener or bridge, and exits with code 78. */
   readonly isIncomplete?: boolean;
 }
@@ -58,7 +60,8 @@ export async function runMosquitto(conf: string): Promise<RealClient> {
 }
 
 /** Fails if Akasa allows more than mosquitto, or lacks an outcome that the import did not report. */
-export async function compare({ conf, probe, prepare, works, lost = [], isIncomplete = false }: Setup): Promise<void> {
+export async function compare(setup: Setup): Promise<void> {
+  const { conf, probe, prepare, works, lost = [], mountPoints, isIncomplete = false } = setup;
   const ports = await freePorts(portsPerSetup);
   const path = confFile(conf.replaceAll(/PORT(\d)/g, (_, index: string) => String(ports[Number(index)])));
   const outcomesOn = async (start: () => Promise<{ stop(): Promise<unknown> }>): Promise<string[]> => {
@@ -70,7 +73,8 @@ export async function compare({ conf, probe, prepare, works, lost = [], isIncomp
       await broker.stop();
     }
   };
-  const [original, result] = await Promise.all([outcomesOn(() => runMosquitto(path)), importConf(path)]);
+  const [observed, result] = await Promise.all([outcomesOn(() => runMosquitto(path)), importConf(path)]);
+  const original = mountPoints === undefined ? observed : await withoutMountPoints(observed, mountPoints);
   assert.deepEqual(without(works, original), [], `mosquitto shows only:\n${original.join("\n")}`);
   assert.equal(result.exitCode, isIncomplete ? 78 : 0, result.output + result.errors);
   const imported = await outcomesOn(() => startBroker(loadConfig({ file: result.config, env: {} }).config));
@@ -81,6 +85,16 @@ export async function compare({ conf, probe, prepare, works, lost = [], isIncomp
     assert.match(missing.find((one) => outcome.test(one)) ?? "", outcome);
     assert.match(result.output, printed);
   }
+}
+
+/** mosquitto 2.0.11 and earlier 2.0 releases leave the mount point in delivered topics. 2.0.12 fixed that bug. */
+async function withoutMountPoints(outcomes: string[], mountPoints: Record<number, string>): Promise<string[]> {
+  if (!/version 2\.0\.(\d|1[01])\b/.test((await run(program, ["-h"]).finished).output)) return outcomes;
+  return outcomes.map((outcome) =>
+    outcome.replace(/ > (\S+) > (\d+):/, (_, topic: string, entrance: string) => {
+      return ` > ${topic.slice(mountPoints[Number(entrance)]?.length)} > ${entrance}:`;
+    }),
+  );
 }
 
 function without(outcomes: readonly string[], others: readonly string[]): string[] {

@@ -14,14 +14,18 @@ export interface Entrance {
   readonly host?: string;
   readonly kind?: "websocket";
   readonly tls?: ConnectionOptions;
-  /** Default: all clients. */
-  readonly only?: readonly ClientName[];
+  /** Names of the clients that use the entrance. Default: all. */
+  readonly only?: readonly string[];
 }
 
 /** Each user's password is the user name. */
-const login = (userName: string, clientId = `id-${userName}`) => ({ clientId, userName, password: userName });
+const login = (userName: string, clientId = `id-${userName}`): ConnectOptions => ({
+  clientId,
+  userName,
+  password: userName,
+});
 
-const clients = {
+const clients: Readonly<Record<string, ConnectOptions>> = {
   anonymous: { clientId: "id-anonymous" },
   ann: login("ann"),
   bob: login("bob"),
@@ -32,10 +36,7 @@ const clients = {
   "ann-wrong-password": { ...login("ann", "id-wrong"), password: "wrong" },
   "bob-empty-id": login("bob", ""),
   stranger: login("stranger"),
-} as const satisfies Readonly<Record<string, ConnectOptions>>;
-
-/** A client of {@link everyPair}. */
-export type ClientName = keyof typeof clients;
+};
 
 const topics = ["public/a", "secret/a", "w/a", "home/ann/t", "home/hall/3/t", "ids/id-ann.0", "ids/ann", "50%/a"];
 const filters = ["#", "+/a", "secret/#", "w/#", "w/a", "home/+/t", "$vendor/#"];
@@ -78,8 +79,8 @@ export function everyPair(...entrances: readonly Entrance[]): Probe {
     for (const [index, { port: at = index, tls, only, ...target }] of entrances.entries()) {
       const port = tls === undefined ? (ports[at] ?? 0) : await tlsTunnel(ports[at] ?? 0, tls, cleanup);
       for (const [name, options] of Object.entries(clients)) {
-        if (only?.some((one) => one === name) === false) continue;
-        const clientId = options.clientId === "" ? "" : `${options.clientId}.${index}`;
+        if (only?.includes(name) === false) continue;
+        const clientId = options.clientId === "" ? "" : `${String(options.clientId)}.${index}`;
         const client = await tryConnect({ ...target, port }, { ...options, clientId }, name === "bob" ? 4 : 5);
         if (client === null) continue;
         cleanup.defer(() => client.close());

@@ -272,6 +272,7 @@ describe("the import disables a listener", () => {
     "with a PSK hint and no keys": "psk_hint plant",
     "whose key file is invalid": `psk_hint plant\npsk_file ${inputFile("pump7:xyz\n")}`,
     "with ciphers that do not exist": `${tls}ciphers UNKNOWN`,
+    "with a wildcard in its mount point": "mount_point a/+/",
     "for IPv6 only": "socket_domain ipv6",
   };
   for (const [name, lines] of Object.entries(cases)) {

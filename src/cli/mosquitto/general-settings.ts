@@ -122,7 +122,7 @@ function memoryKeys(global: Section, findings: Findings): Keys {
   return { max_memory_bytes: Math.min(tebibyte, Math.trunc(bytes) + processMebibytes * 1024 * 1024) };
 }
 
-/** Akasa keeps its default, which loses nothing. The level that resembles mosquitto's snapshots is only suggested. */
+/** Suggests the level that resembles mosquitto's snapshots. The configuration keeps the level that loses nothing. */
 export function suggestFlushInterval(global: Section, findings: Findings): void {
   const line = global.line("autosave_interval");
   // With autosave_on_changes the value counts changes, and 0 saves at shutdown only.
@@ -130,7 +130,7 @@ export function suggestFlushInterval(global: Section, findings: Findings): void 
   const seconds = Math.min(flushSecondsMax, Number.isInteger(value) && value > 0 ? value : 1800);
   findings.note(
     line ?? global.line("persistence", "retained_persistence") ?? null,
-    "Akasa writes to disk before each acknowledgement. To write less, such as on an SD card, set durability: interval " +
-      `and flush_interval_seconds: ${seconds}; a crash then loses the changes since the last flush, as in mosquitto`,
+    "Akasa writes to disk before each acknowledgement. To write less, such as on an SD card, set durability: " +
+      `interval and flush_interval_seconds: ${seconds}; as in mosquitto, a crash then loses the latest changes`,
   );
 }

@@ -1,4 +1,4 @@
-/** Translates the address, client identifier options and limits of listeners. */
+/** Translates the address, mount point, client identifier options and limits of listeners. */
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 
@@ -56,6 +56,7 @@ export function listenerKeys(listener: Listener, conversion: ListenerConversion)
     ...interfaceKeys(listener, findings),
     ...tlsKeys(listener, conversion),
     ...clientIdKeys(listener, sections),
+    ...mountKeys(listener, findings),
   };
   const connectionsMax = Number(options.value("max_connections"));
   const qosMax = [0, 1].find((qos) => options.value("max_qos", "maximum_qos") === String(qos));
@@ -92,6 +93,17 @@ function interfaceKeys({ options, port }: Listener, findings: Findings): Keys {
   const name = Object.keys(networkInterfaces()).find((own) => own.toLowerCase() === line.value.toLowerCase());
   if (name === undefined) findings.note(line, "this machine has no such interface; Akasa will not start without it");
   return { interface: name ?? line.value };
+}
+
+function mountKeys(listener: Listener, findings: Findings): Keys {
+  const line = listener.options.line("mount_point");
+  if (line === undefined || line.value === "") return {};
+  if (!line.value.endsWith("/"))
+    findings.note(line, "it does not end in /, so filters that begin with # or + are refused");
+  if (/^[^$+#\p{Cc}][^+#\p{Cc}]{0,1023}$/u.test(line.value)) return { mount_point: line.value };
+  const cause = "a mount point cannot begin with $ or contain wildcards";
+  findings.restrict(line, `${cause}, so clients could read and write topics outside it`, [listener]);
+  return {};
 }
 
 function clientIdKeys(listener: Listener, sections: Sections): Keys {

@@ -149,7 +149,7 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
       /^(?=.*3)(?=.*4)(?=.*5)[345,\s]+$/,
     ),
     bind_interface: translated("listener"),
-    mount_point: restricting("listener", "clients could read and write topics outside the mount point"),
+    mount_point: translated("listener"),
     use_username_as_clientid: translated("listener", boolean),
     proxy_protocol_v2_require_tls: restricting("listener", "clients could reach the proxy without TLS", off),
     http_dir: harmless("listener", "Akasa does not serve files; use a web server"),

@@ -23,6 +23,9 @@ export function permissiveDefaults(sections: Sections, sources: readonly AccessS
     if (allowsAnonymous(sections, listener) && own.some(({ passwordFile }) => passwordFile !== undefined)) {
       add(null, `${listener.label}: a client with an empty user name and no password counts as anonymous`);
     }
+    const mountPoint = listener.options.line("mount_point");
+    if (mountPoint !== undefined)
+      add(mountPoint, "shared subscriptions work below it; in mosquitto they get no messages");
     const { rules, aclFile } = own.find(authorizes) ?? {};
     if (
       aclFile?.allowsSystemWrites ??
