@@ -47,6 +47,8 @@ export interface ClusterMachinesOptions {
   readonly asInstalled?: boolean;
   /** Seconds that a start may take; default: 60. */
   readonly startSeconds?: number;
+  /** How the nodes start the first time. */
+  readonly firstStart?: ProgramStart;
 }
 
 /** How one start of a program differs from others. */
@@ -55,6 +57,8 @@ export interface ProgramStart {
   readonly aheadMilliseconds?: number;
   /** The release that a node pretends to be. Default: this release. */
   readonly release?: Release | undefined;
+  /** The command-line entry point of another checkout. Default: this checkout. */
+  readonly main?: string;
 }
 
 const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
@@ -101,7 +105,7 @@ export class ClusterMachines implements AsyncDisposable {
       for (const machine of cluster.numbers) {
         mkdirSync(cluster.folderOf(machine), { recursive: true });
         cluster.run(machine, "etcd");
-        cluster.run(machine, "node");
+        cluster.run(machine, "node", options.firstStart);
       }
       await Promise.all(cluster.numbers.map((machine) => cluster.listens(machine)));
     } catch (error) {
@@ -202,7 +206,7 @@ export class ClusterMachines implements AsyncDisposable {
     return isOwn && pid !== null ? etcdOf(pid) : pid;
   }
 
-  #nodeCommand(machine: number, { aheadMilliseconds = 0, release }: ProgramStart): readonly string[] {
+  #nodeCommand(machine: number, { aheadMilliseconds = 0, release, main: entry = main }: ProgramStart): readonly string[] {
     const { machines } = this.site;
     const { node, mqtt } = machines[machine] as MachineAddresses;
     const {
@@ -232,7 +236,7 @@ export class ClusterMachines implements AsyncDisposable {
     writeFileSync(file, JSON.stringify(config));
     const clock = aheadMilliseconds === 0 ? [] : ["--import", aheadClock];
     const preloads = release === undefined ? clock : [...clock, "--import", nextRelease];
-    const program = asInstalled ? [...installedFlags, ...preloads, installed] : [...preloads, main];
+    const program = asInstalled ? [...installedFlags, ...preloads, installed] : [...preloads, entry];
     return [process.execPath, ...program, "start", "--config", file];
   }
 
