@@ -92,7 +92,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const connack = makeConnack(connection, packet, keyed, data);
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
-  const isOnOtherShard = claims !== null && (yield* claimSession(connection, claims, keyed));
+  const isOnOtherShard = claims !== null && (yield* claimSession(connection, claims, keyed, wanted));
   checkSessionCount(connection, keyed.clientId);
   checkTenantQuotas(connection, keyed.clientId);
 
@@ -176,9 +176,11 @@ function* authorize(
 function* claimSession(
   connection: Connection,
   claims: SessionClaims,
-  { clientId, cleanStart }: ConnectParameters,
+  { clientId, cleanStart, expirySeconds }: ConnectParameters,
+  packet: ConnectPacket,
 ): PacketSteps<boolean> {
-  const outcome = yield* awaitResult<ClaimOutcome>((resume) => claims.claim({ clientId, cleanStart }, resume));
+  const client = { clientId, cleanStart, isPersistent: expirySeconds > 0, isAssigned: packet.clientId === "" };
+  const outcome = yield* awaitResult<ClaimOutcome>((resume) => claims.claim(client, resume));
   if (outcome === ClaimOutcome.unavailable) {
     throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session is temporarily unavailable");
   }

@@ -5,12 +5,12 @@ import type { Connection } from "./connection.ts";
 import { handleAuth, handleHandshake } from "./handle-auth.ts";
 import { handleConnect } from "./handle-connect.ts";
 import { handleDisconnect } from "./handle-disconnect.ts";
-import { handlePublish } from "./handle-publish.ts";
+import { beginPublish, handlePublish } from "./handle-publish.ts";
 import { handleSubscribe } from "./handle-subscribe.ts";
 import { handleUnsubscribe } from "./handle-unsubscribe.ts";
 import { sendPacket } from "./send-packet.ts";
 import { Hold } from "./state.ts";
-import { awaitResult, handleInSteps } from "./packet-steps.ts";
+import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 
 /** `Router.effort` after which the clock is checked; takes less than a millisecond. */
 const effortPerClockCheck = 1024;
@@ -45,14 +45,26 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   }
   if (type === PacketType.publish) {
     if (connection.rateLimiter !== null) connection.rateLimiter.message();
-    handlePublish(connection, session, first, bytes, start, end);
     const { claims, router } = connection.context.dependencies;
+    if (claims !== null && claims.caughtUp() !== null) {
+      handleInSteps(connection, publishAfterPause(connection, claims, first, Buffer.from(bytes.subarray(start, end))));
+      return;
+    }
+    handlePublish(connection, session, first, bytes, start, end);
     if (claims !== null) waitForShards(connection, claims);
     if (router.effort >= effortPerClockCheck) yieldIfTurnIsLong(connection);
     return;
   }
   checkFlags(first, connection.version);
   handleOther(connection, session, type, bytes, start, end);
+}
+
+/** Handles a PUBLISH once this shard knows the subscriptions that other nodes accepted while it was paused. */
+function* publishAfterPause(connection: Connection, claims: SessionClaims, first: number, body: Buffer): PacketSteps {
+  for (let wait = claims.caughtUp(); wait !== null; wait = claims.caughtUp()) yield* awaitResult(wait);
+  const rest =
+    connection.session === null ? null : beginPublish(connection, connection.session, first, body, 0, body.length);
+  if (rest !== null) yield* rest;
 }
 
 /** Stops reading from the publisher while too much data is in transit to another shard. */

@@ -23,6 +23,19 @@ export function handlePublish(
   start: number,
   end: number,
 ): void {
+  const rest = beginPublish(connection, session, first, bytes, start, end);
+  if (rest !== null) handleInSteps(connection, rest);
+}
+
+/** Like {@link handlePublish}, but returns the remaining steps if authorization or a hook is asynchronous. */
+export function beginPublish(
+  connection: Connection,
+  session: Session,
+  first: number,
+  bytes: Buffer,
+  start: number,
+  end: number,
+): PacketSteps | null {
   const { context } = connection;
   const frame = context.publishFrame;
   decodePublish(frame, first, bytes, start, end, connection.version);
@@ -33,13 +46,13 @@ export function handlePublish(
   // [MQTT-4.3.3-10] The packet identifier alone identifies a duplicate, regardless of DUP.
   if (qos === 2 && session.hasReceived(packetId)) {
     connection.acknowledgeAgain(PacketType.pubrec, packetId, ReasonCode.success);
-    return;
+    return null;
   }
   if (qos > 0) checkReceiveMaximum(connection, session);
   const refusal = refusalOf(connection, topic);
   if (refusal !== null) {
     refuseTopic(connection, frame, topic, refusal);
-    return;
+    return null;
   }
   const decision = connection.permissions === null ? allowed : connection.permissions.mayPublish(topic.name);
   let rest: PacketSteps | null;
@@ -47,7 +60,7 @@ export function handlePublish(
   else if (decision instanceof Promise) {
     rest = publishIfAllowedLater(connection, session, decision, keep(first, bytes, start, end));
   } else rest = publishIfAllowed(connection, session, topic, decision);
-  if (rest !== null) handleInSteps(connection, rest);
+  return rest;
 }
 
 /**

@@ -6,6 +6,7 @@ import {
   type Route,
   type Router,
   type CrossShardGroup,
+  type Subscriber,
   type Topic,
 } from "../router/mod.ts";
 import type { Clock, Loop, Timer } from "../base/mod.ts";
@@ -23,6 +24,10 @@ import { BatchReader } from "./link/batch-reader.ts";
 import { Calls } from "./calls.ts";
 import { ClaimClock } from "./handoff/claim-clock.ts";
 import { Claims } from "./handoff/claims.ts";
+import { PauseGuard } from "./handoff/pause-guard.ts";
+import { Peers } from "./handoff/peers.ts";
+import { RouteConfirmations } from "./handoff/route-confirmations.ts";
+import { UnswitchedSources } from "./handoff/unswitched-sources.ts";
 import type { Carrier } from "./link/carrier.ts";
 import { BackPressure } from "./link/back-pressure.ts";
 import { Link } from "./link/link.ts";
@@ -75,6 +80,9 @@ export class BatchMesh implements Mesh {
   readonly #source: MessageSource;
   readonly #retained: RetainedReplication;
   readonly #claims: Claims;
+  readonly #confirmations: RouteConfirmations;
+  readonly #unswitched = new UnswitchedSources();
+  readonly #pauses: PauseGuard;
   readonly calls: Calls;
   /** Sends messages through the shared store; null if the shards do not share one. */
   readonly forwarding: DurableForwarding | null;
@@ -119,7 +127,7 @@ export class BatchMesh implements Mesh {
     this.#announcements = new Announcements({ links: this.#links, clock: this.#clock, after, announceGroups });
     this.limitUpdates = new LimitUpdates(this.#links);
     this.calls = new Calls({ links: this.#links, after });
-    const onMoved: DurableForwardingDependencies["onMoved"] = (...mark) => this.#claims.movedByStore(...mark);
+    const onControl = (entry: ForwardedMessage): void => this.#claims.take(entry);
     this.#barriers = new Barriers({ carrier, after });
     const onBarrier: DurableForwardingDependencies["onBarrier"] = (...barrier) => this.#barriers.passed(...barrier);
     const forwardingDependencies = {
@@ -127,7 +135,7 @@ export class BatchMesh implements Mesh {
       dispatcher,
       interest: this.#interest,
       source: this.#source,
-      onMoved,
+      onControl,
       onBarrier,
     };
     const journal = dependencies.journal instanceof SharedJournal ? dependencies.journal : null;
@@ -147,18 +155,25 @@ export class BatchMesh implements Mesh {
     if (journal !== null) journal.onForwardedPage = () => carrier.takeArrived();
     const { waitingBytesMax, statistics, hooks } = dependencies;
     this.#backPressure = new BackPressure({ carrier, links: this.#links, waitingBytesMax, statistics, hooks, now });
+    const { forwarding } = this;
+    const peers = new Peers({ shard: carrier.shard, links: this.#links, restored: this.#restored, forwarding });
+    const ofClaims = { links: this.#links, peers, journal: dependencies.journal, forwarding };
+    this.#confirmations = new RouteConfirmations(ofClaims);
+    this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#roundTrip() });
+    if (journal !== null) journal.onConflict = (...conflict) => this.#claims.conflict(...conflict);
     this.#claims = new Claims({
-      journal: dependencies.journal,
-      forwarding: this.forwarding,
-      allShardsReady: () => this.#allShardsReady,
-      isRestored: () => this.#ready || this.forwarding === null,
+      ...ofClaims,
+      confirmations: this.#confirmations,
+      unswitched: this.#unswitched,
+      pauses: this.#pauses,
+      isDistributed: () => carrier.isDistributed,
       sessions: dependencies.sessions,
+      dispatcher,
       router,
       source: this.#source,
       clock: this.#claimClock,
       shard: carrier.shard,
       messages: this.#messages,
-      links: this.#links,
       statistics,
       hooks,
       loop,
@@ -189,6 +204,23 @@ export class BatchMesh implements Mesh {
 
   claim(...claim: Parameters<SessionClaims["claim"]>): void {
     this.#claims.claim(...claim);
+  }
+
+  resumeHandoff(request: ForwardedMessage): Subscriber {
+    return this.#claims.resume(request);
+  }
+
+  caughtUp(): Promise<void> | null {
+    return this.#pauses.caughtUp();
+  }
+
+  defersWill(clientId: string, publish: () => void): boolean {
+    return this.#pauses.defersWill(clientId, publish);
+  }
+
+  #roundTrip(): Promise<void> | null {
+    this.#announcements.changed();
+    return this.#announcements.propagated();
   }
 
   drain(): boolean {
@@ -238,6 +270,7 @@ export class BatchMesh implements Mesh {
     for (const shard of this.#restored) this.forwarding?.met(shard);
     this.forwarding?.begin(left);
     for (const link of this.#links.values()) link.begin(Record.ready);
+    for (const shard of this.#restored) this.#claims.ready(shard);
     this.#checkAllReady();
   }
 
@@ -292,8 +325,7 @@ export class BatchMesh implements Mesh {
   /** Resolves when no event from another shard can overtake the events sent so far, or when that cannot be ensured. */
   async #orderEvents(): Promise<void> {
     if (this.forwarding === null) {
-      this.#announcements.changed();
-      await this.#announcements.propagated();
+      await this.#roundTrip();
     } else if (!this.#dependencies.journal.refuses) {
       await this.#dependencies.journal.attempted();
     }
@@ -414,7 +446,10 @@ export class BatchMesh implements Mesh {
   onTick(): void {
     this.#backPressure.update();
     if (this.#lagging.size > 0) this.#catchUp();
-    if (this.#carrier.isDistributed) this.#sendClock();
+    if (this.#carrier.isDistributed) {
+      this.#pauses.onTick();
+      this.#sendClock();
+    }
     this.#retained.onTick();
     if (this.#recentEvents.size > 0 && !this.#isForgettingEvents) void this.#forgetEvents();
   }
@@ -445,7 +480,6 @@ export class BatchMesh implements Mesh {
     for (const filter of this.#persistent) link.filter(Record.persistent, filter);
     for (const group of this.#interest.groups()) if (group.hasOwn) link.group(group);
     if (this.#ready) link.begin(Record.ready);
-    this.#claims.joined(link);
     this.limitUpdates.receiver?.joined();
     this.#retained.joined(link);
   }
@@ -461,6 +495,8 @@ export class BatchMesh implements Mesh {
       this.#missing.add(shard);
     }
     if (this.#carrier.isDistributed) this.#syncNewShards();
+    this.#unswitched.gone(shard);
+    this.#pauses.gone(shard);
     this.#claims.gone(shard);
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
@@ -490,11 +526,10 @@ export class BatchMesh implements Mesh {
       this.#missing.delete(missing);
       this.#interest.forget(missing);
       this.#keepOrder(shard);
-      this.#claims.replaced(shard);
     }
-    this.#claims.ready(shard);
+    this.#confirmations.ready(shard);
+    if (this.#ready) this.#claims.ready(shard);
     this.#checkAllReady();
-    this.#claims.resumePostponed();
   }
 
   /**
@@ -512,17 +547,13 @@ export class BatchMesh implements Mesh {
     const echo = (): void => link.begin(Record.echo).number(timestamp);
     // A replacement shard reads the store next, so first commit the outcome of its predecessor's handoffs.
     if (this.forwarding === null || this.#restored.has(link.shard)) echo();
-    else void this.#settled().then(echo);
-  }
-
-  async #settled(): Promise<void> {
-    await this.#claims.stayed();
-    await this.#dependencies.journal.settled();
+    else void this.#dependencies.journal.settled().then(echo);
   }
 
   #receive(from: number, batch: Uint8Array<ArrayBuffer>): void {
     const link = this.#links.get(from);
     if (link === undefined) return;
+    if (this.#carrier.isDistributed && this.#carrier.isRemote(from)) this.#pauses.heard(from);
     const reader = new BatchReader(batch);
     this.#clock.saw(reader.number());
     let hasOnlyMessages = true;
@@ -576,8 +607,12 @@ export class BatchMesh implements Mesh {
         return this.#claimClock.saw(reader.number());
       case Record.reply:
         return this.calls.answered(reader);
+      case Record.confirm:
+        return this.#confirmations.asked(link, reader.number());
+      case Record.confirmed:
+        return this.#confirmations.confirmed(link.shard, reader.number());
       default:
-        return this.#claims.receive(record, link, reader);
+        return this.#claims.receive(record, link.shard, reader);
     }
   }
 
@@ -612,8 +647,16 @@ export class BatchMesh implements Mesh {
   #deliver(from: number, topic: Topic): void {
     this.#source.shard = from;
     this.#setDurability(topic);
-    this.#dependencies.dispatcher.deliverForwarded(this.#messages.publication, topic);
+    const excluded = this.#unswitched.clientsOf(from);
+    if (excluded === undefined) this.#dependencies.dispatcher.deliverForwarded(this.#messages.publication, topic);
+    else this.#deliverExcept(topic, excluded);
     this.#source.shard = this.shard;
+  }
+
+  /** A method of its own, because its closure would make every delivery allocate. */
+  #deliverExcept(topic: Topic, excluded: ReadonlyMap<string, number>): void {
+    const { publication } = this.#messages;
+    this.#dependencies.dispatcher.deliverTo(publication, topic, ({ clientId }) => !excluded.has(clientId));
   }
 
   /** Mesh messages carry no durability guarantee, so they are not recorded while the store's backlog is full. */

@@ -1,7 +1,7 @@
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { Calls } from "./calls.ts";
 import type { LimitUpdates } from "./limit-updates.ts";
-import type { OwnInterest } from "../router/mod.ts";
+import type { OwnInterest, Subscriber } from "../router/mod.ts";
 import type { ForwardedMessage } from "../store/mod.ts";
 import type { RemoteShards, SessionClaims } from "../session/mod.ts";
 
@@ -35,11 +35,15 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
    * @param left entries that were in transit when the process ended, and had to wait for the other shards
    */
   ready(left: readonly ForwardedMessage[]): void;
-  /**
-   * Prepares this shard to stop: it starts no handoff of a stored session for one second. Returns false while outgoing
-   * handoffs are in progress, because a session's messages would be lost if its new shard also died.
-   */
+  /** Continues a handoff to this slot after a crash. Returns the subscriber that stands in for the session. */
+  resumeHandoff(request: ForwardedMessage): Subscriber;
+  /** Returns false while outgoing handoffs are in progress, whose clients would have to wait if this shard stopped. */
   drain(): boolean;
+  /**
+   * Returns true if a retained will has to wait, because this shard was paused and the client may have reconnected to
+   * another shard. `publish` is then called later, unless the client has reconnected.
+   */
+  defersWill(clientId: string, publish: () => void): boolean;
   /** Per-shard values that count toward broker-wide limits. */
   readonly limitUpdates: LimitUpdates;
   /** Sends the collected batches. Has to be called at the end of each turn, and before output that is sent earlier. */

@@ -28,6 +28,10 @@ export class AwaitedClients {
     return this.#placeholders.size;
   }
 
+  clientIds(): Iterable<string> {
+    return this.#placeholders.keys();
+  }
+
   /** @param will `due` is the number of milliseconds that the client has to reconnect */
   add({ shardIndex, number, due: graceMilliseconds, publication }: StoredDelayed): void {
     const { wheel, journal, context } = this.#options;

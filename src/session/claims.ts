@@ -3,6 +3,10 @@ export interface ClaimingClient {
   readonly clientId: string;
   /** True if any existing session of the client is discarded, on whichever shard. */
   readonly cleanStart: boolean;
+  /** True if the session is to outlive its connection. */
+  readonly isPersistent: boolean;
+  /** True if the broker has just generated the client identifier, so that no other shard can know it. */
+  readonly isAssigned: boolean;
 }
 
 /** The result of a session claim. */
@@ -35,6 +39,11 @@ export interface SessionClaims {
    * if no backlog is over the limit. Publishers wait for this (backpressure).
    */
   drained(): Promise<void> | null;
+  /**
+   * Resolves when this shard has caught up with the other shards' subscriptions after its process was paused. Returns
+   * null if it was not paused. Publishers wait for this before their messages are routed.
+   */
+  caughtUp(): Promise<void> | null;
   /**
    * Resolves when a shard has joined for every slot, so that this shard knows all subscriptions. Returns null if that
    * is already the case. Until then, clients cannot connect and published messages wait.

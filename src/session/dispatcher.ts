@@ -169,6 +169,11 @@ export class Dispatcher {
   /** After a restart, delivers a message that was in transit between shards to its receivers on this shard. */
   deliverLate(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
     publication.durable = this.levels.isDurable(topic);
+    this.deliverTo(publication, topic, isReceiver);
+  }
+
+  /** Like {@link deliverForwarded}, for some of the local subscribers. */
+  deliverTo(publication: Publication, topic: Topic, isReceiver: (subscriber: Subscriber) => boolean): void {
     const { direct } = this.#router.route(topic);
     this.#deliver(
       publication,

@@ -1,7 +1,6 @@
 import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { EventLog, Journal, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
-import type { ArrivedMessage } from "./arriving-queue.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
@@ -165,12 +164,6 @@ export class DurableQueue implements Reader {
     outbox.name.body = 0;
   }
 
-  /** Records a message whose sequence number is already in `outbox.name`. */
-  recordLate(outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
-    this.log.entry.awaited = true;
-    this.#record(outbox, publication, options);
-  }
-
   #record(outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
     const { log } = this;
     const { entry } = log;
@@ -190,25 +183,6 @@ export class DurableQueue implements Reader {
     const options = qos | (noLocal ? 4 : 0) | (retainAsPublished ? 8 : 0) | (retainHandling << 4);
     const filter = group === null ? node.filter : `$share/${group.shareName}/${node.filter}`;
     this.log.subscribed(this.session, filter, options, identifiers?.[0] ?? 0);
-  }
-
-  /** Appends a message that arrived during the session's handoff to this shard. */
-  takeArrived(outbox: Outbox, message: ArrivedMessage): void {
-    const { publication, subscription, retain, sequence, handle, body } = message;
-    const qos = publication.qos < subscription.qos ? publication.qos : subscription.qos;
-    const { name } = outbox;
-    name.sequence = sequence;
-    name.handle = handle;
-    name.body = body;
-    this.lastSequence = sequence;
-    if (this.messages === 0) {
-      outbox.enqueue(publication, subscription, qos, retain);
-      this.loadedTo = sequence;
-      return;
-    }
-    this.describe(qos, retain, false);
-    if (handle === 0) this.recordLate(outbox, publication, subscription);
-    this.waits(publication.queuedBytes(subscription.identifiers));
   }
 
   /** Counts a message that is queued only in the store. */
@@ -328,17 +302,6 @@ export class DurableQueue implements Reader {
       for (const each of messages) {
         found.push({ sequence: each.sequence, storedBytes: each.storedBytes, shared: each.shared, body: each.body });
       }
-    }
-  }
-
-  /** Queues the shared subscription messages among the entries that another shard recorded, and deletes the rest. */
-  takeRecorded(entries: readonly RecordedEntry[]): void {
-    for (const { sequence, storedBytes, shared, body } of entries) {
-      // Skip entries that have arrived in the meantime.
-      if (sequence <= this.lastSequence) continue;
-      this.lastSequence = sequence;
-      if (shared === "") this.log.finished(this.session, sequence, body);
-      else this.waits(storedBytes);
     }
   }
 

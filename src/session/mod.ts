@@ -1,12 +1,4 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
-export {
-  type ArrivedMessage,
-  ArrivingQueue,
-  heldMessagesMax,
-  sequencesLeft,
-  sequencesLeftForStay,
-  unrecorded,
-} from "./arriving-queue.ts";
 export { type ClaimingClient, ClaimOutcome, type SessionClaims } from "./claims.ts";
 export { DelayedMessages, type DelayedDependencies, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
 export { Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";

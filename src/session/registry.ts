@@ -36,6 +36,8 @@ export interface RegistryDependencies {
   readonly onSurrender: (session: Session) => void;
   /** Returns false until the subscriptions of all shards are known. */
   readonly allShardsReady: () => boolean;
+  /** Returns true if it has taken over a retained will, to call `publish` later or never. Default: false. */
+  readonly defersWill?: (clientId: string, publish: () => void) => boolean;
 }
 
 /** Milliseconds between checks of whether this node is still partitioned. */
@@ -67,6 +69,8 @@ export class SessionRegistry {
   readonly awaited: AwaitedClients;
   /** Sessions that resume sending after the next commit. */
   #held = new Set<Session>();
+  /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
+  readonly #ending = new Map<string, number>();
 
   constructor(dependencies: RegistryDependencies) {
     this.#dependencies = dependencies;
@@ -154,7 +158,11 @@ export class SessionRegistry {
     session.writer = request.writer;
     session.permissions = request.permissions;
     session.queueLimits = request.queueLimits ?? this.#dependencies.settings;
-    const promises = recordOpen(session, present, this.#dependencies.journal, request.keepAliveSeconds);
+    const { journal } = this.#dependencies;
+    // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
+    const discards = this.isEnding(clientId) && !journal.refuses;
+    const promises = recordOpen(session, present, journal, request.keepAliveSeconds) || discards;
+    if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
     this.#countClient(session, 1);
     for (const subscription of session.subscriptions.shared) subscription.group?.refresh(subscription);
     const point = present ? hooks.sessionResumed : hooks.sessionCreated;
@@ -249,10 +257,16 @@ export class SessionRegistry {
 
   /** Resumes the sessions that were waiting for a commit. */
   committed(): void {
+    if (this.#ending.size > 0) this.#forgetEnded();
     if (this.#held.size === 0) return;
     const held = this.#held;
     this.#held = new Set();
     for (const session of held) session.writer?.pumpLater();
+  }
+
+  #forgetEnded(): void {
+    const { journal } = this.#dependencies;
+    for (const [clientId, handle] of this.#ending) if (journal.isSafe(handle)) this.#ending.delete(clientId);
   }
 
   /** Detaches the client's session from any previous connection. Returns null if there is no session to resume. */
@@ -323,21 +337,16 @@ export class SessionRegistry {
     return session;
   }
 
-  /**
-   * Recovers the entries that another shard appended to the session's queue during a handoff before it crashed. Shared
-   * subscription messages are queued. The others were also delivered here, so they are deleted.
-   * @param onFound records changes that must be committed together with the recovery
-   */
-  async findRecorded(session: Session, onFound: () => void): Promise<void> {
-    const { journal } = this.#dependencies;
-    // Wait, so that the read does not return entries that this shard has already deleted.
-    await journal.settled();
-    const found = await this.readRecorded(session, session.durable?.lastSequence ?? 0);
-    // If the session has ended in the meantime, its queue is gone.
-    if (this.#sessions.get(session.clientId) === session) session.durable?.takeRecorded(found);
-    onFound();
-    // The next read of the queue must not return the deleted entries.
-    await journal.settled();
+  /** Removes a restored session from memory without recording anything. */
+  unload(session: Session): void {
+    if (this.get(session.clientId) === session) this.#remove(session);
+    for (const subscription of session.subscriptions) this.#dependencies.router.unsubscribe(subscription);
+    session.clear();
+  }
+
+  /** True if a stored session of the client has ended, and a crash could still bring it back. Only with shards. */
+  isEnding(clientId: string): boolean {
+    return this.#ending.has(clientId);
   }
 
   /** Reads the session's queue entries after a sequence number. Returns an empty list if the read fails. */
@@ -374,6 +383,7 @@ export class SessionRegistry {
     session.expirySeconds = 0;
     const { durable } = session;
     const kept = durable !== null && session.subscriptions.hasShared ? durable.messages : 0;
+    if (durable !== null && durable.log.shardIndex !== null) this.#ending.set(session.clientId, durable.log.nextHandle);
     if (kept === 0) durable?.log.ended(durable.session);
     // Keep the record with expiry 0 until the shared messages are redelivered. After a crash, the session then ends
     // instead of coexisting with the client's next session.
@@ -524,6 +534,12 @@ export class SessionRegistry {
     const will = session.will;
     if (will === null) return;
     session.will = null;
+    const mayDefer = will.publication.retain && session.durable === null && !this.#stopping;
+    if (mayDefer && this.#dependencies.defersWill?.(session.clientId, () => this.#authorizeWill(session, will))) return;
+    this.#authorizeWill(session, will);
+  }
+
+  #authorizeWill(session: Session, will: ArmedWill): void {
     const decision =
       session.permissions === null ? allowed : session.permissions.mayPublish(will.publication.topic.name);
     if (decision === allowed) this.#sendWill(session, will);

@@ -1,17 +1,17 @@
 import { parseFilter, type Qos } from "../protocol/mod.ts";
 import type { Router, Subscriber } from "../router/mod.ts";
-import type {
-  EventLog,
-  Publication,
-  PublicationTopic,
-  RetainedStore,
-  SessionMark,
-  StoredDelayed,
-  StoredQueue,
-  StoreVisitor,
-  ForwardedMessage,
+import {
+  type EventLog,
+  type Publication,
+  type PublicationTopic,
+  type RetainedStore,
+  sequenceGap,
+  type SessionMark,
+  type StoredDelayed,
+  type StoredQueue,
+  type StoreVisitor,
+  type ForwardedMessage,
 } from "../store/mod.ts";
-import { sequencesLeft } from "./arriving-queue.ts";
 import type { DelayedMessages } from "./delayed-messages.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { DurableQueue } from "./durable-queue.ts";
@@ -46,6 +46,9 @@ interface RestoredSession {
   quota: number;
 }
 
+/** Sequence numbers that a handoff in storage format 1 or 2 reserved for the messages of the old shard. */
+const sequencesLeft = sequenceGap * 2 + 1024;
+
 /** Disconnect times recorded per step. */
 const absencesPerStep = 512;
 
@@ -62,7 +65,7 @@ export class SessionRestorer implements StoreVisitor {
   /** Topics whose retained messages must be deleted from the store. */
   readonly outdated: PublicationTopic[] = [];
   readonly #sessions = new Map<number, RestoredSession>();
-  /** Handoff markers by session, in timestamp order. */
+  /** Handoff markers of storage formats 1 and 2, by session, in timestamp order. */
   readonly #marks = new Map<number, SessionMark[]>();
   /** The markers of unfinished handoffs only: see {@link findMoves}. */
   readonly #moves = new Map<number, SessionMark[]>();
@@ -192,6 +195,18 @@ export class SessionRestorer implements StoreVisitor {
     if (number < own.number) return null;
     return own.moment === last.moment ? "new" : "old";
   };
+
+  /** Returns the restored session with this number, or null if this shard does not own it. */
+  find(session: number): Session | null {
+    return this.#sessions.get(session)?.session ?? null;
+  }
+
+  /** Removes a restored session from memory, but not from the store. */
+  forget(session: number): void {
+    const restored = this.find(session);
+    this.#sessions.delete(session);
+    if (restored !== null) this.#dependencies.registry.unload(restored);
+  }
 
   /** Deletes the handoff markers that were read. */
   removeMarks(log: EventLog, shardIndexes: number): void {

@@ -7,7 +7,6 @@ import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { dropDamaged, dropMessage } from "./drop-message.ts";
 import { admitted, notifyAcknowledged } from "./hooked-delivery.ts";
-import type { ArrivedMessage } from "./arriving-queue.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
 import type { Receiver } from "./receiver.ts";
@@ -428,17 +427,6 @@ export class Session implements Receiver {
     this.#accountQueuedBytes();
   }
 
-  /** Appends a message that arrived during the handoff to this shard. */
-  takeArrived(message: ArrivedMessage): void {
-    const { durable } = this;
-    const { publication, subscription, retain, sequence } = message;
-    if (durable === null) return this.deliver(publication, subscription, retain);
-    // QoS 0 messages are not queued. If a hook raised the QoS, the message would take the next one's sequence number.
-    if (sequence === 0) return undefined;
-    durable.takeArrived((this.#outbox ??= new Outbox(true)), message);
-    return this.#accountQueuedBytes();
-  }
-
   /** Marks all unacknowledged messages for resending after a reconnect. */
   rewind(): void {
     this.#outbox?.rewind();
@@ -450,11 +438,11 @@ export class Session implements Receiver {
     (this.#received ??= new ReceivedIds()).addBefore(packetId);
   }
 
-  /** Frees the memory of stored messages after the client has disconnected. */
-  evict(): void {
+  /** Frees the memory of stored messages, except for the first `kept`, after the client has disconnected. */
+  evict(kept: number = offlineMessagesMax): void {
     if (this.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
-    this.durable.evict(this.#outbox, offlineMessagesMax);
+    this.durable.evict(this.#outbox, kept);
     this.#accountQueuedBytes();
   }
 

@@ -172,7 +172,7 @@ describe("sessions of the store on several shards", () => {
       words.map((word) => word.split(" ")[0]),
       ["connack", ...Array.from({ length: 50 }, (_, index) => `m${index}`)],
     );
-    assert.equal(cluster.shards[1]?.statistics.messagesDropped[DropReason.queueFull], 10);
+    assert.equal(cluster.shards[0]?.statistics.messagesDropped[DropReason.queueFull], 10);
   });
 
   it("has everything after a restart, whatever number of shards there is then", async () => {

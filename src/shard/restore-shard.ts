@@ -31,11 +31,11 @@ export async function restoreShard(shard: Shard, journal: Journal, logger: Logge
   await restorer.dropDuplicates();
   const { router, dispatcher, mesh } = shard;
   const { log } = journal;
-  const dependencies = { router, dispatcher, log, restorer, hasOthers: mesh !== null };
-  const left = deliverLeft(restorer.left, dependencies);
+  const slots = journal instanceof SharedJournal ? journal.indexCount : 1;
+  const left = deliverLeft(restorer.left, { router, dispatcher, log, restorer, mesh, slots });
   for (const topic of restorer.outdated) shard.clearRetained(topic);
   restorer.recordShardIndexes(log);
-  restorer.removeMarks(log, journal instanceof SharedJournal ? journal.indexCount : 1);
+  restorer.removeMarks(log, slots);
   restorer.finish();
   // Messages that were in flight at the last exit are now either delivered or still in flight.
   await settledUnlessFull(journal);

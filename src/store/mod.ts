@@ -5,7 +5,6 @@ export {
   EventLog,
   type QueuedEntry,
   durableHandle,
-  type SessionMove,
 } from "./events/event-log.ts";
 export { LastTopic, messageBytesMax, readMessage, writeMessage } from "./events/message-bytes.ts";
 export { positionEvent } from "./events/position-event.ts";
@@ -23,7 +22,8 @@ export { noListener, type StoreListener, StoreWriter, type TurnEvents } from "./
 export type { PackedValues } from "./packed-values.ts";
 export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
 export { SharedJournal, type SharedJournalDependencies } from "./ports/shared-journal.ts";
-export type { FromStore, StorePort, ToStore } from "./ports/store-message.ts";
+export { SessionDirectory } from "./level/session-directory.ts";
+export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
 export { StoreServer } from "./ports/store-server.ts";
@@ -55,4 +55,4 @@ export {
   type RetainedRefusal,
   type RetainedStore,
 } from "./retained.ts";
-export { formatVersion } from "./events/event-type.ts";
+export { formatVersion, ForwardedContentKind } from "./events/event-type.ts";

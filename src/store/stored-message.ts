@@ -52,6 +52,8 @@ export interface ForwardedMessage {
   readonly number: number;
   /** True for a handoff marker. `terms` then contains the session (6 bytes) and the claim's timestamp (8 bytes). */
   readonly isMark: boolean;
+  /** True if the sender did not address the message to this slot, which gets it through a redirect. */
+  readonly isRedirected: boolean;
   /** Index of the sending shard. */
   readonly from: number;
   /** The kind of content. Like the header in `terms`, it is opaque to the store. */

@@ -10,6 +10,7 @@ import {
   type PackedValues,
   positionEvent,
   type QueueRequest,
+  SessionDirectory,
   type SharedWriter,
   type StoreListener,
   type StoreWriter,
@@ -64,6 +65,7 @@ export class ReplicatedWriter implements SharedWriter {
   readonly current: () => Promise<void> = coalesced(() => this.#reachEnd());
   /** Header of the latest record received from each node, by node index. */
   readonly heads: Map<number, RecordHead> = new Map();
+  readonly directory: SessionDirectory = new SessionDirectory();
   readonly #options: ReplicatedWriterOptions;
   /** The values of {@link given} that the database contains. */
   #last: Pick<LastNumbers, "lastSession" | "lastBody"> = { lastSession: 0, lastBody: 0 };
@@ -89,7 +91,9 @@ export class ReplicatedWriter implements SharedWriter {
       answered: () => this.#commitWithoutDisk(),
       state: () => this.listener.state(),
     });
+    options.replica.directory = this.directory;
     options.replica.listener = {
+      conflict: (conflict) => this.listener.conflict(conflict),
       stretch: (stretch) => this.listener.stretch(stretch),
       applied: () => this.listener.applied(),
       written: () => this.#applied(),
@@ -322,8 +326,8 @@ export class ReplicatedWriter implements SharedWriter {
   }
 
   /**
-   * Completes a write that is in the log but cannot be applied. A session handoff waits for a marker from every node,
-   * so a node with a full disk must keep committing, or it would block all handoffs in the cluster.
+   * Completes a write that is in the log but cannot be applied. A session handoff waits briefly for every node's
+   * pending writes, so a node with a full disk must keep committing, or it would delay all handoffs in the cluster.
    */
   #commitWithoutDisk(): void {
     if (this.#own.isLogged && this.#options.replica.failing) this.#committed();

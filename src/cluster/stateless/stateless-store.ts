@@ -161,6 +161,9 @@ export class StatelessStore implements SharedStore {
       case "queue":
         client.requests.set(message.id, message);
         return this.#ask(client, message);
+      case "owner":
+        // Not resent after a switch to another replica: the shard repeats its lookups.
+        return this.#lookUp(client, message);
       case "forwardedMessages":
         client.requests.set(RequestId.forwardedMessages, message);
         return this.#ask(client, message);
@@ -179,6 +182,11 @@ export class StatelessStore implements SharedStore {
     while (this.#writes.length > 0 && !this.#closed) await new Promise<void>((go) => void this.#afterWrites.push(go));
     client.requests.set(RequestId.restore, { kind: "restore" });
     this.#ask(client, { kind: "restore" });
+  }
+
+  #lookUp(client: Client, message: Extract<Reading, { kind: "owner" }>): void {
+    if (this.#visit?.isOpen === true) this.#ask(client, message);
+    else client.port.send({ kind: "owner", id: message.id, owner: "unknown" });
   }
 
   #ask(client: Client, message: Reading): void {

@@ -1,34 +1,22 @@
-import type { Router, Subscription } from "../../router/mod.ts";
-import {
-  type ArrivedMessage,
-  type ArrivingQueue,
-  dropMessage,
-  DropReason,
-  type DropReports,
-  type QueueLimits,
-  type Receiver,
-  type SavedSubscription,
-  type Session,
-} from "../../session/mod.ts";
+import type { Subscription } from "../../router/mod.ts";
+import { dropMessage, DropReason, type Receiver, type Session } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
-import type { MessageSource } from "../routing/message-source.ts";
+import { storeSource } from "../routing/durable-forwarding.ts";
+import type { ClaimsDependencies } from "./claims-dependencies.ts";
+import type { HandoffRequest } from "./handoff-entry.ts";
 
-/** Dependencies of an {@link Arrival}. */
-export interface ArrivalDependencies extends DropReports {
-  readonly router: Router;
-  readonly source: MessageSource;
-  /** Limits of the session's queue. */
-  readonly queueLimits: QueueLimits;
-  /** Records messages for a stored session during the handoff. */
-  readonly queue: ArrivingQueue;
-  /** Sources that have not confirmed yet that they send the session's messages here. */
-  readonly waiting: Set<number>;
+/** A message that waits for its session. */
+export interface HeldMessage {
+  readonly publication: Publication;
+  readonly subscription: Subscription;
+  readonly retain: boolean;
 }
 
 /**
- * The receiving side of a handoff. It subscribes on behalf of the session, and buffers messages until the session
- * arrives. It accepts messages from a source only after that source has confirmed the switch to this shard. Messages
- * for a stored session are recorded in its queue immediately, after everything that the old shard may still record.
+ * Subscribes on behalf of a session that is moving to this shard, and holds its messages until it has arrived.
+ *
+ * The request entry divides a stored session's durable messages between the two slots. This shard holds the messages
+ * that follow the request in the log, and writes a copy of each to its inbox in case it crashes.
  */
 export class Arrival implements Receiver {
   readonly clientId: string;
@@ -36,77 +24,88 @@ export class Arrival implements Receiver {
   readonly load = 0;
   routeMark = 0;
   routeIndex = 0;
-  readonly waiting: Set<number>;
-  /** The sources that were awaited initially. */
-  readonly known: ReadonlySet<number>;
-  readonly #dependencies: ArrivalDependencies;
-  readonly #subscriptions: readonly Subscription[];
-  #held: ArrivedMessage[] = [];
+  readonly request: HandoffRequest;
+  /** The progress of the request entry: not written yet, written by this shard, or read back from the inbox. */
+  #entry: "none" | "written" | "read" = "none";
+  readonly #dependencies: ClaimsDependencies;
+  /** Parallel to the subscriptions of the request. */
+  readonly #subscriptions: (Subscription | undefined)[] = [];
+  readonly #held: HeldMessage[] = [];
 
-  constructor(clientId: string, subscriptions: readonly SavedSubscription[], dependencies: ArrivalDependencies) {
-    this.clientId = clientId;
-    this.waiting = dependencies.waiting;
-    this.known = new Set(dependencies.waiting);
+  constructor(request: HandoffRequest, dependencies: ClaimsDependencies) {
+    this.clientId = request.clientId;
+    this.request = request;
     this.#dependencies = dependencies;
-    this.#subscriptions = subscriptions.map((saved) =>
-      dependencies.router.subscribe(this, saved, saved.options, saved.identifier),
-    );
+    // Only one member gets a shared group's message, so a stored session joins its groups once it can store them.
+    this.#subscribe(this.persistent ? "direct" : "all");
   }
 
   get persistent(): boolean {
-    return this.#dependencies.queue.isStored;
-  }
-
-  /** The session's number in the store; 0 if it is not stored. */
-  get stored(): number {
-    return this.#dependencies.queue.session;
+    return this.request.stored > 0;
   }
 
   mayReceive(): boolean {
     return true;
   }
 
-  /** The source sends the session's messages here from now on. */
-  moved(source: number): void {
-    this.waiting.delete(source);
+  /** Call when the request entry has been written or read. */
+  requested(progress: "written" | "read"): void {
+    this.#entry = progress;
+    this.#subscribe("all");
   }
 
-  /** The handoff was aborted: the source sends the session's messages to the old shard again. */
-  stayed(source: number): void {
-    this.waiting.add(source);
+  #subscribe(which: "direct" | "all"): void {
+    const { router, announceGroups } = this.#dependencies;
+    for (const [index, saved] of this.request.subscriptions.entries()) {
+      if (which === "direct" && saved.shareName !== null) continue;
+      this.#subscriptions[index] ??= router.subscribe(this, saved, saved.options, saved.identifier);
+    }
+    announceGroups();
   }
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
-    // Messages to shared groups go to one shard only, so the old shard does not have this one.
-    if (subscription.group === null && this.waiting.has(this.#dependencies.source.shard)) return;
-    const hasRoom = this.#held.length < this.#messagesMax(publication.qos > 0 && subscription.qos > 0);
-    const message = hasRoom ? this.#dependencies.queue.record(publication, subscription, retain) : null;
-    if (message !== null) this.#held.push(message);
-    else dropMessage(this.#dependencies, hasRoom ? DropReason.hook : DropReason.queueFull, this.clientId, publication);
+    const { sessions, forwarding } = this.#dependencies;
+    if (subscription.group === null && this.#isForOldShard(publication)) return;
+    const { queuedMessagesMax, storedMessagesMax } = sessions.settings;
+    // QoS 0 messages get the lower limit, which leaves space for QoS 1 and 2.
+    const mayBeStored = this.persistent && publication.qos > 0 && subscription.qos > 0;
+    if (this.#held.length >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0)) {
+      dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);
+      return;
+    }
+    this.#held.push({ publication: publication.keep(), subscription, retain });
+    if (this.#entry !== "none" && forwarding?.takes(publication) === true) {
+      forwarding.hold(publication, this.request.timestamp, subscription.group);
+    }
   }
 
-  /** The session's own queue limit. QoS 0 messages get the lower limit, which leaves space for QoS 1 and 2. */
-  #messagesMax(isAcknowledged: boolean): number {
-    const { queuedMessagesMax, storedMessagesMax } = this.#dependencies.queueLimits;
-    return isAcknowledged && this.persistent ? queuedMessagesMax + storedMessagesMax : queuedMessagesMax;
+  /** Mesh messages for the old shard never get here; see `UnswitchedSources`. */
+  #isForOldShard(publication: Publication): boolean {
+    const { source, shard, forwarding } = this.#dependencies;
+    if (source.shard === shard) return this.#entry === "none" && forwarding?.takesNew(publication) === true;
+    // The old shard delivers the messages that its own clients publish until it transfers the session.
+    return source.shard < 0 && (this.#entry !== "read" || source.shard === storeSource(this.request.owner));
   }
 
-  /** Delivers the buffered messages to the session, which has arrived with the same subscriptions. */
+  /** Delivers the held messages to the session, which has arrived with the same subscriptions. */
   finish(session: Session): void {
-    const counterparts = new Map<Subscription, Subscription>();
+    const counterparts = new Map<Subscription | undefined, Subscription>();
     let index = 0;
-    for (const subscription of session.subscriptions) {
-      counterparts.set(this.#subscriptions[index++] as Subscription, subscription);
+    for (const subscription of session.subscriptions) counterparts.set(this.#subscriptions[index++], subscription);
+    for (const { publication, subscription, retain } of this.#close()) {
+      session.deliver(publication, counterparts.get(subscription) ?? subscription, retain);
     }
-    this.abandon();
-    for (const message of this.#held) {
-      session.takeArrived({ ...message, subscription: counterparts.get(message.subscription) ?? message.subscription });
-    }
-    this.#held = [];
   }
 
-  /** Removes the subscriptions made on behalf of the session. */
-  abandon(): void {
-    for (const subscription of this.#subscriptions) this.#dependencies.router.unsubscribe(subscription);
+  /** Ends an aborted handoff. The old shard has all held messages, except for messages to shared groups. */
+  abort(): void {
+    const shared = this.#close().filter(({ subscription }) => subscription.group !== null);
+    this.#dependencies.dispatcher.redispatch(shared, this);
+    this.#dependencies.unswitched.abort(this.request);
+  }
+
+  #close(): readonly HeldMessage[] {
+    for (const each of this.#subscriptions) if (each !== undefined) this.#dependencies.router.unsubscribe(each);
+    return this.#held.splice(0);
   }
 }

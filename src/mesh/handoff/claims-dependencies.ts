@@ -1,33 +1,37 @@
 import type { Loop } from "../../base/mod.ts";
-import type { HookRunner } from "../../hooks/mod.ts";
 import type { Router } from "../../router/mod.ts";
-import type { SessionRegistry, Statistics } from "../../session/mod.ts";
+import type { Dispatcher, DropReports, SessionRegistry } from "../../session/mod.ts";
 import type { Journal } from "../../store/mod.ts";
-import type { ClaimClock } from "./claim-clock.ts";
 import type { Link } from "../link/link.ts";
+import type { DurableForwarding } from "../routing/durable-forwarding.ts";
 import type { MessageReader } from "../routing/message-record.ts";
 import type { MessageSource } from "../routing/message-source.ts";
-import type { DurableForwarding } from "../routing/durable-forwarding.ts";
+import type { ClaimClock } from "./claim-clock.ts";
+import type { PauseGuard } from "./pause-guard.ts";
+import type { Peers } from "./peers.ts";
+import type { RouteConfirmations } from "./route-confirmations.ts";
+import type { UnswitchedSources } from "./unswitched-sources.ts";
 
-/** Dependencies of `Claims`. */
-export interface ClaimsDependencies {
+/** Dependencies of `Claims` and its state machines. */
+export interface ClaimsDependencies extends DropReports {
   readonly sessions: SessionRegistry;
   readonly router: Router;
+  readonly dispatcher: Dispatcher;
   readonly source: MessageSource;
   readonly clock: ClaimClock;
   readonly shard: number;
   readonly messages: MessageReader;
   readonly links: ReadonlyMap<number, Link>;
+  readonly peers: Peers;
   readonly journal: Journal;
   /** Sends messages through the shared store; null if the shards do not share one. */
   readonly forwarding: DurableForwarding | null;
-  /** False while a crashed shard, whose sessions are in the store, has not been replaced. */
-  readonly allShardsReady: () => boolean;
-  /** False until this shard has restored its slot from the store. */
-  readonly isRestored: () => boolean;
-  readonly statistics: Statistics;
-  readonly hooks: HookRunner;
+  readonly confirmations: RouteConfirmations;
+  readonly unswitched: UnswitchedSources;
+  readonly pauses: PauseGuard;
   readonly loop: Loop;
+  /** True if any shard is on another machine. */
+  readonly isDistributed: () => boolean;
   /** Writes pending changes of this shard's shared groups, so that they come before whatever is written next. */
   readonly announceGroups: () => void;
   /** Resolves when the client's events from this shard precede all future events; null if they already do. */

@@ -1,89 +1,106 @@
-import type { HookRunner } from "../../hooks/mod.ts";
-import type { CrossShardGroup, Router, Subscription } from "../../router/mod.ts";
-import {
-  type ArrivedMessage,
-  ArrivingQueue,
-  heldMessagesMax,
-  type Receiver,
-  saveSession,
-  sequencesLeftForStay,
-  type Session,
-  type SessionState,
-  unrecorded,
-} from "../../session/mod.ts";
-import type { Journal, Publication } from "../../store/mod.ts";
-import type { MessageSource } from "../routing/message-source.ts";
+import type { Timer } from "../../base/mod.ts";
+import type { CrossShardGroup, Subscription } from "../../router/mod.ts";
+import { type Receiver, saveSession, saveSubscription, type Session, type SessionState } from "../../session/mod.ts";
+import type { Publication } from "../../store/mod.ts";
+import { ClaimAnswer, Record } from "../link/record.ts";
+import { ForwardedKind } from "../routing/durable-forwarding.ts";
+import type { HeldMessage } from "./arrival.ts";
+import type { ClaimsDependencies } from "./claims-dependencies.ts";
+import { beginEntry, writeOffer } from "./handoff-entry.ts";
+import type { ClaimName } from "./peers.ts";
+import { writeState } from "./state-record.ts";
 
-/** Dependencies of a {@link Departure}. */
-export interface DepartureDependencies {
-  readonly router: Router;
-  readonly source: MessageSource;
-  readonly journal: Journal;
-  readonly hooks: HookRunner;
-  /** Sources that still send the session's messages here. */
-  readonly waiting: Set<number>;
-}
+/** The states of a {@link Departure}. */
+export type DepartureState =
+  /** Waits for the claiming shard to subscribe. */
+  | "offered"
+  /** Waits for each shard to switch its mesh messages to the new shard. */
+  | "switching"
+  /** Waits for the request entry. Only for a stored session. */
+  | "released"
+  /** The new shard owns the session. The filters stay announced until all shards route to the new shard. */
+  | "transferred"
+  | "ended";
+
+/** How long the old shard waits for a silent shard's mesh messages, which are not durable. */
+const switchMilliseconds = 1000;
+
+/** How long a stored session stays reserved for a claim once another claim is waiting. */
+const contestedMilliseconds = 2000;
+
+/** How long an offer is valid, for a stored session and for a session in memory. */
+const offerMilliseconds = { stored: 10_000, memory: 3000 } as const;
+
+/** How long the filters stay announced after the new shard has crashed. Its successor announces them again. */
+const lingerMilliseconds = 60_000;
+
+/** Larger queues are left in the store, instead of being copied into the transfer entry. */
+const transferredBytesMax = 64 * 1024;
 
 /**
- * The sending side of a handoff. It accepts messages from each source until that source has confirmed the switch to the
- * new shard. Later messages are buffered in case the new shard crashes, because that shard may not have recorded them
- * and its successor would not own the session. They are also recorded until the session is handed over, in case both
- * shards crash: the slot that owns the session in the store always has all its messages.
- *
- * The subscriptions stay announced until the session has arrived. If this shard crashes earlier, the session stays in
- * this slot, and other shards must keep sending its messages there.
+ * The old shard's side of a handoff; see docs/internals/session-handoff.md. Nothing about it is stored before the
+ * transfer, and the session gets every durable message until then. The handoff can therefore be cancelled at any time.
  */
-export class Departure implements Receiver {
+export class Departure implements Receiver, ClaimName {
   readonly clientId: string;
   readonly online = false;
   readonly load = 0;
   routeMark = 0;
   routeIndex = 0;
+  readonly persistent: boolean;
   /** The shard that claimed the session. */
   readonly to: number;
-  /** Timestamp of the claim. */
   readonly timestamp: number;
-  /** Sources that have not confirmed the new shard yet. */
-  readonly waiting: Set<number>;
-  #isSettling = false;
-  #hasGroups = true;
-  #isFinished = false;
+  #state: DepartureState = "offered";
   readonly #session: Session;
-  readonly #router: Router;
-  readonly #source: MessageSource;
-  readonly #subscriptions: Subscription[] = [];
+  readonly #dependencies: ClaimsDependencies;
+  readonly #onChange: () => void;
+  /** Shards whose mesh messages still belong to this shard. */
+  readonly #sources: Set<number>;
+  readonly #standIns: Subscription[] = [];
   /** Shared groups that still count the session as a member on this shard. */
   readonly #groups: CrossShardGroup[] = [];
-  readonly #moved = new Set<number>();
-  readonly #held: ArrivedMessage[] = [];
-  /** Records the buffered messages; null once the session is handed over or the handoff is aborted. */
-  #queue: ArrivingQueue | null;
+  /** Mesh messages that belong to the new shard, kept in case the handoff is cancelled. */
+  readonly #held: HeldMessage[] = [];
+  readonly #timers: Timer[] = [];
 
+  /**
+   * Offers a surrendered session to the claiming shard.
+   * @param onChange called when the state has become `transferred` or `ended`
+   */
   constructor(
     session: Session,
     claim: { readonly to: number; readonly timestamp: number },
-    dependencies: DepartureDependencies,
+    dependencies: ClaimsDependencies,
+    onChange: () => void,
   ) {
     this.clientId = session.clientId;
+    this.persistent = session.persistent;
     this.to = claim.to;
     this.timestamp = claim.timestamp;
-    this.waiting = dependencies.waiting;
     this.#session = session;
-    this.#router = dependencies.router;
-    this.#source = dependencies.source;
-    const behind = (session.durable?.lastSequence ?? 0) + sequencesLeftForStay;
-    this.#queue = new ArrivingQueue(session.durable?.session ?? 0, behind, dependencies);
-    for (const subscription of session.subscriptions) if (subscription.group === null) this.#standInFor(subscription);
+    this.#dependencies = dependencies;
+    this.#onChange = onChange;
+    this.#sources = new Set([dependencies.shard, ...dependencies.links.keys()]);
+    const own: Subscription[] = [];
+    for (const subscription of session.subscriptions) own.push(subscription);
+    const writer = dependencies.peers.send(this.to, Record.answer, this);
+    writer?.byte(ClaimAnswer.offer);
+    const offer = { stored: session.durable?.session ?? 0, subscriptions: own.map(saveSubscription) };
+    if (writer !== null) writeOffer(writer, offer);
+    for (const subscription of own) if (subscription.group === null) this.#standInFor(subscription);
+    // Without a store, the claiming shard has created a new session by then, and a client must not have two.
+    if (this.persistent) this.#after(offerMilliseconds.stored, () => this.cancel());
+    else this.#after(offerMilliseconds.memory, () => this.#discard());
   }
 
-  /** True if the session is stored. */
-  get persistent(): boolean {
-    return this.#session.persistent;
+  get state(): DepartureState {
+    return this.#state;
   }
 
-  /** The session, which this shard still owns. */
-  get session(): Session {
-    return this.#session;
+  /** True while this shard owns the session. */
+  get hasSession(): boolean {
+    return this.#state !== "transferred" && this.#state !== "ended";
   }
 
   mayReceive(): boolean {
@@ -91,70 +108,114 @@ export class Departure implements Receiver {
   }
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
-    if (this.#isFinished) return;
-    if (!this.#moved.has(this.#source.shard)) this.#session.deliver(publication, subscription, retain);
-    else if (publication.qos > 0 && this.#held.length < Math.min(this.#session.room, heldMessagesMax))
-      this.#hold(publication, subscription, retain);
-  }
-
-  #hold(publication: Publication, subscription: Subscription, retain: boolean): void {
-    if (!this.#session.mayReceive(publication.accessTopic)) return;
-    const queue = this.#queue;
-    const message =
-      queue === null ? unrecorded(publication, subscription, retain) : queue.record(publication, subscription, retain);
-    if (message !== null) this.#held.push(message);
-  }
-
-  #forgetRecorded(): void {
-    for (const message of this.#held) this.#queue?.forget(message);
-    this.#queue = null;
-  }
-
-  /** Aborts the handoff because the new shard has crashed, and delivers the buffered messages to the session. */
-  stay(): void {
-    this.#forgetRecorded();
-    for (const { publication, subscription, retain, sequence } of this.#held.splice(0)) {
-      if (sequence === 0) this.#session.deliver(publication, subscription, retain);
-      else this.#session.deliverAdmitted(publication, subscription, retain);
+    if (!this.hasSession) return;
+    const { source, shard, forwarding } = this.#dependencies;
+    const isDurable = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
+    if (isDurable || this.#sources.has(source.shard)) this.#session.deliver(publication, subscription, retain);
+    else if (publication.qos > 0 && this.#held.length < this.#session.room) {
+      this.#held.push({ publication: publication.keep(), subscription, retain });
     }
   }
 
-  /** Notes that `shard` now sends the session's messages to the new shard. */
-  moved(shard: number): void {
-    this.#moved.add(shard);
-    this.waiting.delete(shard);
+  /** Handles the new shard's `moving` record. */
+  moving(): void {
+    if (this.#state !== "offered") return;
+    this.#state = "switching";
+    this.#after(switchMilliseconds, () => this.#release());
+    this.#sources.delete(this.#dependencies.shard);
+    this.switched(this.to);
   }
 
-  /** True while everything that the new shard needs is being stored. */
-  get isSettling(): boolean {
-    return this.#isSettling;
+  /** Handles a shard that sends the session's mesh messages to the new shard from now on. */
+  switched(shard: number): void {
+    this.#sources.delete(shard);
+    if (this.#sources.size === 0) this.#release();
   }
 
-  /** Stops accepting messages, because the state that the new shard needs is about to be committed. */
-  settle(): void {
-    this.#isSettling = true;
-    this.#forgetRecorded();
-    this.#leaveGroups();
+  #release(): void {
+    if (this.#state !== "switching") return;
+    const { peers, loop } = this.#dependencies;
+    const writer = peers.send(this.to, this.persistent ? Record.released : Record.session, this);
+    if (writer === null) return;
+    this.#state = "released";
+    if (this.persistent) return;
+    writeState(writer, this.#takeState(), loop.now());
+    this.#enter("transferred");
   }
 
-  /** Ends the session on this shard and returns its state. Call {@link withdraw} afterwards. */
-  finish(now: number): SessionState {
-    const state = saveSession(this.#session, now);
-    this.#isFinished = true;
-    this.#leaveGroups();
-    this.#session.clear();
-    return state;
+  /** Handles the request entry: records the new owner and the session's state in one commit. */
+  transfer(): void {
+    const { sessions, forwarding, peers, loop } = this.#dependencies;
+    const session = this.#session;
+    const slot = peers.slotOf(this.to);
+    if ((session.outbox?.memoryBytes ?? 0) > transferredBytesMax) session.evict(0);
+    sessions.handOver(session, slot);
+    const writer = beginEntry(this);
+    writeState(writer, this.#takeState(), loop.now());
+    forwarding?.control(ForwardedKind.transfer, [slot], writer);
+    this.#enter("transferred");
   }
 
-  /** Removes the stand-in subscriptions, once the session has an owner again or has ended. */
-  withdraw(): void {
-    for (const subscription of this.#subscriptions) this.#router.unsubscribe(subscription);
-    for (const group of this.#groups) this.#router.remote?.hasLeft(group);
+  /** Limits the time for which an unresponsive claiming shard can block another claim. */
+  contest(): void {
+    if (this.persistent) this.#after(contestedMilliseconds, () => this.cancel());
   }
 
-  #leaveGroups(): void {
-    if (!this.#hasGroups) return;
-    this.#hasGroups = false;
+  /** Keeps the session on this shard, unless it has been transferred. A later request entry is refused. */
+  cancel(): void {
+    if (!this.hasSession) return;
+    const { sessions, peers } = this.#dependencies;
+    for (const { publication, subscription, retain } of this.#held) {
+      this.#session.deliver(publication, subscription, retain);
+    }
+    sessions.adopt(this.#takeState()).claimedAt = this.timestamp;
+    peers.send(this.to, Record.withdrawn, this);
+    this.end();
+  }
+
+  #discard(): void {
+    if (!this.hasSession) return;
+    this.#takeState();
+    this.end();
+  }
+
+  /** Handles the end of another shard. */
+  gone(shard: number): void {
+    if (shard !== this.to) this.switched(shard);
+    else if (this.hasSession) this.cancel();
+    else if (this.persistent) this.#after(lingerMilliseconds, () => this.end());
+    else this.end();
+  }
+
+  /** Withdraws the session's filters and groups. The session must have an owner again, or have ended. */
+  end(): void {
+    if (this.#state === "ended") return;
+    const { router } = this.#dependencies;
+    for (const subscription of this.#standIns) router.unsubscribe(subscription);
+    for (const group of this.#groups) router.remote?.hasLeft(group);
+    this.#enter("ended");
+  }
+
+  #enter(state: "transferred" | "ended"): void {
+    this.#state = state;
+    this.#held.length = 0;
+    for (const timer of this.#timers.splice(0)) timer.cancel();
+    this.#onChange();
+  }
+
+  #after(milliseconds: number, run: () => void): void {
+    const { loop } = this.#dependencies;
+    const inTurn = (): void => {
+      loop.wake();
+      run();
+    };
+    this.#timers.push(loop.after(milliseconds, inTurn));
+  }
+
+  /** Ends the session on this shard and returns its state. */
+  #takeState(): SessionState {
+    const { router, loop } = this.#dependencies;
+    const state = saveSession(this.#session, loop.now());
     for (const subscription of this.#session.subscriptions) {
       if (subscription.group === null) continue;
       const { crossShard } = subscription.group;
@@ -162,16 +223,17 @@ export class Departure implements Receiver {
         crossShard.leaving++;
         this.#groups.push(crossShard);
       }
-      this.#router.unsubscribe(subscription);
+      router.unsubscribe(subscription);
     }
+    this.#session.clear();
+    return state;
   }
 
   #standInFor(subscription: Subscription): void {
-    const { node, qos, noLocal, retainAsPublished, identifiers } = subscription;
-    const options = { qos, noLocal, retainAsPublished, retainHandling: 2 } as const;
-    const target = { filter: node.filter, shareName: null };
+    const { router } = this.#dependencies;
+    const saved = saveSubscription(subscription);
     // Subscribe first, so that this shard does not withdraw the filter in between.
-    this.#subscriptions.push(this.#router.subscribe(this, target, options, identifiers?.[0] ?? 0));
-    this.#router.unsubscribe(subscription);
+    this.#standIns.push(router.subscribe(this, saved, saved.options, saved.identifier));
+    router.unsubscribe(subscription);
   }
 }

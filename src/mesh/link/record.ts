@@ -25,22 +25,13 @@ export const Record = {
   ask: 7,
   /** client id, timestamp(8), Clean Start(1): the client has connected to the sender, which claims its session. */
   claim: 8,
-  /**
-   * client id, timestamp(8) of the claim, {@link ClaimAnswer}(1). An offer continues with the subscriptions, the
-   * session's number in the store(8) and its last sequence number there(8); both are 0 if the session is not stored.
-   */
+  /** client id, timestamp(8) of the claim, {@link ClaimAnswer}(1). An offer continues with a `SessionOffer`. */
   answer: 9,
-  /**
-   * client id, timestamp(8), shard that had the session(2), the session's number in the store or 0(8): the sender
-   * receives the session's messages from now on.
-   */
+  /** client id, timestamp(8), shard that has the session(4): the sender has subscribed on behalf of the session. */
   moving: 10,
-  /**
-   * client id, timestamp(8): from now on, the sender sends the session's messages to the new shard only. From the new
-   * shard to the old one: the session has arrived.
-   */
+  /** client id, timestamp(8): from now on, the sender's mesh messages for the session belong to the new shard. */
   moved: 11,
-  /** client id, timestamp(8), session state: hands over the session. */
+  /** client id, timestamp(8), session state: hands over a session that is not stored. */
   session: 12,
   /** timestamp(8) of the {@link Record.ask} that it answers. */
   echo: 13,
@@ -62,6 +53,22 @@ export const Record = {
   clock: 21,
   /** version(8): the receiver's next changes of unstored retained messages must be later; see `ClockOrder`. */
   retainedVersion: 22,
+  /** client id, timestamp(8): the old shard has received the session's mesh messages, and awaits the request entry. */
+  released: 32,
+  /** client id, timestamp(8): the session has arrived, and all shards route its messages to the sender. */
+  routed: 33,
+  /** client id, timestamp(8): the claiming shard does not want the offered session. */
+  declined: 34,
+  /** client id, timestamp(8): the old shard keeps the session that it has offered. */
+  withdrawn: 35,
+  /** client id, 0(8): the sender is going to publish this client's will, unless the client is {@link Record.online}. */
+  awaited: 36,
+  /** client id, 0(8): the client is connected to the sender. */
+  online: 37,
+  /** round(8): asks for {@link Record.confirmed}; see `RouteConfirmations`. */
+  confirm: 38,
+  /** round(8): the sender has committed all messages that it routed before it received the request. */
+  confirmed: 39,
 } as const;
 
 /** One of {@link Record}'s values. */
@@ -75,8 +82,6 @@ export const ClaimAnswer = {
   superseded: 1,
   /** It has the session and will hand it over. */
   offer: 2,
-  /** It does not have the session, but a crashed shard may own it. */
-  missing: 3,
 } as const;
 
 /** One of {@link ClaimAnswer}'s values. */

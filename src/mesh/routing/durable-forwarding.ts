@@ -1,7 +1,13 @@
-import type { TopicFilter } from "../../protocol/mod.ts";
-import type { RemoteInterest, Router } from "../../router/mod.ts";
-import type { Dispatcher, GroupProgress } from "../../session/mod.ts";
-import type { Publication, SessionMove, SharedJournal, ForwardedMessage } from "../../store/mod.ts";
+import type { TopicFilter, TopicName } from "../../protocol/mod.ts";
+import type { RemoteInterest, Router, Subscriber } from "../../router/mod.ts";
+import { type Dispatcher, type GroupProgress, Session } from "../../session/mod.ts";
+import {
+  type ForwardedContentKind,
+  type ForwardedMessage,
+  Publication,
+  type SessionOwner,
+  type SharedJournal,
+} from "../../store/mod.ts";
 import { BatchReader } from "../link/batch-reader.ts";
 import { BatchWriter } from "../link/batch-writer.ts";
 import type { MessageSource } from "./message-source.ts";
@@ -10,14 +16,30 @@ import { readGroupProgress, writeGroupProgress } from "./group-progress-record.t
 /** The kinds of messages that one shard sends another through the store. */
 export const ForwardedKind = {
   /** A message for all subscribers. */
-  forward: 1,
+  forward: 1 as typeof ForwardedContentKind.message,
   /** A message for one member of a shared group. Header: failed attempts(1), filter, ShareName, progress. */
   handOn: 3,
   /** A barrier without a message; see `Barriers`. Header: sending shard(4), number(4). */
   barrier: 4,
   /** A second copy of a retained message, written up to format 2. It is deleted without being delivered. */
   copy: 5,
+  /** A redirect to the sender's own slot; see `RouteConfirmations`. Header: source slot(2). */
+  redirect: 6 as typeof ForwardedContentKind.redirect,
+  /** To the old and the new slot of a session: asks for the transfer. The payload is a `HandoffRequest`. */
+  request: 7,
+  /** To the new slot, which owns the session from this commit on. The payload is the claim and the session's state. */
+  transfer: 8,
+  /** To the new slot: the session stays in the old slot. The payload is the claim. */
+  refusal: 9,
+  /**
+   * To the sender's own slot: a copy of a message that waits for a session's transfer. Header: timestamp of the
+   * claim(8), and for a shared group the header of `handOn`.
+   */
+  held: 10,
 } as const;
+
+/** The topic of entries whose payload is not an application message. */
+const controlTopic = { name: "$handoff" as TopicName, bytes: Buffer.from("$handoff") };
 
 /** Dependencies of a {@link DurableForwarding}. */
 export interface DurableForwardingDependencies {
@@ -26,14 +48,17 @@ export interface DurableForwardingDependencies {
   readonly dispatcher: Dispatcher;
   readonly interest: RemoteInterest;
   readonly source: MessageSource;
-  /** Called for a handoff marker from `source`. `session` is the session's number in the store. */
-  readonly onMoved: (source: number, session: number, timestamp: number) => void;
+  /** Called for `redirect` and all later kinds. The entry stays in the inbox until it is removed. */
+  readonly onControl: (entry: ForwardedMessage) => void;
   /** See {@link ForwardedKind.barrier}. */
   readonly onBarrier: (shard: number, number: number) => void;
 }
 
 /** Maximum attempts to deliver a message to a shared group in which no member can take it. */
 const triesMax = 100;
+
+/** Identifies an entry in a slot's inbox. */
+export type InboxKey = Pick<ForwardedMessage, "shardIndex" | "number">;
 
 interface GroupName {
   readonly filter: string;
@@ -53,6 +78,20 @@ export function readHandOn(terms: Buffer): HandOn {
   const tries = reader.byte();
   const group = { filter: reader.text(), shareName: reader.text() };
   return { group, tries, progress: readGroupProgress(reader) };
+}
+
+/** Reads the header of {@link ForwardedKind.held}. */
+export function readHeld(terms: Buffer): { readonly timestamp: number; readonly handOn: Buffer | null } {
+  return { timestamp: terms.readDoubleLE(0), handOn: terms.length > 8 ? terms.subarray(8) : null };
+}
+
+/** A redirect is for sessions that have moved to this slot. Other subscribers may get the message over the mesh. */
+function takesRedirected(subscriber: Subscriber): boolean {
+  return subscriber instanceof Session ? subscriber.durable?.begunAt === 0 : subscriber.persistent === true;
+}
+
+function firstProgress(): GroupProgress {
+  return { kind: "online", position: -1, tried: [], rounds: 0 };
 }
 
 /** The source ID of messages that come from this slot through the store. It differs from all shard numbers. */
@@ -125,53 +164,51 @@ export class DurableForwarding {
     this.#handOn(publication, shard, { group, tries: this.#tries, progress });
   }
 
-  #handOn(publication: Publication, shard: number, { group, tries, progress }: HandOn): void {
+  #handOn(publication: Publication, shard: number, header: HandOn): void {
+    this.#writeHandOn(header);
+    this.#send([shard], ForwardedKind.handOn, publication);
+  }
+
+  #writeHandOn({ group, tries, progress }: HandOn): void {
     this.#writer.byte(tries);
     this.#writer.text(group.filter);
     this.#writer.text(group.shareName);
     writeGroupProgress(this.#writer, progress);
-    this.#send([shard], ForwardedKind.handOn, publication);
   }
 
-  /**
-   * Writes a handoff marker: this shard's later messages for the session go to its new shard.
-   * @param shards the old and the new shard
-   */
-  moved(session: number, timestamp: number, shards: SessionMove): void {
-    const indexes = { old: this.shardIndexOf(shards.old), new: this.shardIndexOf(shards.new) };
-    this.#dependencies.journal.log.mark(session, timestamp, { ...shards, ...indexes, oldKeepsAll: true });
+  /** Writes a request, transfer or refusal to the inboxes of these slots. */
+  control(what: number, slots: readonly number[], content: BatchWriter): void {
+    // The payload carries the content, because a header is limited to 64 KB.
+    const parts = { topic: controlTopic, payload: content.view(), properties: Buffer.alloc(0), publisherId: "" };
+    const publication = new Publication({ ...parts, qos: 1, retain: false, messageExpiryInterval: -1, receivedAt: 0 });
+    this.#write(slots, what, publication);
   }
 
-  /**
-   * Writes an abort marker: the session's messages go to its old shard again, even from shards that confirmed the
-   * handoff. This shard also receives the marker, from {@link staySource}, and records the messages that precede it.
-   */
-  stayed(session: number, timestamp: number, owner: number): void {
-    const { log, shardCount } = this.#dependencies.journal;
-    const shardIndex = this.shardIndexOf(owner);
-    const heardAt = log.shardIndex ?? 0;
-    // Stored next to this shard's handoff marker, which still shows where the new shard's records begin.
-    const from = shardCount + heardAt;
-    log.mark(session, timestamp, {
-      old: shardIndex,
-      new: shardIndex,
-      arrivesBehind: 0,
-      from,
-      heardAt,
-      oldKeepsAll: true,
-    });
+  /** Writes a {@link ForwardedKind.held} entry. */
+  hold(publication: Publication, timestamp: number, group: GroupName | null): void {
+    this.#writer.number(timestamp);
+    if (group !== null) this.#writeHandOn({ group, tries: 0, progress: firstProgress() });
+    this.#write([this.#ownSlot], ForwardedKind.held, publication);
   }
 
-  /** The source ID under which this shard receives its own abort markers. */
-  get staySource(): number {
-    const { log, shardCount } = this.#dependencies.journal;
-    return storeSource(shardCount + (log.shardIndex ?? 0));
+  /** Makes the store copy all messages that `slot` forwards to this slot, until the entry is removed. */
+  redirect(slot: number): void {
+    this.#writer.short(slot);
+    this.#write([this.#ownSlot], ForwardedKind.redirect, null);
   }
 
-  /** Deletes the handoff markers of a session that has arrived on this shard or stays on it. */
-  arrived(session: number, timestamp: number): void {
-    const { log, indexCount } = this.#dependencies.journal;
-    log.unmarked(session, timestamp, indexCount);
+  /** Deletes an entry from the inbox. */
+  remove({ shardIndex, number }: InboxKey): void {
+    this.#dependencies.journal.log.delivered(shardIndex, number);
+  }
+
+  /** See `SharedJournal.ownerOf`. */
+  ownerOf(clientId: string, consistency: "current" | "local"): Promise<SessionOwner> {
+    return this.#dependencies.journal.ownerOf(clientId, consistency);
+  }
+
+  get #ownSlot(): number {
+    return this.#dependencies.journal.log.shardIndex ?? 0;
   }
 
   /**
@@ -195,30 +232,31 @@ export class DurableForwarding {
   }
 
   #send(shards: readonly number[], what: number, publication: Publication | null): void {
-    // A view is enough, because the log copies it. A separate buffer would cost a page per message.
-    const terms = this.#writer.view();
     const indexes = new Set(shards.map((shard) => this.shardIndexOf(shard)));
     for (const shardIndex of indexes) this.#needsBarrier.add(shardIndex);
-    this.#dependencies.journal.log.forwarded([...indexes], { what, terms, publication });
+    this.#write([...indexes], what, publication);
   }
 
-  #take(forwarded: ForwardedMessage): void {
-    const { shardIndex, number, from, isMark, what, terms, publication } = forwarded;
-    const { source, journal } = this.#dependencies;
-    if (publication !== null && what !== ForwardedKind.copy) {
+  #write(slots: readonly number[], what: number, publication: Publication | null): void {
+    // A view is enough, because the log copies it. A separate buffer would cost a page per message.
+    this.#dependencies.journal.log.forwarded(slots, { what, terms: this.#writer.view(), publication });
+  }
+
+  #take(entry: ForwardedMessage): void {
+    const { from, what, terms, publication } = entry;
+    const { source, onControl, onBarrier } = this.#dependencies;
+    if (what >= ForwardedKind.redirect) return onControl(entry);
+    if (publication !== null && (what === ForwardedKind.forward || what === ForwardedKind.handOn)) {
       const own = source.shard;
       source.shard = storeSource(from);
-      this.#deliver(what, terms, publication);
+      this.#deliver(entry, publication);
       source.shard = own;
-    } else if (isMark) {
-      this.#dependencies.onMoved(storeSource(from), terms.readUIntBE(0, 6), terms.readDoubleBE(6));
-    } else if (what === ForwardedKind.barrier) {
-      this.#dependencies.onBarrier(terms.readUInt32LE(0), terms.readUInt32LE(4));
     }
-    journal.log.delivered(shardIndex, number);
+    if (what === ForwardedKind.barrier) onBarrier(terms.readUInt32LE(0), terms.readUInt32LE(4));
+    return this.remove(entry);
   }
 
-  #deliver(what: number, terms: Buffer, publication: Publication): void {
+  #deliver({ what, terms, isRedirected }: ForwardedMessage, publication: Publication): void {
     const { dispatcher, router, interest } = this.#dependencies;
     const topic = router.topics.findName(publication.topic.name);
     publication.durable = true;
@@ -231,13 +269,14 @@ export class DurableForwarding {
       if (!again) dispatcher.deliverHandedOn(publication, group, progress);
       else if (!dispatcher.takeHandedOn(publication, group, progress)) this.#retry(publication, group, tries + 1);
       this.#tries = 0;
+    } else if (isRedirected) {
+      dispatcher.deliverTo(publication, topic, takesRedirected);
     } else {
       dispatcher.deliverForwarded(publication, topic);
     }
   }
 
   #retry(publication: Publication, group: GroupName, tries: number): void {
-    const progress: GroupProgress = { kind: "online", position: -1, tried: [], rounds: 0 };
-    this.#handOn(publication, this.#dependencies.journal.log.shardIndex ?? 0, { group, tries, progress });
+    this.#handOn(publication, this.#ownSlot, { group, tries, progress: firstProgress() });
   }
 }

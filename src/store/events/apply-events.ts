@@ -11,6 +11,7 @@ import {
   queuedLayout,
   forwardedLayout,
 } from "./event-type.ts";
+import type { Redirects } from "./redirects.ts";
 import { eventEnd, forwardedContent } from "./stored-event.ts";
 import { KeySpace, markKey, forwardedKey } from "./store-keys.ts";
 
@@ -31,6 +32,7 @@ export interface EventTarget {
   forwardedNumber(shardIndex: number): number;
   /** The last number that {@link forwardedNumber} returned. */
   readonly lastForwarded: number;
+  readonly redirects: Redirects;
 }
 
 /**
@@ -115,8 +117,8 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.released:
       return target.delete(ofSession(KeySpace.received, 2));
     case EventType.forwarded:
-      applyForwarded(bytes, at, end, target);
-      return undefined;
+      target.redirects.added(applyForwarded(bytes, at, end, target), bytes, at, end);
+      return applyRedirects(bytes, at, end, target);
     case EventType.mark:
       return applyMark(bytes, at, end, target);
     case EventType.unmarked: {
@@ -128,6 +130,7 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       return undefined;
     }
     case EventType.delivered:
+      if (target.redirects.all.length > 0) target.redirects.deleted(bytes.readUIntBE(rest + 2, numberBytes));
       return target.delete(keys.copied(KeySpace.forwarded, bytes, rest, 2 + numberBytes));
     case EventType.delayed:
       return target.put(keys.copied(KeySpace.delayed, bytes, rest, 2 + numberBytes), bytes, at, end);
@@ -154,6 +157,14 @@ function applyForwarded(bytes: Buffer, at: number, end: number, target: EventTar
     target.put(forwardedKey(shardIndex, last), bytes, at, end);
   }
   return last;
+}
+
+/** Copies a forwarded message to the slots that redirect its sender's messages. */
+function applyRedirects(bytes: Buffer, at: number, end: number, target: EventTarget): void {
+  if (target.redirects.all.length === 0) return;
+  for (const shardIndex of target.redirects.targetsOf(bytes, at, end)) {
+    target.put(forwardedKey(shardIndex, target.forwardedNumber(shardIndex)), bytes, at, end);
+  }
 }
 
 /** Forwards a handoff marker to its shards and stores it until the handoff completes, in case of a crash. */

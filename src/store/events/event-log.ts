@@ -362,7 +362,8 @@ export class EventLog {
   }
 
   /**
-   * Records a handoff marker: after it, this shard sends the session's messages to the session's new shard.
+   * Records a handoff marker as storage formats 1 and 2 did: after it, this shard sends the session's messages to the
+   * session's new shard. Only tests of these formats call this method.
    * @param moment timestamp of the claim
    */
   mark(session: number, moment: number, move: SessionMove): void {

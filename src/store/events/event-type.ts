@@ -24,7 +24,8 @@
  *     released       session, packet identifier (2)
  *     forwarded      index of the sending shard (2), number of receivers (1), their indexes (2 each), kind (1), length
  *                    of the header (2), header, message: in flight to other shards
- *     mark           a handoff marker. Like forwarded, with the header session, timestamp (8), sequence. The receivers
+ *     mark           a handoff marker, written only up to format 2.
+ *                    Like forwarded, with the header session, timestamp (8), sequence. The receivers
  *                    are an optional extra slot, the old shard and the new shard, which gets the sender's later
  *                    messages for the session. The sequence is 0, or the one after which the new shard records. The
  *                    kind is {@link oldKeepsAllKind}, or 0 in format 1
@@ -93,6 +94,14 @@ export const numberBytes = 6;
 
 /** Field offsets of a forwarded event. */
 export const forwardedLayout = { from: 5, receivers: 7, shardIndexes: 8 } as const;
+
+/** The kinds of forwarded content that the store interprets. All other kinds are opaque to it. */
+export const ForwardedContentKind = {
+  /** A message for all subscribers, which redirects copy to further slots. */
+  message: 1,
+  /** Defines a redirect to the sender's slot (since format 3). Header: the source slot (2, little-endian). */
+  redirect: 6,
+} as const;
 
 /** Size of a handoff marker's header (`terms`). */
 export const markHeaderBytes = 20;

@@ -60,5 +60,6 @@ export function visitForwarded(
     throw damaged(`unexpected ${event.kind} event in a store entry`);
   const { from, what, terms, message } = event;
   const publication = message.length === 0 ? null : messageOf(message, monotonicOf);
-  visitor.forwarded?.({ shardIndex, number, isMark: event.kind === "mark", from, what, terms, publication });
+  const [isMark, isRedirected] = [event.kind === "mark", !event.shardIndexes.includes(shardIndex)];
+  visitor.forwarded?.({ shardIndex, number, isMark, isRedirected, from, what, terms, publication });
 }

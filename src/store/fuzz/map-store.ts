@@ -1,8 +1,10 @@
 import { BodyCounts } from "../events/body-counts.ts";
 import { type EventTarget, applyEvents } from "../events/apply-events.ts";
+import { Redirects } from "../events/redirects.ts";
 
 /** An in-memory storage engine, with keys and values as hexadecimal strings. */
 export class MapStore implements EventTarget {
+  readonly redirects: Redirects = new Redirects();
   readonly entries: Map<string, Buffer> = new Map();
   readonly ended: number[] = [];
   readonly #counts = new BodyCounts();

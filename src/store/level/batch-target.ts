@@ -1,5 +1,6 @@
 import type { EventTarget } from "../events/apply-events.ts";
 import { EventType } from "../events/event-type.ts";
+import type { Redirects } from "../events/redirects.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { BodyCounts } from "../events/body-counts.ts";
 import type { Database } from "./open-database.ts";
@@ -15,6 +16,7 @@ export interface ForwardedNumbers {
 export interface BatchCounts {
   readonly bodies: BodyCounts;
   readonly forwardedMessages: ForwardedNumbers;
+  readonly redirects: Redirects;
   readonly batches: WriteBatches;
   readonly sealer: ValueChecksummer;
 }
@@ -29,6 +31,9 @@ export class BatchTarget implements EventTarget {
   deleted = 0;
   /** True if the batch has an `expired` event. */
   hasExpired = false;
+  readonly redirects: Redirects;
+  /** The redirects before this commit, from which a retry starts. */
+  readonly #redirectsBefore: Redirects["all"];
   readonly #counts: BodyCounts;
   readonly #batches: WriteBatches;
   readonly #batch: WriteBatch;
@@ -52,6 +57,9 @@ export class BatchTarget implements EventTarget {
     this.#forwardedMessages = failed === null ? [] : failed.#forwardedMessages;
     this.#released = failed === null ? [] : failed.#released;
     this.#isRetry = failed !== null;
+    this.redirects = counts.redirects;
+    this.#redirectsBefore = failed === null ? counts.redirects.all : failed.#redirectsBefore;
+    this.redirects.all = this.#redirectsBefore;
   }
 
   put(key: Buffer, source: Buffer, from: number, to: number): void {

@@ -14,6 +14,10 @@ export class LastWriteWins implements EventTarget {
     this.#target = target;
   }
 
+  get redirects(): EventTarget["redirects"] {
+    return this.#target.redirects;
+  }
+
   get lastForwarded(): number {
     return this.#target.lastForwarded;
   }

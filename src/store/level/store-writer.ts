@@ -1,6 +1,7 @@
 import { type Clock, type Logger, Semaphore, type Timer, AkasaError } from "../../base/mod.ts";
 import { applyEvents } from "../events/apply-events.ts";
 import { BodyCounts } from "../events/body-counts.ts";
+import { Redirects } from "../events/redirects.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { type PackedValues, packValues } from "../packed-values.ts";
@@ -31,6 +32,7 @@ import {
   scan,
 } from "./restore.ts";
 import { ValueChecksummer } from "./sealed-value.ts";
+import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { readTimeMark, writeTimeMark } from "./time-record.ts";
@@ -60,6 +62,8 @@ export interface StoreListener {
   readonly stretch: (stretch: TurnEvents) => void;
   /** Called before `written`: reads now see the submitted segments. */
   readonly applied: () => void;
+  /** The submitted segment creates a second session for a client. */
+  readonly conflict: (conflict: SessionConflict) => void;
   /** The last batch is durable. */
   readonly written: () => void;
   /** Called before `written`, with the messages that the batch forwards to other shards. */
@@ -75,6 +79,7 @@ const nothing = (): void => {};
 /** A listener that ignores everything. Spread it to handle only some notifications. */
 export const noListener: StoreListener = {
   stretch: nothing,
+  conflict: nothing,
   applied: nothing,
   written: nothing,
   forwardedPage: nothing,
@@ -122,6 +127,8 @@ export class StoreWriter {
   readonly statistics: JournalStatistics = { commits: 0, committedBytes: 0, failures: 0, storeBytes: 0 };
   /** Set by the owner before the first write. */
   listener: StoreListener = noListener;
+  /** Null outside a cluster. Set by the owner before {@link restore}. */
+  directory: SessionDirectory | null = null;
   /** Time base of stored timestamps. Valid after {@link restore}. */
   readonly time: StoreTime;
   /** The stored time record; null until it has been read or written. */
@@ -133,6 +140,7 @@ export class StoreWriter {
   readonly #counts: BatchCounts = {
     bodies: new BodyCounts(),
     forwardedMessages: { last: 0 },
+    redirects: new Redirects(),
     batches: new WriteBatches(),
     sealer: new ValueChecksummer(),
   };
@@ -206,7 +214,8 @@ export class StoreWriter {
   async restore(visitor: EntryVisitor = noEntries, onPage: PageRead = () => {}): Promise<Restored> {
     await this.resumeTime();
     const reporting = this.#withProgressLog(onPage);
-    const found = await this.#store.guarded(() => scan(this.#store.database, visitor, this.#counts.bodies, reporting));
+    const tracking = this.#tracking(visitor);
+    const found = await this.#store.guarded(() => scan(this.#store.database, tracking, this.#counts.bodies, reporting));
     await this.#deleteUnheld(found);
     this.#counts.forwardedMessages.last = found.lastForwarded;
     this.#leavesLog = found.position !== null;
@@ -219,6 +228,29 @@ export class StoreWriter {
     await this.#recordTime();
     await this.#measureStore();
     return found;
+  }
+
+  /** Returns a visitor that also rebuilds the session directory and the redirects. */
+  #tracking(visitor: EntryVisitor): EntryVisitor {
+    return {
+      ofSession: (session, bytes, start, end) => {
+        this.directory?.restore(bytes, start, end);
+        visitor.ofSession(session, bytes, start, end);
+      },
+      forwarded: (entry) => {
+        this.#counts.redirects.added(entry.number, entry.value, 0, entry.value.length);
+        visitor.forwarded(entry);
+      },
+      queue: (queue) => visitor.queue(queue),
+      retained: (...retained) => visitor.retained(...retained),
+      mark: (mark) => visitor.mark(mark),
+      delayed: (shardIndex, value) => visitor.delayed(shardIndex, value),
+    };
+  }
+
+  /** Resolves when the store has applied all commits. A standalone store always has. */
+  current(): Promise<void> {
+    return Promise.resolve();
   }
 
   #withProgressLog(onPage: PageRead): PageRead {
@@ -298,7 +330,10 @@ export class StoreWriter {
   write(segments: readonly TurnEvents[], replicaFlush?: "now" | "later"): void {
     this.#isReplica = replicaFlush !== undefined;
     this.#flush = replicaFlush ?? (segments.every(({ fsync }) => fsync === false) ? "later" : "now");
-    for (const stretch of segments) this.listener.stretch(stretch);
+    for (const stretch of segments) {
+      this.directory?.apply(stretch.events, stretch.shardIndex, this.listener.conflict);
+      this.listener.stretch(stretch);
+    }
     if (this.#timeWrite === null && !this.#isTorn) this.#attempt(segments, null);
     else void this.#attemptWhenWritable(segments);
   }

@@ -1,4 +1,5 @@
 import type { Lease } from "../../base/mod.ts";
+import { PendingCalls } from "../../runtime/mod.ts";
 import { EventJournal, type JournalClocks } from "../event-journal.ts";
 import { wholeEvent } from "../events/queue-entry.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
@@ -7,7 +8,7 @@ import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { unpackValues } from "../packed-values.ts";
 import { errorOf, RemoteSink } from "./remote-sink.ts";
 import { RetainedFollower } from "./retained-follower.ts";
-import type { FromStore, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
+import type { FromStore, SessionOwner, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
 
 /** Dependencies of a {@link SharedJournal}. */
 export interface SharedJournalDependencies extends JournalClocks {
@@ -30,6 +31,8 @@ export class SharedJournal extends EventJournal {
   onForwarded: (forwarded: ForwardedMessage) => void = () => {};
   /** Called before each page of {@link onForwarded} calls. */
   onForwardedPage: () => void = () => {};
+  /** Called if this shard has created a session for a client that already has one. Set by the consumer. */
+  onConflict: (clientId: string, session: number) => void = () => {};
   /** Maximum number of shards that share the store. A shard's number modulo this value is its index. */
   shardCount = 1;
   /** Upper bound of the indexes in use. Grows when a node joins. */
@@ -40,6 +43,7 @@ export class SharedJournal extends EventJournal {
   readonly #sink: RemoteSink;
   readonly #lease: Lease | null;
   readonly #restored = Promise.withResolvers<Extract<FromStore, { kind: "restored" }>>();
+  readonly #lookups = new PendingCalls<SessionOwner>();
   #visitor: StoreVisitor | null = null;
   /** Number of the last forwarded message that this shard has processed. */
   #taken = 0;
@@ -109,6 +113,12 @@ export class SharedJournal extends EventJournal {
     return this.pending <= this.committed && !this.#asking && this.#waiting <= this.#taken;
   }
 
+  /** Looks up a client's stored session. A `current` lookup includes all earlier commits, so it needs a quorum. */
+  ownerOf(clientId: string, consistency: "current" | "local"): Promise<SessionOwner> {
+    const isCurrent = consistency === "current";
+    return this.#lookups.call((id) => this.#port.send({ kind: "owner", id, clientId, isCurrent }));
+  }
+
   /** Starts receiving messages forwarded from other shards. */
   takeForwarded(): void {
     this.#asking = true;
@@ -128,6 +138,10 @@ export class SharedJournal extends EventJournal {
       case "failed":
         if (message.id === 0) this.#restored.reject(errorOf(message));
         return this.#sink.receive(message);
+      case "owner":
+        return this.#lookups.resolve(message.id, message.owner);
+      case "conflict":
+        return this.onConflict(message.clientId, message.session);
       case "waiting":
         this.#waiting = Math.max(this.#waiting, message.last);
         this.#batches.push(message);

@@ -6,6 +6,8 @@ export interface SharedWriter extends Pick<
   StoreWriter,
   | "statistics"
   | "time"
+  | "directory"
+  | "current"
   | "resumeTime"
   | "failing"
   | "refuses"

@@ -24,6 +24,9 @@ export interface RetainedFeedPage {
 /** The number of {@link RetainedFeedPage}s that one request allows the store to send. */
 export const pagesPerRequest = 4;
 
+/** The slot that owns a client's stored session; `unknown` if the store keeps no directory or cannot be read. */
+export type SessionOwner = number | "none" | "unknown";
+
 /** Messages from a shard to the store's thread. */
 export type ToStore =
   /** Requests the shard's stored state. */
@@ -36,6 +39,8 @@ export type ToStore =
   | { readonly kind: "forwardedMessages"; readonly after: number }
   /** Requests more pages of the retained feed. */
   | { readonly kind: "retainedChanges" }
+  /** Requests the owner of a client's session. With `isCurrent`, the response reflects all earlier commits. */
+  | { readonly kind: "owner"; readonly id: number; readonly clientId: string; readonly isCurrent: boolean }
   | { readonly kind: "close" };
 
 /** Messages from the store's thread to a shard. */
@@ -74,6 +79,9 @@ export type FromStore =
   | { readonly kind: "waiting"; readonly last: number; readonly count: number }
   | { readonly kind: "forwardedMessages"; readonly page: ForwardedPage }
   | RetainedFeedPage
+  | { readonly kind: "owner"; readonly id: number; readonly owner: SessionOwner }
+  /** The shard has created a session for a client that already has one, and must end it. */
+  | { readonly kind: "conflict"; readonly session: number; readonly clientId: string }
   | { readonly kind: "closed" };
 
 /** A channel between a shard and the store's thread. Messages arrive exactly once and in order. */

@@ -1,5 +1,6 @@
 import { AkasaError, type Lease } from "../../base/mod.ts";
 import type { EntryVisitor, LastNumbers } from "../level/restore.ts";
+import type { SessionConflict } from "../level/session-directory.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { Owners } from "./owners.ts";
@@ -7,7 +8,7 @@ import { pageOf, PartWriter } from "./part-writer.ts";
 import { RetainedFeed } from "./retained-feed.ts";
 import type { SharedStore } from "./shared-store.ts";
 import type { SharedWriter } from "./shared-writer.ts";
-import type { FromStore, StorePort, ToStore } from "./store-message.ts";
+import type { FromStore, SessionOwner, StorePort, ToStore } from "./store-message.ts";
 
 type Port = StorePort<FromStore, ToStore>;
 
@@ -84,6 +85,7 @@ export class StoreServer implements SharedStore {
         this.#retained.note(events);
       },
       applied: () => this.#retained.applied(),
+      conflict: (conflict) => this.#reportConflict(conflict),
       written: () => this.#written(),
       forwardedPage: (forwardedMessages) => this.#announceForwarded(forwardedMessages),
       failing: () => {},
@@ -193,6 +195,8 @@ export class StoreServer implements SharedStore {
         return void this.#readForwardedPage(client, message.after);
       case "retainedChanges":
         return client.isGone ? undefined : this.#retained.request(client.port);
+      case "owner":
+        return void this.#ownerOf(message).then((owner) => client.port.send({ kind: "owner", id: message.id, owner }));
       case "close":
         client.port.send({ kind: "closed" });
         return this.detach(client.shardIndex);
@@ -258,6 +262,25 @@ export class StoreServer implements SharedStore {
   #sendState({ port }: Client): void {
     const { failing, refuses, outOfRoom, statistics } = this.#writer;
     port.send({ kind: "state", failing, refuses, outOfRoom, storeBytes: statistics.storeBytes });
+  }
+
+  async #ownerOf({ clientId, isCurrent }: Extract<ToStore, { kind: "owner" }>): Promise<SessionOwner> {
+    const { directory } = this.#writer;
+    if (directory === null) return "unknown";
+    try {
+      if (isCurrent) await this.#writer.current();
+    } catch {
+      // The store has been closed.
+      return "unknown";
+    }
+    const session = directory.find(clientId);
+    return session === null ? "none" : this.#owners.of(session, clientId);
+  }
+
+  #reportConflict({ shardIndex, session, clientId }: SessionConflict): void {
+    for (const client of [...this.#clients.values(), ...this.#readers]) {
+      if (client.shardIndex === shardIndex) client.port.send({ kind: "conflict", session, clientId });
+    }
   }
 
   async #readQueue({ port }: Client, id: number, request: QueueRequest): Promise<void> {
