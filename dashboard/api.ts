@@ -10,6 +10,13 @@ export const account = signal<Account | null | undefined>(undefined);
 /** Why the login link failed, or null. */
 export const linkProblem = signal<string | null>(null);
 
+/** The cluster nodes that have not applied the latest change, separated by commas. Null if there are none. */
+export const unappliedNodes = signal<string | null>(null);
+
+function noteUnapplied({ ok, headers }: Response): void {
+  if (ok) unappliedNodes.value = headers.get("akasa-unapplied-nodes");
+}
+
 /** An error response from the API (RFC 9457). */
 export class ApiError extends Error {
   override readonly name = "ApiError";
@@ -41,6 +48,7 @@ export async function call<Result>(
     headers: body === undefined ? ownPage : { ...ownPage, "content-type": "application/json" },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
+  if (method !== "GET" && !path.endsWith("/try")) noteUnapplied(response);
   if (response.status === 204) return undefined as Result;
   const result = (await response
     .text()
@@ -57,6 +65,7 @@ export { nameInProxiedPath as nameInPath } from "../src/base/path-name.ts";
 export async function putFile(path: string, body: string | Blob): Promise<void> {
   const headers = { ...ownPage, "content-type": "application/octet-stream" };
   const response = await fetch(`api/v1/${path}`, { method: "PUT", headers, body });
+  noteUnapplied(response);
   if (!response.ok) throw await errorOf(response);
 }
 
@@ -77,6 +86,7 @@ export async function readText(path: string): Promise<SharedText> {
 export async function writeText(path: string, { text, tag }: SharedText): Promise<string> {
   const headers = { ...ownPage, "content-type": "text/plain", "if-match": tag };
   const response = await fetch(`api/v1/${path}`, { method: "PUT", headers, body: text });
+  noteUnapplied(response);
   if (!response.ok) throw await errorOf(response);
   return response.headers.get("etag") ?? "";
 }

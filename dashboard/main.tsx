@@ -3,7 +3,7 @@ import { render } from "preact";
 import { useEffect } from "preact/hooks";
 import { Access } from "./access.tsx";
 import { Problem, useRequest } from "./answer.tsx";
-import { account, begin, logOut, tokenInLink } from "./api.ts";
+import { account, begin, logOut, tokenInLink, unappliedNodes } from "./api.ts";
 import { Clients } from "./clients.tsx";
 import { dropAllDrafts } from "./drafts.ts";
 import { Events } from "./events.tsx";
@@ -106,7 +106,14 @@ function App() {
         </div>
       </header>
       <Problem text={logOutProblem} />
-      <main>{isIn ? <Page /> : who === null && <LogIn />}</main>
+      <main>
+        {isIn && unappliedNodes.value !== null && (
+          <p class="condition bad" role="status">
+            {texts().unapplied} {unappliedNodes.value}
+          </p>
+        )}
+        {isIn ? <Page /> : who === null && <LogIn />}
+      </main>
     </>
   );
 }

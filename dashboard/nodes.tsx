@@ -76,13 +76,17 @@ async function leaveFor({ name }: Node, labels: Texts): Promise<void> {
 }
 
 /** Shows the status of the whole cluster and of the responding node. */
-function ClusterSummary({ cluster: { node, unreadyReason, leader, refused } }: { cluster: Cluster }) {
+function ClusterSummary({ cluster: { node, unreadyReason, leader, refused, drift } }: { cluster: Cluster }) {
   const labels = texts();
   const troubles = [
     ...(leader === null ? [{ text: labels.noLeader, help: labels.noLeaderHelp }] : []),
     ...(unreadyReason === null
       ? []
       : [{ text: `${node}: ${labels.unreadyReasons[unreadyReason]}`, help: labels.unreadyHelp[unreadyReason] }]),
+    ...drift.map(({ node: name, document, reason }) => ({
+      text: `${labels.drift}: ${name}, ${document}`,
+      help: reason,
+    })),
     ...refused.map(({ name, host, reason, time }) => {
       return { text: `${labels.couldNotJoin}: ${host} (${name}), ${clock(time)}`, help: reason };
     }),

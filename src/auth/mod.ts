@@ -41,10 +41,12 @@ export { credentialOf, iterationsMin, newCredential, type ScramCredential } from
 export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";
 export { type ScramMechanism, scramMechanisms } from "./scram/mechanism.ts";
 export { prepared } from "./scram/prepare.ts";
-export { addUser, scramNameProblem, type ScramUsers } from "./scram/text.ts";
+export { addUser, scramNameProblem, scramUserOfLine, type ScramUsers } from "./scram/text.ts";
 export { AuthenticationCounters } from "./authentication-counters.ts";
 export type { WorkLimits } from "./bounded-work.ts";
 export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticator.ts";
 export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
+export { userOfLine } from "./password-text.ts";
+export { replaceFile } from "./replace-file.ts";

@@ -79,9 +79,14 @@ function rawLines(text: string): string[] {
   return lines;
 }
 
-function belongsTo(line: string, userName: string): boolean {
+/** The user that a line of a password file defines, or null. */
+export function userOfLine(line: string): string | null {
   const parsed = parseMixed(line);
-  return parsed.kind === "user" && parsed.userName === userName;
+  return parsed.kind === "user" ? parsed.userName : null;
+}
+
+function belongsTo(line: string, userName: string): boolean {
+  return userOfLine(line) === userName;
 }
 
 function joined(lines: readonly string[]): string {

@@ -27,7 +27,16 @@ export { nameInPath, nameInProxiedPath, nameOfPart } from "./path-name.ts";
 export { type Peer, type PeerCertificate, type PeerTls, peerText } from "./peer.ts";
 export { fileSignature, pollFiles } from "./poll-files.ts";
 export { type Random, SeededRandom, randomToken, unpredictableRandom } from "./random.ts";
-export { contentBefore, contentOf, previousOf, replaceChecked } from "./replace-checked.ts";
+export {
+  type CheckedFile,
+  checkOnly,
+  contentBefore,
+  contentOf,
+  type FileWriter,
+  previousOf,
+  replaceChecked,
+  stateFolderOf,
+} from "./replace-checked.ts";
 export { RecentMaximum } from "./recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./redact.ts";

@@ -1,5 +1,5 @@
 import { copyFile, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
-import { basename } from "node:path";
+import { basename, dirname, join } from "node:path";
 
 import { randomToken } from "./random.ts";
 import { systemReason } from "./system-reason.ts";
@@ -8,6 +8,14 @@ import { AkasaError } from "./akasa-error.ts";
 /** Returns the path of a file's previous version. */
 export function previousOf(path: string): string {
   return `${path}.previous`;
+}
+
+/**
+ * Returns the directory in which a cluster node keeps its state for a configuration file. It is beside the file, so
+ * that both are lost or restored together, and so that a command that only knows the file can find it.
+ */
+export function stateFolderOf(path: string): string {
+  return join(dirname(path), `.${basename(path)}.cluster`);
 }
 
 /** Reads a whole file. @throws AkasaError it is missing or unreadable */
@@ -26,22 +34,42 @@ export async function contentBefore(path: string): Promise<Uint8Array> {
   throw new AkasaError("usage", `${basename(path)} has no previous version to roll back to`);
 }
 
+/** New content for a file. */
+export interface CheckedFile {
+  readonly path: string;
+  readonly content: Uint8Array;
+}
+
 /**
- * Validates new content, then atomically replaces the file and keeps its previous version.
+ * Validates new content for a file, and may write it.
  * @param check rejects with an AkasaError if the new file is invalid; nothing is changed in that case
  */
-export async function replaceChecked(
+export type FileWriter = (
   path: string,
   content: Uint8Array,
   check: (candidate: string) => Promise<unknown>,
-): Promise<void> {
+) => Promise<CheckedFile>;
+
+/** Validates new content, then atomically replaces the file and keeps its previous version. */
+export const replaceChecked: FileWriter = (path, content, check) =>
+  checkOnly(path, content, async (candidate) => {
+    await check(candidate);
+    if ((await modeOf(path)) !== null) await copyFile(path, previousOf(path));
+    await rename(candidate, path);
+  });
+
+/** A {@link FileWriter} that leaves the file unchanged. It still fails if the directory is read-only. */
+export async function checkOnly(
+  path: string,
+  content: Uint8Array,
+  check: (candidate: string) => Promise<unknown>,
+): Promise<CheckedFile> {
   // In the same folder, because rename works only inside one file system.
   const candidate = `${path}.${randomToken()}.new`;
   try {
     await writeFile(candidate, content, { mode: (await modeOf(path)) ?? 0o644 });
     await check(candidate);
-    if ((await modeOf(path)) !== null) await copyFile(path, previousOf(path));
-    await rename(candidate, path);
+    return { path, content };
   } catch (error) {
     if (error instanceof AkasaError) {
       throw new AkasaError(
@@ -53,7 +81,9 @@ export async function replaceChecked(
     const reason = systemReason(error);
     throw new AkasaError("file_unwritable", `${path} cannot be written (${reason})`, { cause: error });
   } finally {
-    await rm(candidate, { force: true });
+    await rm(candidate, { force: true }).catch(() => {
+      // A read-only file system rejects even the removal of a file that does not exist.
+    });
   }
 }
 

@@ -27,6 +27,7 @@ import {
   type ClusterChange,
   type DrainChange,
   type DrainStatus,
+  type ClusterFiles,
 } from "../shard/mod.ts";
 import { startBroker } from "./start-broker.ts";
 
@@ -83,6 +84,10 @@ class StartedOnce extends ClientMethods implements EmbeddedBroker {
 
   get cluster(): Broker["cluster"] {
     return this.#running.cluster;
+  }
+
+  get clusterFiles(): ClusterFiles | null {
+    return this.#running.clusterFiles ?? null;
   }
 
   changeCluster(change: ClusterChange): Promise<ClusterAddresses> {

@@ -1,6 +1,6 @@
 /** Assembles a broker from shards, threads or a cluster node, and starts and stops it. */
 export { obstacleCauses } from "../shard/mod.ts";
-export type { Broker, BrokerListener, BrokerServices } from "../shard/mod.ts";
+export type { Broker, BrokerListener, BrokerServices, ClusterFiles } from "../shard/mod.ts";
 export type {
   BrokerAuthentication,
   BrokerStats,

@@ -1,6 +1,6 @@
 import { type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
 import { type ChangedConfig, memoryWarning, completeConfig } from "../config/mod.ts";
-import { type Broker, type BrokerServices, startShard } from "../shard/mod.ts";
+import { type Broker, type BrokerServices, type ClusterFiles, startShard } from "../shard/mod.ts";
 import { checkRuntime } from "./check-runtime.ts";
 import type { ClusterNodeConfig } from "../cluster/mod.ts";
 import { whyNoThreads, shardCountOf } from "./shard-count.ts";
@@ -49,11 +49,27 @@ async function startNode(
   const clock = systemClock;
   const { ThreadedBroker } = await import("../threads/mod.ts");
   const { ClusterNode } = await import("../cluster/mod.ts");
+  const { FileHost, ReplicatedFiles } = await import("./cluster-files.ts");
+  const host = new FileHost(config);
+  const whileJoining: BrokerServices["onJoining"] = async (status) =>
+    onJoining?.(() => ({ ...status(), hasOldFiles: !host.hasSynchronized }));
   for (;;) {
-    const node = await ClusterNode.join(config, { clock, logger, onJoining });
+    const node = await ClusterNode.join(config, { clock, logger, onJoining: onJoining && whileJoining }, host);
+    const filesOf = (broker: Pick<Broker, "call">): ClusterFiles =>
+      new ReplicatedFiles({ config, host, configuration: node.configuration, broker });
     const { slots: count, listeners, openThread: open } = node;
     try {
-      const broker = await ThreadedBroker.start({ config, count, logger, clock, listeners, open, peers: node });
+      const broker = await ThreadedBroker.start({
+        config,
+        count,
+        logger,
+        clock,
+        listeners,
+        open,
+        peers: node,
+        filesOf,
+      });
+      host.loaders.add(() => broker.reload());
       node.onLeft = onLeft ?? ((): void => void broker.stop());
       node.supervise(broker.threads);
       return broker;

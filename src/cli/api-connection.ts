@@ -6,6 +6,7 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { type Command, Option } from "commander";
 import { systemReason, withoutUrlCredentials, AkasaError } from "../base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
+import { warnOfUnapplied } from "./output/warn-of-unapplied.ts";
 import { readWholeText } from "./read-text-file.ts";
 import { CommandError } from "./report-error.ts";
 import { readContext, type SavedContext } from "./saved-context.ts";
@@ -119,6 +120,7 @@ export async function callApi(
   } catch (error) {
     throw unreachable(address.origin, error);
   }
+  warnOfUnapplied(response.headers.get("akasa-unapplied-nodes") ?? "");
   if (response.ok) return response;
   throw new CommandError(ExitCode.failure, await explanationOf(response));
 }

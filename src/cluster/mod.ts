@@ -14,7 +14,7 @@ export { admit, type ClusterVersions, raise } from "./lifecycle/version-negotiat
 export { ClusterDrain } from "./lifecycle/cluster-drain.ts";
 export { ClusterNode } from "./node/cluster-node.ts";
 export type { ClusterNodeConfig } from "./node/incarnation.ts";
-export { EtcdClient } from "./etcd/etcd-client.ts";
+export { EtcdClient, EtcdUnavailable } from "./etcd/etcd-client.ts";
 export { Membership } from "./node/membership.ts";
 export { LogRetention } from "./log/log-retention.ts";
 export { NodeLog } from "./log/node-log.ts";
@@ -23,3 +23,7 @@ export { localNodeInfo } from "./node/node-info.ts";
 export { nodesMax } from "./node/node-list.ts";
 export { catchUp } from "./log/catch-up.ts";
 export { type ClusterState, type Progress, readClusterState } from "./node/membership.ts";
+export { requestChange } from "./configuration/change-requests.ts";
+export type { DocumentCatalog, DocumentFile, LineFormat } from "./configuration/document.ts";
+export type { ConfigurationHost, NodeConfiguration } from "./configuration/node-configuration.ts";
+export type { ReplicatedConfiguration } from "./configuration/replicated-configuration.ts";

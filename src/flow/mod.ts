@@ -2,7 +2,7 @@
  * Flows move messages between the broker and databases, files and other servers. A flow is an in-process client with a
  * persistent session, which acknowledges a message once the sink has stored it.
  */
-export type { FlowChange } from "./host/change-flow.ts";
+export { checkFlowChange, type FlowChange } from "./host/change-flow.ts";
 export { letsClientChooseTopic } from "./definition/client-chosen-topic.ts";
 export type { DeadLetter } from "./host/dead-letters.ts";
 export type { FlowMessage, FlowModule, FlowOutput } from "./steps/flow-module.ts";
@@ -18,7 +18,8 @@ export {
 } from "./host/flows.ts";
 export type { SentMessage, SentReport } from "./host/incoming-flow.ts";
 export { checkFlowFolder } from "./definition/check-flow-folder.ts";
-export { readFlowFolder } from "./definition/flow-files.ts";
+export { flowDocumentsIn, flowPathFor, foreignFlowProblem } from "./definition/flow-documents.ts";
+export { folderSignature, readFlowFolder } from "./definition/flow-files.ts";
 export { flowKeyNames } from "./definition/key-names.ts";
 // For benchmarks that run a driver without a broker.
 export { BatchWriter, readBatch } from "./batch.ts";

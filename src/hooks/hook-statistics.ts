@@ -1,3 +1,4 @@
+import type { CheckedFile } from "../base/mod.ts";
 import { type HookPointName, hookPointNames } from "./hook-point.ts";
 import type { Hooks } from "./hooks.ts";
 import type { RuleChange, RuleReport } from "./rule-report.ts";
@@ -52,6 +53,10 @@ export interface CountingHooks extends Hooks {
   samples(): readonly TrialMessage[];
   /** Replaces one of the rule's files. @throws AkasaError if that fails, in which case nothing has changed */
   change(change: RuleChange): Promise<void>;
+  /** Validates a change like {@link change}, but writes nothing. */
+  check(change: RuleChange): Promise<CheckedFile>;
+  /** Loads the rule's files if they have changed, without waiting for the next poll. */
+  loadChanges(): Promise<void>;
 }
 
 /** True if the hooks are a rule. */

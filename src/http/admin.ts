@@ -13,6 +13,7 @@ import type { Broker, ClusterStatus, ListenerStats } from "../broker/mod.ts";
 import { addressMatcher, type HttpListenerConfig, isLocal, parseListenerAddress } from "../config/mod.ts";
 import { addApi, addJoiningApi, type CallerDependencies } from "./api.ts";
 import { type ApiKeys, readApiKeys } from "./auth/api-keys.ts";
+import { currentKeysGate } from "./auth/await-current-keys.ts";
 import { BrowserSessions } from "./auth/browser-sessions.ts";
 import type { ConfigControl } from "./config-control.ts";
 import { addDashboard } from "./dashboard-files.ts";
@@ -58,7 +59,11 @@ export interface JoiningAdminOptions extends Pick<
 /** The routes of an HTTP listener. */
 interface Routes extends Pick<HttpAppDependencies, "health" | "metrics"> {
   /** Called only if the API is enabled. */
-  readonly addApi: (server: FastifyInstance, callers: CallerDependencies) => Promise<void>;
+  readonly addApi: (
+    server: FastifyInstance,
+    callers: CallerDependencies,
+    reloadAccounts: () => Promise<void>,
+  ) => Promise<void>;
 }
 
 /** The running HTTP listener of a broker. */
@@ -98,7 +103,9 @@ export function startAdmin(options: AdminOptions): Promise<Admin> {
     return {
       health: () => healthOf(broker, build, uptime()),
       metrics: listener.prometheus ? new Metrics({ read: readNow, clock }) : null,
-      async addApi(server, callers) {
+      async addApi(server, callers, reloadAccounts) {
+        const subscription = broker.clusterFiles?.onChange(reloadAccounts);
+        server.addHook("onClose", async () => subscription?.[Symbol.dispose]());
         await addApi(server, { ...api, ...callers });
         await addDashboard(server, listener.frame_ancestors);
       },
@@ -134,7 +141,8 @@ export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> 
   return serve({ ...options, listener }, () => ({
     health,
     metrics: null,
-    addApi: (server, callers) => addJoiningApi(server, node, callers),
+    addApi: (server, callers, reloadKeys) =>
+      addJoiningApi(server, node, callers, currentKeysGate(status, reloadKeys, clock)),
   }));
 }
 
@@ -167,7 +175,9 @@ async function serve(
   };
   const extend = async (server: FastifyInstance): Promise<void> => {
     if (keys === null && users === null && listener.proxy_user_header === null && !offersLink) return;
-    await routes.addApi(server, { ...callers, keys: () => keys?.content ?? noKeys });
+    await routes.addApi(server, { ...callers, keys: () => keys?.content ?? noKeys }, async () => {
+      await Promise.all([keys?.reload(), users?.reload()]);
+    });
   };
   // DNS rebinding cannot reach the listener through a proxy or over TLS.
   const isExposed = isLoopback && !isSecure && listener.proxy_mode === null;

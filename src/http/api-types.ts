@@ -81,6 +81,11 @@ export interface ApiSchemas {
     readonly logVersion: number | null;
     readonly nodes: readonly ApiSchemas["ClusterNode"][];
     readonly refused: readonly ApiSchemas["RefusedNode"][];
+    readonly drift: readonly {
+      readonly node: string;
+      readonly document: string;
+      readonly reason: string;
+    }[];
   };
   readonly ClusterDrain: {
     readonly node: string;

@@ -21,6 +21,7 @@ import { addEmqxRoutes } from "./emqx/emqx-routes.ts";
 import { addEventRoutes } from "./routes/event-routes.ts";
 import { addExplainRoutes } from "./routes/explain-routes.ts";
 import { fieldProblems } from "./field-problems.ts";
+import { replicating } from "./files/cluster-changes.ts";
 import { FileThread } from "./files/file-thread.ts";
 import { addFlowFileRoutes } from "./routes/flow-file-routes.ts";
 import { addFlowRoutes } from "./routes/flow-routes.ts";
@@ -146,8 +147,9 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addSubscriptionRoutes(api, broker);
       addTopicRoutes(api, broker);
       addExplainRoutes(api, broker, new PasswordTests({ clock, logger, audit }));
-      const files = { broker, control, clock, thread: new FileThread(clock) };
-      api.addHook("onClose", async () => files.thread.close());
+      const thread = new FileThread(clock);
+      const files = { broker, control, clock, thread: replicating(api, thread, broker) };
+      api.addHook("onClose", async () => thread.close());
       addBanRoutes(api, files);
       addAccessRoutes(api, files);
       addUserRoutes(api, files);
@@ -181,11 +183,15 @@ export async function addJoiningApi(
   app: FastifyInstance,
   node: Pick<Broker, "cluster">,
   dependencies: CallerDependencies,
+  awaitCurrentKeys: () => Promise<void>,
 ): Promise<void> {
   const { access } = addAccessControl(app, dependencies);
   await app.register(
     async (api) => {
-      api.addHook("onRequest", async (request) => access.check(request));
+      api.addHook("onRequest", async (request) => {
+        await awaitCurrentKeys();
+        access.check(request);
+      });
       api.setErrorHandler(async (error, _, reply) => sendProblem(problemOf(error, dependencies.logger), reply));
       api.setNotFoundHandler(async (_, reply) =>
         sendProblem(new Problem("not-joined", node.cluster?.obstacle ?? ""), reply),

@@ -30,7 +30,7 @@ describe("renamed API fields are returned under the new and the deprecated name"
     const status: unknown = (await app.inject("/cluster")).json();
     const removal: unknown = (await app.inject({ method: "DELETE", url: "/cluster/nodes/b" })).json();
     await app.close();
-    assert.deepEqual(status, {
+    assert.partialDeepStrictEqual(status, {
       ...cluster,
       unreadyMessage: "disk full",
       unreadyReason: "full",

@@ -2,6 +2,7 @@ import { AkasaError } from "../base/mod.ts";
 import { isRuleHooks, type RuleChange, type RuleCounts, type RuleReport, type TrialMessage } from "../hooks/mod.ts";
 import type { RuleTrial, TrialStep } from "../builtins/mod.ts";
 import type { ShadowStats } from "../rules/mod.ts";
+import { type FilePlan, planOf } from "./file-plan.ts";
 import type { OperationShard } from "./operation.ts";
 
 /** A change to a rule's files. */
@@ -136,6 +137,17 @@ export async function changeRule(
       if (error instanceof AkasaError) return error.message;
       throw error;
     }
+  }
+  return null;
+}
+
+/** Validates a change without writing it. Returns null if the rule does not exist. */
+export async function planRuleChange(
+  { context }: OperationShard,
+  { rule, change }: ChangeRuleArgs,
+): Promise<FilePlan | null> {
+  for (const { hooks } of context.dependencies.hooks.modules) {
+    if (isRuleHooks(hooks) && hooks.ruleName === rule) return planOf(hooks.check(change));
   }
   return null;
 }

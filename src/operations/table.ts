@@ -41,12 +41,14 @@ import type { RequestExplanation, RequestArgs } from "./explain-request.ts";
 import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs } from "./pages.ts";
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
 import { listRetained, type MessageReport, type RetainedArgs } from "./retained.ts";
+import { type FilePlan, planFlowChange, type PlanFlowArgs } from "./file-plan.ts";
 import { endSession, type QueueReport, type QueueArgs, showQueue } from "./sessions.ts";
 import {
   changeRule,
   type ChangeRuleArgs,
   joinDrafts,
   joinRules,
+  planRuleChange,
   readRules,
   type RuleDraft,
   tryRule,
@@ -154,6 +156,10 @@ export interface Operations {
   readonly rules: Operation<null, readonly RuleReport[], readonly RuleReport[]>;
   /** Replaces a rule's file. Returns an error message, "" on success, or null if the rule does not exist. */
   readonly changeRule: Single<ChangeRuleArgs, string | null>;
+  /** Validates a change to a rule's file, for a cluster to commit. Returns null if the rule does not exist. */
+  readonly planRuleChange: Single<ChangeRuleArgs, FilePlan | null>;
+  /** Validates a change to a flow's file, for a cluster to commit. Returns null if this node has no such flow file. */
+  readonly planFlowChange: Single<PlanFlowArgs, FilePlan | null>;
   /** Validates expressions and dry-runs them on the rule's recent messages. Returns null if the rule does not exist. */
   readonly tryRule: Operation<TryRuleArgs, RuleDraft | null, RuleDraft | null>;
   /** Returns the status of all flows. */
@@ -222,6 +228,8 @@ const operations: Operations = {
   publish: onAnyShard(refused, publish),
   rules: onAllShards([], readRules, joinRules),
   changeRule: onAnyShard(null, changeRule),
+  planRuleChange: onAnyShard(null, planRuleChange),
+  planFlowChange: onAnyShard(null, planFlowChange),
   tryRule: onAllShards(null, tryRule, joinDrafts),
   flows: onAllShards([], readFlows, (parts) => parts.flat()),
   connections: onAllShards([], readConnections, (parts) => parts.flat()),

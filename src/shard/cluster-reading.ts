@@ -81,6 +81,18 @@ export interface ClusterStatus {
   /** All nodes, in list order. */
   readonly nodes: readonly NodeStatus[];
   readonly refused: readonly RefusedNode[];
+  /** The configuration files of running nodes that differ from the other nodes' files. Default: none. */
+  readonly drift?: readonly ConfigurationDrift[];
+  /** True until a starting node has applied the configuration changes that it has missed. Default: false. */
+  readonly hasOldFiles?: boolean;
+}
+
+/** A configuration file that differs between nodes, or that lacks a committed change. */
+export interface ConfigurationDrift {
+  readonly node: string;
+  /** Identifies the file on all nodes, such as `access` or `flows/readings`. */
+  readonly document: string;
+  readonly reason: string;
 }
 
 /** `join` allows a new node to join. `leave` removes a node permanently and moves its sessions to other nodes. */

@@ -41,3 +41,5 @@ export {
 } from "./start-shard.ts";
 export { openSystemTopics } from "./system-topics.ts";
 export type { SystemStats } from "./system-values.ts";
+export type { ClusterFiles, UploadOutcome } from "./cluster-files.ts";
+export type { ConfigurationDrift } from "./cluster-reading.ts";

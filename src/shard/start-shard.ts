@@ -12,7 +12,14 @@ import { type Config, type ChangedConfig, type HookReference } from "../config/m
 import { AuthenticationCounters } from "../auth/mod.ts";
 import type { Carrier } from "../mesh/mod.ts";
 import type { Flows, FlowsDependencies } from "../flow/mod.ts";
-import { type EventOf, type HookBroker, HookRunner, type Hooks, type ObservingPoint } from "../hooks/mod.ts";
+import {
+  type EventOf,
+  type HookBroker,
+  HookRunner,
+  type Hooks,
+  type ObservingPoint,
+  isRuleHooks,
+} from "../hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import { chooseTransport, preallocateDescriptors, type TransportChoice } from "../transport/mod.ts";
 import { Authenticators } from "./authenticators.ts";
@@ -23,6 +30,7 @@ import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
 import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
 import type { ClusterAddresses, ClusterChange, ClusterStatus, DrainChange, DrainStatus } from "./cluster-reading.ts";
 import type { DrainProgress, DrainStep } from "./drain-shard.ts";
+import type { ClusterFiles } from "./cluster-files.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
 import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { ListenerSet } from "./listener-set.ts";
@@ -108,6 +116,8 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws AkasaError `usage`: no other node can take the clients, or this broker is not a cluster node
    */
   changeDrain(change: DrainChange): Promise<DrainStatus>;
+  /** Changes configuration files on all nodes. Null or absent for a standalone broker. */
+  readonly clusterFiles?: ClusterFiles | null;
   /** The transport of plaintext listeners, and why it was chosen. */
   readonly transport: Pick<TransportChoice, "name" | "wanted" | "reason">;
   /** Returns a snapshot of all counters and gauges, without pausing the broker. */
@@ -250,7 +260,9 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await listenerSet.apply(next);
   };
   const reloadFiles = (): Promise<unknown> => {
-    return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload()]);
+    flows?.loadChanges();
+    const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
+    return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), ...rules]);
   };
   const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans };
   return new RunningShard({ ...parts, applyConfig, reloadFiles });

@@ -10,8 +10,8 @@ import type {
   TenantChoice,
 } from "../hooks/mod.ts";
 import { assert } from "../base/mod.ts";
-import { type CallOperation, operationOf } from "../operations/mod.ts";
 import { isReservedTopic, isTopicName } from "../protocol/mod.ts";
+import { type CallOperation, type ChangeFlowArgs, type ChangeRuleArgs, operationOf } from "../operations/mod.ts";
 import {
   type BanChange,
   type Broker,
@@ -22,6 +22,7 @@ import {
   type ClusterChange,
   type EmbeddedStats,
   Lifetime,
+  type ClusterFiles,
   noCluster,
   openSystemTopics,
   subscriptionTargets,
@@ -36,11 +37,15 @@ import { sumStats } from "./sum-stats.ts";
 import { ThreadAudience } from "./thread-audience.ts";
 
 /** Options of a {@link ThreadedBroker}. */
-export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted">;
+export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
+  /** Creates {@link Broker.clusterFiles}. Omitted outside a cluster. */
+  readonly filesOf?: (broker: Pick<Broker, "call">) => ClusterFiles;
+};
 
 /** A broker whose shards run in threads. This object lives on the supervisor thread, which serves no clients. */
 export class ThreadedBroker extends ClientMethods implements Broker {
   readonly nodeId: string;
+  readonly clusterFiles: ClusterFiles | null;
   readonly #threads: ShardThreads;
   readonly #audience: ThreadAudience;
   readonly #lifetime: Lifetime;
@@ -51,6 +56,7 @@ export class ThreadedBroker extends ClientMethods implements Broker {
     const { config, clock, peers = null } = options;
     this.#peers = peers;
     this.nodeId = config.node_id;
+    this.clusterFiles = options.filesOf?.(this) ?? null;
     this.#threads = threads;
     this.#audience = audience;
     const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats() };
@@ -124,9 +130,16 @@ export class ThreadedBroker extends ClientMethods implements Broker {
   async reloadHooks(modules?: readonly HookReference[]): Promise<void> {
     // Reload in sequence: if the first shard rejects the modules, all shards keep the previous hooks.
     for (const thread of this.#threads.running) await orNothing(thread.call("reloadHooks", modules));
+    if (modules !== undefined) this.clusterFiles?.setHooks(modules);
   }
 
   readonly call: CallOperation = (name, words) => {
+    const files = this.#lifetime.state === "running" ? this.clusterFiles : null;
+    if (files !== null && (name === "changeRule" || name === "changeFlow")) {
+      const outcome =
+        name === "changeRule" ? files.changeRule(words as ChangeRuleArgs) : files.changeFlow(words as ChangeFlowArgs);
+      return outcome.then(({ problem }) => problem) as Promise<never>;
+    }
     const { otherwise } = operationOf(name);
     const thread = this.#lifetime.state === "running" ? this.#threads.running[0] : undefined;
     const answer = thread === undefined ? otherwise : orElse(otherwise, thread.call("operate", name, words));

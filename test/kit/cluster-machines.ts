@@ -43,6 +43,8 @@ export interface ClusterMachinesOptions {
   readonly stores?: number;
   /** Further settings of each node. */
   readonly settings?: ConfigSettings;
+  /** Settings that differ between machines. They take precedence over `settings`. */
+  readonly settingsOf?: (machine: number) => ConfigSettings;
   /** Runs the nodes as a user's command does, for measurements; otherwise as is quickest to start. */
   readonly asInstalled?: boolean;
   /** Seconds that a start may take; default: 60. */
@@ -123,6 +125,11 @@ export class ClusterMachines implements AsyncDisposable {
   /** Those that store. */
   get storing(): readonly number[] {
     return this.numbers.slice(0, this.#options.stores);
+  }
+
+  /** The directory with the programs' output. */
+  get logs(): string {
+    return this.#options.logs;
   }
 
   folderOf(machine: number): string {
@@ -231,6 +238,7 @@ export class ClusterMachines implements AsyncDisposable {
       },
       ...transportUnderTest(),
       ...settings,
+      ...this.#options.settingsOf?.(machine),
     };
     const file = join(this.#options.logs, `node-${machine}.yaml`);
     writeFileSync(file, JSON.stringify(config));

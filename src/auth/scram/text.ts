@@ -99,3 +99,9 @@ export function parseScramLine(line: string): Line | null {
   const credential = parseCredential(text.slice(at + 1));
   return "wrong" in credential ? credential : { userName: text.slice(0, at), credential };
 }
+
+/** The user and mechanism that a line of a SCRAM file defines, as `USER:MECHANISM`, or null. */
+export function scramUserOfLine(text: string): string | null {
+  const line = parseScramLine(text);
+  return line === null || "wrong" in line ? null : `${line.userName}:${line.credential.mechanism}`;
+}

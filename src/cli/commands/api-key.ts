@@ -2,6 +2,7 @@ import { existsSync } from "node:fs";
 import { Argument, type Command, Option } from "commander";
 import type { Role } from "../../http/mod.ts";
 import { changeUserFile } from "../../auth/mod.ts";
+import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
@@ -33,7 +34,7 @@ export function addApiKey(program: Command): void {
         .choices(["viewer", "operator", "admin"])
         .default("viewer"),
     )
-    .addHelpText("after", more)
+    .addHelpText("after", `${more}\n${clusterHelp}`)
     .action((action: "create" | "remove", name: string, options: KeyOptions) =>
       action === "create" ? create(name, options) : remove(name, options),
     );
@@ -45,10 +46,12 @@ async function create(name: string, { path, role }: KeyOptions): Promise<void> {
   const { key, line } = makeApiKey(name, role);
   // Validate first: the broker would reject an invalid file, including the new key.
   if (existsSync(path)) await readApiKeys(path);
-  changeUserFile({ path, mode: "create", missing }, (old) => {
-    const separator = old === "" || old.endsWith("\n") ? "" : "\n";
-    return `${old}${separator}${line}\n`;
-  });
+  await changeCredentials(path, (file) =>
+    changeUserFile({ path: file, mode: "create", missing }, (old) => {
+      const separator = old === "" || old.endsWith("\n") ? "" : "\n";
+      return `${old}${separator}${line}\n`;
+    }),
+  );
   process.stdout.write(`${key}\n`);
 }
 
@@ -56,12 +59,15 @@ async function remove(name: string, { path }: Pick<KeyOptions, "path">): Promise
   const { readApiKeys } = await import("../../http/mod.ts");
   await readApiKeys(path);
   let removed = 0;
-  changeUserFile({ path, mode: "change", missing }, (old) => {
+  const withoutKeys = (old: string): string | null => {
     const lines = old.split("\n");
     const kept = lines.filter((line) => !line.trim().startsWith(`${name}:`));
     removed = lines.length - kept.length;
     return removed === 0 ? null : kept.join("\n");
-  });
-  if (removed === 0) throw new CommandError(ExitCode.failure, `${path}: no key named "${name}"`);
+  };
+  const edit = (file: string): void => changeUserFile({ path: file, mode: "change", missing }, withoutKeys);
+  const { wasRemovedElsewhere } = await changeCredentials(path, edit, name);
+  if (removed === 0 && !wasRemovedElsewhere)
+    throw new CommandError(ExitCode.failure, `${path}: no key named "${name}"`);
   process.stdout.write(`${path}: the keys of "${name}" are removed\n`);
 }

@@ -101,6 +101,10 @@ async function showStatus(options: ApiOptions): Promise<void> {
   const problems = [
     ...(response.leader === null ? [quorumAdvice(response)] : []),
     ...response.nodes.flatMap((node) => adviceFor(node, response).map((text) => `${node.name}: ${text}`)),
+    // Older versions do not report drift.
+    ...((response as Partial<ClusterResponse>).drift ?? []).map(
+      ({ node, document, reason }) => `${node}: configuration drift in ${document}: ${reason}`,
+    ),
     ...response.refused.map(({ name, host, reason }) => `${host} could not join as ${name}: ${reason}`),
   ];
   const lines = [

@@ -11,6 +11,7 @@ import {
 } from "../../auth/mod.ts";
 import { askPassword } from "../ask-password.ts";
 import { fileMode, othersStay } from "../file-mode.ts";
+import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
@@ -48,7 +49,7 @@ export function addInsertPassword(program: Command): void {
       "rounds of the pkbdf2 algorithms; default and minimum: 600000 with sha256, 210000 with sha512",
       iterationCount,
     )
-    .addHelpText("after", more)
+    .addHelpText("after", `${more}\n${clusterHelp}`)
     .action(insertPassword);
 }
 
@@ -67,7 +68,9 @@ async function insertPassword(options: InsertOptions): Promise<void> {
   if (mode === "change") countUsers(options.path);
   const password = await askPassword({ input: process.stdin, prompt: process.stderr });
   const entry = hashPassword(password, hashing);
-  const others = insertUser(options.path, { userName: options.username, entry, mode });
+  const { result: others } = await changeCredentials(options.path, (path) =>
+    insertUser(path, { userName: options.username, entry, mode }),
+  );
   const suffix = othersStay(others, options);
   process.stdout.write(`${options.path}: user "${options.username}" can connect with this password${suffix}\n`);
 }

@@ -12,6 +12,7 @@ import {
 } from "../../auth/mod.ts";
 import { askPassword } from "../ask-password.ts";
 import { fileMode, othersStay } from "../file-mode.ts";
+import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
@@ -46,7 +47,7 @@ export function addInsertScramUser(program: Command): void {
     .option("--replace", "recreate the file, removing all existing users")
     .addOption(new Option("--mechanism <name>", "SCRAM mechanism").choices(scramMechanisms).default("SCRAM-SHA-256"))
     .option("--iterations <number>", "number of hash iterations for the client", iterationCount, iterationsDefault)
-    .addHelpText("after", more)
+    .addHelpText("after", `${more}\n${clusterHelp}`)
     .action(insertUser);
 }
 
@@ -67,7 +68,9 @@ async function insertUser({ path, username, mechanism, iterations, ...options }:
     throw new CommandError(ExitCode.usage, "the password has characters that SCRAM does not allow (RFC 4013)");
   }
   const credential = await newCredential(mechanism, Buffer.from(password), iterations);
-  const others = insertScramUser(path, { userName: username, credential, mode });
+  const { result: others } = await changeCredentials(path, (file) =>
+    insertScramUser(file, { userName: username, credential, mode }),
+  );
   const suffix = othersStay(others, options);
   process.stdout.write(`${path}: user "${username}" can authenticate with ${mechanism}${suffix}\n`);
 }

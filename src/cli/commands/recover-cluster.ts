@@ -43,6 +43,9 @@ function explanationOf(report: RecoveryReport): readonly string[] {
     hasLog
       ? "Newer entries in the local etcd member are applied as well."
       : "The local etcd member is new and has no newer entries.",
+    hasLog
+      ? "Changes to users, access rules, keys, rules and flows are kept, and reach the nodes that join."
+      : "This node keeps its user, access, key, rule and flow files. Copy them to every node that joins.",
     "",
     "Possible data loss: messages, subscriptions and session deletions that other nodes acknowledged but had not yet",
     "replicated to this node. Messages that other nodes delivered shortly before the failure",

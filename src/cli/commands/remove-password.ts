@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 
 import { removeUser } from "../../auth/mod.ts";
+import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
@@ -16,8 +17,15 @@ export function addRemovePassword(program: Command): void {
     .description("Remove a user from a password file. Existing connections stay open.")
     .requiredOption("--path <file>", "the password file (auth.password_file in the configuration)")
     .requiredOption("--username <name>", "the user")
-    .action((options: RemoveOptions) => {
-      if (!removeUser(options.path, options.username)) {
+    .addHelpText("after", `\n${clusterHelp}`)
+    .action(async (options: RemoveOptions) => {
+      const remove = (path: string): boolean => removeUser(path, options.username);
+      const { result: isRemoved, wasRemovedElsewhere } = await changeCredentials(
+        options.path,
+        remove,
+        options.username,
+      );
+      if (!isRemoved && !wasRemovedElsewhere) {
         throw new CommandError(ExitCode.failure, `${options.path}: there is no user "${options.username}"`);
       }
       process.stdout.write(`${options.path}: user "${options.username}" is removed\n`);

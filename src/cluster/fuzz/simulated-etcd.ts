@@ -68,6 +68,10 @@ export class SimulatedEtcd {
     else if (this.#timeline.oneIn(2)) this.#proposed.push(change);
   }
 
+  get hasQuorum(): boolean {
+    return this.#proposed === null;
+  }
+
   loseMajority(): void {
     this.#proposed ??= [];
   }

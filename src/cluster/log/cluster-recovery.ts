@@ -1,6 +1,7 @@
 import { readdir, stat, utimes } from "node:fs/promises";
 import { join, sep } from "node:path";
 import { type Clock, type Logger, pause, AkasaError } from "../../base/mod.ts";
+import { saveDocuments } from "../configuration/document-store.ts";
 import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
@@ -126,7 +127,9 @@ export class ClusterRecovery {
     const { data_dir: path } = this.#config;
     if (this.report.hasLog) await keepProcessAlive(() => this.#replayLog(path));
     const bans = this.report.hasLog ? (await readSharedBans(this.#client)).text : "";
+    const writeDocuments = this.report.hasLog ? await saveDocuments(this.#client) : null;
     await this.#etcd?.replaceMember();
+    await writeDocuments?.();
     if (bans !== "") await changeSharedBans(this.#client, () => bans);
     const log = newLogId();
     const known = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);

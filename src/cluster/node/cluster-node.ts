@@ -16,6 +16,7 @@ import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { ClusterDrain, drainTargets } from "../lifecycle/cluster-drain.ts";
 import { raiseVersions } from "../lifecycle/stored-versions.ts";
+import { type ConfigurationHost, NodeConfiguration } from "../configuration/node-configuration.ts";
 import { ClusterBans } from "./cluster-bans.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -70,6 +71,7 @@ export class ClusterNode implements ClusterPeers {
     known: (before, opened) => sharedPorts.known(before, opened),
   };
   readonly bans: ClusterBans;
+  readonly configuration: NodeConfiguration;
   /** A preloaded thread that speeds up a failover. */
   readonly #spare = new SpareThread();
   /** Creates the threads of the local shards. */
@@ -103,7 +105,7 @@ export class ClusterNode implements ClusterPeers {
   /** Wakes up the reconcile loop. */
   #reconcileNow: () => void = () => {};
 
-  private constructor({ options, etcd, steps }: ConnectedNode) {
+  private constructor({ options, etcd, steps }: ConnectedNode, host: ConfigurationHost) {
     this.#options = {
       ...options,
       onGone: (sign) => this.#lost("dead", sign),
@@ -114,6 +116,7 @@ export class ClusterNode implements ClusterPeers {
     this.#steps = steps;
     this.#etcd = etcd;
     this.bans = new ClusterBans(options.client, options.clock);
+    this.configuration = new NodeConfiguration(options, host);
     this.#changes = new NodeChanges(this.#options, etcd, () => this.#latest);
     this.#disk = new DiskHealth(options);
     this.#drain = new ClusterDrain({
@@ -138,10 +141,17 @@ export class ClusterNode implements ClusterPeers {
    * Joins the cluster, and resolves when this node can start its shards. Waits while etcd is unavailable.
    * @throws AkasaError `config_invalid`, `address_in_use`, `store_damaged` and others
    */
-  static join(config: ClusterNodeConfig, dependencies: ClusterDependencies): Promise<ClusterNode> {
+  static join(
+    config: ClusterNodeConfig,
+    dependencies: ClusterDependencies,
+    host: ConfigurationHost,
+  ): Promise<ClusterNode> {
     return connectNode(config, dependencies, async (connected) => {
-      const node = new ClusterNode(connected);
-      await node.#join();
+      const node = new ClusterNode(connected, host);
+      await node.#join().catch(async (error: unknown) => {
+        await node.configuration.close();
+        throw error;
+      });
       return node;
     });
   }
@@ -168,13 +178,15 @@ export class ClusterNode implements ClusterPeers {
   get cluster(): ClusterStatus {
     const { name, index } = this.#options;
     const obstacle = this.#obstacle;
+    const nodes = this.#latest === null ? [] : readNodes(this.#latest, index, this.#current?.run.relay ?? null);
     return {
       node: name,
       obstacle: obstacle?.message ?? null,
       obstacleCause: obstacle?.cause ?? null,
       leader: this.#status.leader,
       etcdRestarts: this.#etcd?.restarts ?? 0,
-      nodes: this.#latest === null ? [] : readNodes(this.#latest, index, this.#current?.run.relay ?? null),
+      nodes,
+      drift: this.configuration.driftAmong(nodes),
       refused: refusalsIn(this.#latest),
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
@@ -235,6 +247,7 @@ export class ClusterNode implements ClusterPeers {
   async leave(): Promise<void> {
     this.#on("stop");
     this.#drain.close();
+    await this.configuration.close();
     // A node that is rejoining keeps the data directory open until it notices the shutdown.
     await keepProcessAlive(() => this.#reconcileLoop);
     await this.#startingLoop;
@@ -276,6 +289,8 @@ export class ClusterNode implements ClusterPeers {
       try {
         // Load the bans now, so that banned clients cannot connect before the first reconcile pass.
         await retryUntilAvailable(this.#options, this.bans.read);
+        // Likewise, a user that was removed while this node was down must never log in.
+        await retryUntilAvailable(this.#options, this.configuration.synchronize);
         const run = await Incarnation.enter({ ...this.#options, backoffUntil: this.#disk.backoffUntil });
         const failover = new SlotFailover(run, this.#options);
         this.#current = { run, failover };

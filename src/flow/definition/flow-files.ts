@@ -71,6 +71,11 @@ export function readFlowFile(file: string | FileDraft, directory: string): FlowD
   return flow;
 }
 
+/** True if the name is valid for a flow or connection. */
+export function isFlowName(name: string): boolean {
+  return fileName.test(`${name}.yaml`);
+}
+
 /** The path of a flow's file. */
 export function pathOfFlow(directory: string, name: string): string {
   return yamlFiles(directory).find((path) => parse(path).name === name) ?? join(directory, `${name}.yaml`);
@@ -91,7 +96,8 @@ function orError<Result>(run: () => Result): Result | Error {
   }
 }
 
-function yamlFiles(directory: string): string[] {
+/** The paths of the YAML files in a directory. Empty if the directory does not exist. */
+export function yamlFiles(directory: string): string[] {
   try {
     const names = readdirSync(directory).filter((name) => fileName.test(name));
     return names.toSorted().map((name) => join(directory, name));

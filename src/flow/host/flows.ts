@@ -294,6 +294,13 @@ export class Flows {
     return true;
   }
 
+  /** Loads the flows and modules that have changed, without waiting for the next poll. */
+  loadChanges(): void {
+    if (this.#directory === null || this.#stopping) return;
+    this.#checkFiles();
+    for (const { number } of this.#flows.values()) this.#thread.post({ kind: "reload", flow: number });
+  }
+
   /** Path of a flow's file; null if there is no such flow. */
   pathOf(name: string): string | null {
     const hasFile = this.#flows.has(name) || this.#problems.has(name);

@@ -121,6 +121,11 @@ export class DashboardUsers {
     return fingerprint !== "" && this.#file.markOf(userName) === fingerprint;
   }
 
+  /** Loads the file if it has changed, without waiting for the next poll. */
+  reload(): Promise<void> {
+    return this.#file.reload();
+  }
+
   close(): void {
     this.#file.close();
   }

@@ -10,7 +10,7 @@ export interface ConfiguredFiles {
   readonly broker: Broker;
   /** Null if the embedding application has not provided the configuration. */
   readonly control: ConfigControl | null;
-  readonly thread: FileThread;
+  readonly thread: Pick<FileThread, "call">;
   readonly clock: Clock;
 }
 

@@ -49,6 +49,8 @@ export const fileChanges = {
     let found = "";
     changeUserFile({ path, mode: "change", missing }, (before) => {
       found = tagOf(before);
+      // A script that sends the same rules to each node of a cluster finds them already there.
+      if (found === tagOf(text)) found = tag;
       return found === tag ? text : null;
     });
     return found === tag ? { isWritten: true, tag: tagOf(text) } : { isWritten: false, tag: found };

@@ -64,6 +64,14 @@ const Cluster = Type.Object(
     logVersion: orNull(Type.Integer(), { description: "Version of new log records. Null if unknown." }),
     nodes: Type.Array(Type.Ref("ClusterNode")),
     refused: Type.Array(Type.Ref("RefusedNode"), { description: "Recently rejected join attempts." }),
+    drift: Type.Array(
+      Type.Object({
+        node: Type.String(),
+        document: Type.String({ description: "Identifies the file on all nodes, such as access or flows/NAME." }),
+        reason: Type.String(),
+      }),
+      { description: "Configuration files that differ from the other nodes' files, or lack a committed change." },
+    ),
   },
   { $id: "Cluster" },
 );
@@ -128,6 +136,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
         nodes,
         wireVersion: cluster.wireVersion ?? null,
         logVersion: cluster.logVersion ?? null,
+        drift: cluster.drift ?? [],
         unreadyMessage: cluster.obstacle,
         unreadyReason: cluster.obstacleCause,
         refused: refused.map((each) => ({ ...each, time: new Date(each.time).toISOString() })),

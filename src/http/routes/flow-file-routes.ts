@@ -1,7 +1,8 @@
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyReply } from "fastify";
 import { type Static, Type } from "typebox";
 import { parseJson } from "../../base/mod.ts";
 import type { Broker, FlowChange } from "../../broker/mod.ts";
+import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { deprecatedField, orNull } from "../schemas/schema-types.ts";
@@ -106,8 +107,13 @@ function addDefinitionRoutes(api: FastifyInstance, broker: Broker): void {
 export async function addFlowFileRoutes(api: FastifyInstance, broker: Broker): Promise<void> {
   takeFiles(api);
   addDefinitionRoutes(api, broker);
-  const change = async (flow: string, wanted: FlowChange): Promise<void> => {
-    const problem = await broker.call("changeFlow", { flow, change: wanted });
+  const change = async (flow: string, wanted: FlowChange, reply: FastifyReply): Promise<void> => {
+    const args = { flow, change: wanted };
+    const { problem, unapplied } = (await broker.clusterFiles?.changeFlow(args)) ?? {
+      problem: await broker.call("changeFlow", args),
+      unapplied: [],
+    };
+    reportUnapplied(reply, unapplied);
     if (problem === null) throw new Problem("flow-not-found", `no flow named ${flow}`);
     if (problem !== "") throw new Problem("flow-unchanged", problem);
   };
@@ -127,7 +133,7 @@ export async function addFlowFileRoutes(api: FastifyInstance, broker: Broker): P
       },
     },
     async ({ params: { flow }, query: { step = null, shadow }, body }, reply) => {
-      await change(flow, { step, action: shadow === true ? "shadow" : "replace", content: fileIn(body) });
+      await change(flow, { step, action: shadow === true ? "shadow" : "replace", content: fileIn(body) }, reply);
       return reply.code(204).send();
     },
   );
@@ -139,7 +145,7 @@ export async function addFlowFileRoutes(api: FastifyInstance, broker: Broker): P
         schema: { ...documentation, params: flowParameter, querystring: stepQuery, response: done },
       },
       async ({ params: { flow }, query: { step = null } }, reply) => {
-        await change(flow, { step, action });
+        await change(flow, { step, action }, reply);
         return reply.code(204).send();
       },
     );

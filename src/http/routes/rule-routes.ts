@@ -1,9 +1,10 @@
 import { basename } from "node:path";
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyReply } from "fastify";
 import { type Static, Type } from "typebox";
 import { loadTextFile } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { RuleChange, RuleOutput } from "../../hooks/mod.ts";
+import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
@@ -95,8 +96,13 @@ export async function addRuleRoutes(api: FastifyInstance, broker: Broker): Promi
       };
     },
   );
-  const change = async (rule: string, wanted: RuleChange): Promise<void> => {
-    const problem = await broker.call("changeRule", { rule, change: wanted });
+  const change = async (rule: string, wanted: RuleChange, reply: FastifyReply): Promise<void> => {
+    const args = { rule, change: wanted };
+    const { problem, unapplied } = (await broker.clusterFiles?.changeRule(args)) ?? {
+      problem: await broker.call("changeRule", args),
+      unapplied: [],
+    };
+    reportUnapplied(reply, unapplied);
     if (problem === null) throw new Problem("rule-not-found", `no rule named ${rule}`);
     if (problem !== "") throw new Problem("rule-unchanged", problem);
   };
@@ -109,14 +115,14 @@ export async function addRuleRoutes(api: FastifyInstance, broker: Broker): Promi
         summary: "Replace a rule's file",
         description:
           "The body is a WebAssembly module or YAML expressions, whichever the rule is configured with. It is " +
-          "validated first. In a cluster, only the responding node is changed.",
+          "validated first. In a cluster, all nodes are changed.",
         params: ruleParameter,
         querystring: fileQuery,
         response: done,
       },
     },
     async ({ params: { rule }, query: { shadow }, body }, reply) => {
-      await change(rule, { action: shadow === true ? "shadow" : "replace", content: fileIn(body) });
+      await change(rule, { action: shadow === true ? "shadow" : "replace", content: fileIn(body) }, reply);
       return reply.code(204).send();
     },
   );
@@ -126,7 +132,7 @@ export async function addRuleRoutes(api: FastifyInstance, broker: Broker): Promi
       `/rules/:rule/${path}`,
       { config: { role: "admin" }, schema: { ...documentation, params: ruleParameter, response: done } },
       async ({ params: { rule } }, reply) => {
-        await change(rule, { action });
+        await change(rule, { action }, reply);
         return reply.code(204).send();
       },
     );

@@ -1,10 +1,13 @@
 import { existsSync } from "node:fs";
 
 import {
+  type CheckedFile,
+  checkOnly,
   contentBefore,
   contentOf,
   errorSummary,
   errorDetail,
+  type FileWriter,
   pollFiles,
   previousOf,
   replaceChecked,
@@ -212,6 +215,19 @@ export class RuleHooks implements CountingHooks {
   }
 
   async change(change: RuleChange): Promise<void> {
+    await this.#write(change, replaceChecked);
+    await this.loadChanges();
+  }
+
+  check(change: RuleChange): Promise<CheckedFile> {
+    return this.#write(change, checkOnly);
+  }
+
+  async loadChanges(): Promise<void> {
+    await Promise.all([this.#watched?.reload(), this.#gate?.reload(), this.#shadow?.gate.reload()]);
+  }
+
+  async #write(change: RuleChange, write: FileWriter): Promise<CheckedFile> {
     const [source, gate, shadow] = [this.#source, this.#gate, this.#shadow?.gate ?? null];
     const path = change.action === "shadow" ? shadow?.options.file : (source?.path ?? gate?.options.file);
     if (path === undefined || (change.action === "promote" && shadow === null)) {
@@ -222,12 +238,11 @@ export class RuleHooks implements CountingHooks {
       "content" in change
         ? change.content
         : await (change.action === "promote" ? contentOf(shadow?.options.file ?? "") : contentBefore(path));
-    await replaceChecked(path, content, async (candidate) => {
+    return write(path, content, async (candidate) => {
       const { protoFiles } = this.#rule;
       if (gate === null) readExpressionsFile({ path: candidate, name: this.#compiled.name, protoFiles });
       else await GuestGate.open({ ...gate.options, file: candidate });
     });
-    await Promise.all([this.#watched?.reload(), gate?.reload(), shadow?.reload()]);
   }
 
   beforePublish(message: Message, broker: HookBroker): Refused | Dropped | null {

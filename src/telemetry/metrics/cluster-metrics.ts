@@ -72,6 +72,18 @@ export const clusterMetrics: readonly ReadMetric[] = [
     labels: label,
     read: byNode(({ clockAheadSeconds }) => clockAheadSeconds ?? 0),
   },
+  {
+    type: "gauge",
+    name: "akasa_cluster_node_drifted_files",
+    unit: "files",
+    help: "Configuration files of the node that differ from the other nodes' files, or lack a committed change.",
+    labels: label,
+    read: ({ cluster }) =>
+      (cluster?.nodes ?? []).map(({ name }) => ({
+        labels: { node: name },
+        value: cluster?.drift?.filter(({ node }) => node === name).length ?? 0,
+      })),
+  },
   gauge(
     "akasa_cluster_nodes_refused",
     "machines",

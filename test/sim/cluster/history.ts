@@ -4,6 +4,7 @@ import { differencesOf, movesIn, sessionsIn } from "../../../src/store/fuzz/comp
 import { faultsOf } from "./checker.ts";
 import { retainedFaults, RetainedRelay } from "./retained-order.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
+import { ConfigurationCheck } from "./configuration.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
 import { SimulatedVersions } from "./lifecycle-faults.ts";
 import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
@@ -42,6 +43,7 @@ class History {
   /** All connections that each client has had. */
   readonly #wires = new Map<PersistentClient, SimulatedWire[]>();
   readonly #deathsOverlap: boolean;
+  readonly #configuration: ConfigurationCheck;
   #isLively = false;
 
   constructor({ seed, faults: chosen = faultNames, deathsOverlap = false, onLine = () => {} }: HistoryOptions) {
@@ -60,6 +62,7 @@ class History {
     machines.push(...slots.map((index) => new SimulatedNode(index, surroundings)));
     this.#world = { ...surroundings, nodes: machines };
     this.#timeline = timeline;
+    this.#configuration = new ConfigurationCheck(this.#world, seed, () => this.#isLively);
     this.#faults = chosen;
     this.#deathsOverlap = deathsOverlap;
     const now = (): number => timeline.now;
@@ -229,6 +232,7 @@ class History {
     const wrong = [
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
       ...differencesOf(replicas),
+      ...this.#configuration.violations(),
       ...movesIn(replicas[0] ?? new Map()),
     ];
     const shards = this.#shards();

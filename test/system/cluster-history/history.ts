@@ -2,6 +2,7 @@ import { type IClientOptions, type MqttClient, Store } from "mqtt";
 import type { Random } from "../../../src/base/mod.ts";
 import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
+import { ConfigurationCheck } from "./configuration.ts";
 import type { Fault, World } from "./faults.ts";
 import { Judge } from "./judge.ts";
 import { faultsOnDisks } from "./replicas.ts";
@@ -27,6 +28,7 @@ interface Receiver {
 export class History {
   readonly #world: World;
   readonly #changes: Changes;
+  readonly #configuration: ConfigurationCheck;
   readonly #publishers: readonly Publisher[];
   readonly #receivers: readonly Receiver[];
   readonly #members: readonly MqttClient[];
@@ -42,6 +44,7 @@ export class History {
   private constructor(world: World) {
     this.#world = world;
     this.#changes = new Changes(world.patienceSeconds);
+    this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
     const client = (name: string): MqttClient => wanderer(shuffled(endpoints, world.random), name);
     this.#receivers = ["one", "two"].map((name) => ({ client: client(name), judge: new Judge(name) }));
@@ -90,6 +93,7 @@ export class History {
     const putRight = await fault.strike(this.#world, machine);
     if (fault.goesOn !== false) {
       await this.#goOn();
+      await this.#configuration.change(round, machine);
       const others = machines.numbers.filter((each) => each !== machine);
       await this.#visit({ clientId: "twin" }, others);
     }
@@ -104,6 +108,7 @@ export class History {
     await this.#settle();
     await this.#race(round);
     await this.#agree();
+    await this.#configuration.converges();
     for (const publisher of this.#publishers) publisher.resume();
   }
 

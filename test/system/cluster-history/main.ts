@@ -9,6 +9,7 @@ import { ClusterMachines, loopbackMachines, type MachineSite } from "../../kit/c
 import { SkipTest } from "../../kit/skip-test.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { SplitNetwork } from "../split-network.ts";
+import { configurationSettings } from "./configuration.ts";
 import { type Fault, faults, type World } from "./faults.ts";
 import { History } from "./history.ts";
 import { smallQuotaBytes } from "./lifecycle-faults.ts";
@@ -142,6 +143,7 @@ async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, log
     stores,
     leaseSeconds: lease,
     startSeconds: patience,
+    settingsOf: configurationSettings(logFolder, site.machines.length),
   });
   const world: World = {
     machines,

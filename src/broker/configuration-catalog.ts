@@ -1,0 +1,120 @@
+// Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
+import { basename, resolve } from "node:path";
+import { scramUserOfLine, userOfLine } from "../auth/mod.ts";
+import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
+import { clientListeners, type Config, type HookReference, namedAuthenticators } from "../config/mod.ts";
+import { flowDocumentsIn, flowPathFor, folderSignature, foreignFlowProblem } from "../flow/mod.ts";
+
+const passwordLines: LineFormat = { nameOf: userOfLine, isAdditive: false };
+const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
+/** Several keys can have the same name. */
+const keyLines: LineFormat = { nameOf: (line) => /^\s*([^#:\s]+):/.exec(line)?.[1] ?? null, isAdditive: true };
+
+const flowPrefix = "flows/";
+const wasmMagic = Buffer.from("\0asm");
+
+/** The configuration files of this node. */
+export class ConfigurationCatalog implements DocumentCatalog {
+  readonly #directory: string | null;
+  readonly #accessFiles: readonly DocumentFile[];
+  #ruleFiles: readonly DocumentFile[];
+  #flows: { readonly signature: string; readonly files: readonly DocumentFile[] } = { signature: "", files: [] };
+
+  constructor(config: Config) {
+    this.#directory = config.flows_dir === null ? null : resolve(config.flows_dir);
+    this.#accessFiles = accessFilesOf(config);
+    this.#ruleFiles = ruleFilesOf(config.hooks);
+  }
+
+  /** Call after the hook modules have been replaced. */
+  setHooks(hooks: readonly HookReference[]): void {
+    this.#ruleFiles = ruleFilesOf(hooks);
+  }
+
+  list(): readonly DocumentFile[] {
+    const all = [...this.#accessFiles, ...this.#ruleFiles, ...this.#flowFiles()];
+    // A file that is referenced several times is one document.
+    return Array.from(Map.groupBy(all, ({ path }) => path).values(), ([first]) => first as DocumentFile);
+  }
+
+  creatable(id: string): DocumentFile | null {
+    if (this.#directory === null || !id.startsWith(flowPrefix)) return null;
+    const path = flowPathFor(this.#directory, id.slice(flowPrefix.length));
+    return path === null ? null : flowFile(id, path);
+  }
+
+  #flowFiles(): readonly DocumentFile[] {
+    const directory = this.#directory;
+    if (directory === null) return [];
+    try {
+      const signature = folderSignature(directory);
+      if (signature === this.#flows.signature) return this.#flows.files;
+      const files = flowDocumentsIn(directory).map(({ kind, name, path }): DocumentFile => {
+        if (kind === "flow") return flowFile(`${flowPrefix}${name}`, path);
+        if (kind === "module") return moduleFile(`flow-modules/${name}`, path);
+        return { id: `connections/${name}`, path, isPrivate: true };
+      });
+      this.#flows = { signature, files };
+    } catch (error) {
+      // The flows report an unreadable directory, and keep their previous files too.
+      if (!(error instanceof Error && "syscall" in error)) throw error;
+    }
+    return this.#flows.files;
+  }
+}
+
+function accessFilesOf(config: Config): DocumentFile[] {
+  const fileOf = (id: string, path: string | null | undefined, lines?: LineFormat): DocumentFile[] =>
+    typeof path === "string" ? [{ id, path: resolve(path), ...(lines === undefined ? {} : { lines }) }] : [];
+  const users = namedAuthenticators(config).flatMap(({ name, from }) => {
+    if (from === "original_scram") return [];
+    if (from === "auth") return fileOf(`users/${name}`, config.auth.password_file, passwordLines);
+    return [
+      ...fileOf(`users/${name}`, from.password_file?.file, passwordLines),
+      ...fileOf(`scram-users/${name}`, from.scram?.file, scramLines),
+    ];
+  });
+  const ofListeners = clientListeners(config.listeners).flatMap(({ name, settings }) => [
+    ...fileOf(`access/${name}`, settings.acl?.file),
+    ...fileOf(`pre-shared-keys/${name}`, "psk_file" in settings ? settings.psk_file : null).map((file) => ({
+      ...file,
+      isPrivate: true,
+    })),
+  ]);
+  const { http } = config.listeners;
+  return [
+    ...users,
+    ...fileOf("access", config.acl.file),
+    ...ofListeners,
+    ...fileOf("api-keys", http?.keys_file, keyLines),
+    ...fileOf("dashboard-users", http?.users_file, passwordLines),
+  ];
+}
+
+/** A rule's files are identified by the rule's name or, without a name, by their file names. */
+function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
+  const files: DocumentFile[] = [];
+  for (const { module, options, from } of hooks) {
+    if (module !== "akasa:rule") continue;
+    const { name, ...keys } = options;
+    for (const key of ["file", "wasm", "shadow"]) {
+      const file = keys[key];
+      if (typeof file !== "string") continue;
+      let id = typeof name === "string" ? `rules/${name}/${key}` : `rules/${basename(file)}`;
+      if (files.some((other) => other.id === id)) id = `${id}/${files.length}`;
+      const path = resolve(from, file);
+      files.push(key === "file" ? { id, path, keepsPrevious: true } : moduleFile(id, path));
+    }
+  }
+  return files;
+}
+
+function flowFile(id: string, path: string): DocumentFile {
+  return { id, path, keepsPrevious: true, refusalOf: foreignFlowProblem };
+}
+
+function moduleFile(id: string, path: string): DocumentFile {
+  const refusalOf = (content: Buffer): string | null =>
+    content.subarray(0, wasmMagic.length).equals(wasmMagic) ? null : "the new version is not a WebAssembly module";
+  return { id, path, isBinary: true, keepsPrevious: true, refusalOf };
+}

@@ -1,0 +1,107 @@
+// The vocabulary of the replicated configuration; docs/internals/replicated-configuration.md describes the protocol.
+import { createHash } from "node:crypto";
+
+/** The format of a file that has one user or key per line. */
+export interface LineFormat {
+  /** Returns the user or key that a line belongs to, or null for a comment, an empty line or an invalid line. */
+  readonly nameOf: (line: string) => string | null;
+  /** True if a name can have several lines, so that a new line does not replace the existing lines. */
+  readonly isAdditive: boolean;
+}
+
+/** A configuration file of this node. */
+export interface DocumentFile {
+  /** Identifies the document on all nodes, such as `flows/readings`. The path can differ between nodes. */
+  readonly id: string;
+  readonly path: string;
+  /** Set if the document is replicated line by line. Default: the whole file is replicated. */
+  readonly lines?: LineFormat;
+  /** True for a WebAssembly module. */
+  readonly isBinary?: boolean;
+  /** True if the file can contain secrets. Such a file is compared between nodes, but never replicated. */
+  readonly isPrivate?: boolean;
+  /** True if the file's previous version is kept for a rollback. */
+  readonly keepsPrevious?: boolean;
+  /** Returns why the content must not replace the local file, or null. Default: all content is accepted. */
+  readonly refusalOf?: (content: Buffer, current: Buffer | null) => string | null;
+}
+
+/** Maps documents to local files. Only these files are ever written, whatever etcd contains. */
+export interface DocumentCatalog {
+  /** The files that this node's configuration references. */
+  list(): readonly DocumentFile[];
+  /** The file for a document that is not in the list, but may be created. Null for all other documents. */
+  creatable(id: string): DocumentFile | null;
+}
+
+/** The latest change to one user or key. */
+export interface Entry {
+  readonly name: string;
+  /** The document version that made the change. */
+  readonly version: number;
+  /** Empty for a removal (a tombstone). */
+  readonly lines: readonly string[];
+  /** True if the lines are added to the existing lines of the name. Otherwise they replace them. */
+  readonly adds?: boolean;
+}
+
+/** An entry before it is committed. */
+export type EntryChange = Omit<Entry, "version">;
+
+/** A change to a document. */
+export type DocumentChange =
+  | { readonly kind: "content"; readonly content: Buffer; readonly isRollback?: boolean }
+  | { readonly kind: "entries"; readonly entries: readonly EntryChange[] }
+  /** Forgets entries, or the content of a whole-file document, because the nodes' files have superseded them. */
+  | { readonly kind: "retire"; readonly names: readonly string[]; readonly tombstones: readonly string[] };
+
+/** Immutable bytes in etcd: the content of a file, or a JSON array of entries. */
+export interface Segment {
+  readonly id: string;
+  /** The document version that wrote the segment. No entry in the segment is newer. */
+  readonly version: number;
+  readonly bytes: number;
+}
+
+/** The current state of a document in etcd. */
+export interface Head {
+  /** Chosen when the document is created. Versions of different epochs are not comparable. */
+  readonly epoch: string;
+  readonly version: number;
+  /** Oldest first. A whole-file document has at most one segment. */
+  readonly segments: readonly Segment[];
+  /** Tokens of the latest commits, by which a writer recognizes a commit whose response was lost. */
+  readonly commits: readonly string[];
+  /** True if the latest change was a rollback. */
+  readonly isRollback?: boolean;
+  /** The etcd revision of the head, for compare-and-swap. */
+  readonly revision: number;
+}
+
+/** A node's report on one of its files. */
+export interface FileReport {
+  /** The version that the file includes; 0 if there is none. */
+  readonly version: number;
+  /** Equal on nodes whose files are equivalent. Empty if the file does not exist. */
+  readonly digest: string;
+  /** The version that the node could not apply. */
+  readonly failedVersion?: number;
+  /** Why that version was not applied. Absent if the node has no such file in its configuration. */
+  readonly problem?: string;
+  /** True if the problem is that the file is read-only. */
+  readonly isReadOnly?: boolean;
+}
+
+/** A node's reports by document ID. */
+export type NodeReport = Readonly<Record<string, FileReport>>;
+
+/** A node in the node list. */
+export interface Member {
+  readonly name: string;
+  readonly isRunning: boolean;
+}
+
+/** A short SHA-256 hash. */
+export function digestOf(content: string | Uint8Array): string {
+  return createHash("sha256").update(content).digest("base64url").slice(0, 16);
+}

@@ -1,0 +1,35 @@
+import type { ConfigurationDrift } from "../../shard/mod.ts";
+import type { FileReport, Head, NodeReport } from "./document.ts";
+
+const absent: FileReport = { version: 0, digest: "" };
+
+/**
+ * Finds the files that lack the latest version, or differ from the files of most other nodes. Without a single most
+ * common content, the files of all nodes are reported.
+ * @param reports the reports of the nodes to compare
+ */
+export function driftIn(
+  reports: ReadonlyMap<string, NodeReport>,
+  heads: ReadonlyMap<string, Pick<Head, "version">>,
+): ConfigurationDrift[] {
+  const documents = new Set([...reports.values()].flatMap((report) => Object.keys(report)));
+  return [...documents].toSorted().flatMap((document) => {
+    const version = heads.get(document)?.version ?? 0;
+    const files = Array.from(reports, ([node, report]) => ({ node, ...(report[document] ?? absent) }));
+    const failed = files.flatMap(({ node, problem }) => (problem === undefined ? [] : [{ node, reason: problem }]));
+    // A node that is still applying a change has not drifted.
+    const settled = files.filter(
+      (file) => file.problem === undefined && (file.version >= version || file.digest === ""),
+    );
+    const [first = [], second = []] = [...Map.groupBy(settled, ({ digest }) => digest).values()].toSorted(
+      (one, other) => other.length - one.length,
+    );
+    const different = settled
+      .filter((file) => first.length === second.length || !first.includes(file))
+      .map(({ node, digest }) => ({
+        node,
+        reason: digest === "" ? "the file is missing or not configured" : "the file differs from other nodes",
+      }));
+    return [...failed, ...different].map(({ node, reason }) => ({ node, document, reason }));
+  });
+}

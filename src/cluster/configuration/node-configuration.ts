@@ -1,0 +1,197 @@
+// Connects the replicated configuration to a real node: its etcd client, its disk, and the commands on its machine.
+import { rm, writeFile } from "node:fs/promises";
+import { resolve } from "node:path";
+import {
+  AkasaError,
+  type Clock,
+  fileSignature,
+  finishInSlices,
+  type Logger,
+  pause,
+  randomToken,
+  systemReason,
+  unpredictableRandom,
+} from "../../base/mod.ts";
+import type { ConfigurationDrift, NodeStatus } from "../../shard/mod.ts";
+import type { EtcdClient } from "../etcd/etcd-client.ts";
+import { EtcdSpace } from "../etcd/etcd-space.ts";
+import { readClusterState } from "../node/membership.ts";
+import { type ChangeRequest, type ChangeResponse, RequestInbox, withRealPath } from "./change-requests.ts";
+import type { DocumentCatalog, DocumentChange, DocumentFile, LineFormat, Member } from "./document.ts";
+import { localDisk, readIfPresent } from "./document-disk.ts";
+import { changesOf, differenceOf } from "./entries.ts";
+import { ReplicatedConfiguration } from "./replicated-configuration.ts";
+
+/** The broker's side of the replicated configuration. */
+export interface ConfigurationHost {
+  readonly catalog: DocumentCatalog;
+  /** Makes the broker load the files that have changed. */
+  reload(): Promise<void>;
+  /** Called whenever the node has brought its files up to date before it joins. */
+  onSynchronized(): void;
+}
+
+/** Dependencies of a {@link NodeConfiguration}. */
+export interface NodeConfigurationOptions {
+  readonly name: string;
+  readonly client: EtcdClient;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const requestPollMilliseconds = 200;
+
+/**
+ * The replicated configuration of a cluster node. The methods that change a file return the nodes that have not applied
+ * the change, and throw AkasaError `broker_unreachable`, `usage` or `file_unwritable`.
+ */
+export class NodeConfiguration {
+  readonly #options: NodeConfigurationOptions;
+  readonly #catalog: DocumentCatalog;
+  readonly #replicated: ReplicatedConfiguration;
+  readonly #inboxes: readonly (readonly [DocumentFile, LineFormat, RequestInbox])[];
+  readonly #onSynchronized: () => void;
+  #serving: Promise<void> | null = null;
+  #closed = false;
+
+  constructor(options: NodeConfigurationOptions, host: ConfigurationHost) {
+    const { name: node, client, clock, logger } = options;
+    const space = new EtcdSpace({ client, clock, isManaged: false });
+    this.#options = options;
+    this.#catalog = host.catalog;
+    this.#onSynchronized = () => host.onSynchronized();
+    this.#replicated = new ReplicatedConfiguration({
+      node,
+      client,
+      clock,
+      logger,
+      catalog: host.catalog,
+      disk: localDisk(node),
+      random: unpredictableRandom(),
+      finish: finishInSlices,
+      usage: () => space.usage(),
+      members: () => readMembers(client),
+      reload: () => host.reload(),
+    });
+    this.#inboxes = host.catalog
+      .list()
+      .flatMap((file) => (file.lines === undefined ? [] : [[file, file.lines, new RequestInbox(file.path, node)]]));
+  }
+
+  /** Brings the local files up to date, and keeps them so until {@link close}. @throws EtcdUnavailable, EtcdError */
+  readonly synchronize = async (): Promise<void> => {
+    await this.#replicated.synchronize();
+    this.#onSynchronized();
+    if (this.#serving !== null || this.#closed) return;
+    void this.#replicated.run();
+    this.#serving = this.#serveRequests();
+  };
+
+  /** The drift among the nodes that are running. */
+  driftAmong(nodes: readonly NodeStatus[]): readonly ConfigurationDrift[] {
+    return this.#replicated.driftAmong(nodes.flatMap(({ name, state }) => (state === "gone" ? [] : [name])));
+  }
+
+  isReplicated(path: string): boolean {
+    return this.#find(path) !== undefined;
+  }
+
+  /**
+   * Runs `edit` on a copy of the up-to-date file, and commits the result if `edit` has written the copy.
+   * @param edit runs again after a conflict
+   */
+  editFile(path: string, edit: (copy: string) => Promise<void>): Promise<readonly string[]> {
+    const file = this.#fileAt(path);
+    return this.#replicated.change(file, async (): Promise<DocumentChange | null> => {
+      const before = await readIfPresent(file.path);
+      const content = await editCopy(file.path, before, edit);
+      if (content === null) return null;
+      if (file.lines === undefined) return { kind: "content", content };
+      const entries = await finishInSlices(changesOf(await finishInSlices(differenceOf(before, content)), file.lines));
+      return entries.length === 0 ? null : { kind: "entries", entries };
+    });
+  }
+
+  /** Commits validated content for a whole file. */
+  replaceFile(path: string, content: Uint8Array, { isRollback }: { isRollback: boolean }): Promise<readonly string[]> {
+    return this.#replicated.change(this.#fileAt(path), (local) => {
+      const isRepeated = isRollback && local.takeRollback();
+      return Promise.resolve(isRepeated ? null : { kind: "content", content: Buffer.from(content), isRollback });
+    });
+  }
+
+  /** Returns true once after a user or key was removed through another node. */
+  takeRemoval(path: string, name: string): boolean {
+    return this.#replicated.takeRemoval(this.#fileAt(path), name);
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    this.#replicated.close();
+    if (this.#serving !== null) for (const [, , inbox] of this.#inboxes) await inbox.close();
+  }
+
+  #find(path: string): DocumentFile | undefined {
+    return this.#catalog.list().find((file) => file.path === resolve(path) && file.isPrivate !== true);
+  }
+
+  #fileAt(path: string): DocumentFile {
+    const file = this.#find(path);
+    if (file === undefined) throw new AkasaError("usage", `${path} is not replicated; change it on every node`);
+    return file;
+  }
+
+  async #serveRequests(): Promise<void> {
+    const { clock, logger } = this.#options;
+    while (!this.#closed) {
+      for (const [file, format, inbox] of this.#inboxes) {
+        await inbox
+          .serve((request) => this.#handle(file, format, request))
+          .catch((error: unknown) => logger.warn("cannot respond to a command", { reason: systemReason(error) }));
+      }
+      await pause(clock, requestPollMilliseconds);
+    }
+  }
+
+  async #handle(file: DocumentFile, format: LineFormat, request: ChangeRequest): Promise<ChangeResponse> {
+    const entries = await finishInSlices(changesOf(request, format));
+    let isChanged = entries.length > 0;
+    const unapplied = await this.#replicated.change(file, (local) => {
+      if (entries.length > 0) return Promise.resolve({ kind: "entries", entries });
+      isChanged = request.removes !== null && local.takeRemoval(request.removes);
+      return Promise.resolve(null);
+    });
+    return { ok: true, isChanged, unapplied };
+  }
+}
+
+async function readMembers(client: EtcdClient): Promise<readonly Member[]> {
+  const state = await readClusterState(client);
+  return (state?.list ?? []).flatMap(({ name, hasLeft }, node) =>
+    hasLeft ? [] : [{ name, isRunning: state?.nodes.has(node) === true }],
+  );
+}
+
+/** Returns the edited content, or null if `edit` has not written the copy. */
+async function editCopy(
+  path: string,
+  content: Buffer | null,
+  edit: (copy: string) => Promise<void>,
+): Promise<Buffer | null> {
+  // Beside the file, so that a change to a read-only directory fails before it is committed.
+  const copy = `${path}.${randomToken()}.new`;
+  try {
+    if (content !== null) await writeFile(copy, content, { mode: 0o600 });
+    const signature = await fileSignature(copy);
+    await edit(copy);
+    return (await fileSignature(copy)) === signature ? null : await readIfPresent(copy);
+  } catch (error) {
+    if (!(error instanceof Error && "syscall" in error)) throw withRealPath(error, copy, path);
+    const advice = "nothing was changed; edit the source of a read-only file instead";
+    throw new AkasaError("file_unwritable", `${path}: cannot be written (${systemReason(error)}): ${advice}`);
+  } finally {
+    await rm(copy, { force: true }).catch(() => {
+      // A read-only file system rejects even the removal of a file that does not exist.
+    });
+  }
+}

@@ -1,0 +1,54 @@
+// Sends changes to configuration files through the cluster, and names the nodes that have not applied them.
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { FastifyInstance, FastifyReply } from "fastify";
+import type { Broker, ClusterFiles } from "../../broker/mod.ts";
+import type { ChangeName, FileThread } from "./file-thread.ts";
+
+/** The response header that lists the nodes which have not applied a committed change, separated by commas. */
+export const unappliedHeader = "akasa-unapplied-nodes";
+
+/** The operations that only read, and therefore need no quorum. */
+const reads: ReadonlySet<ChangeName> = new Set(["readText", "listUsers"]);
+
+/** Adds the {@link unappliedHeader} to a response, unless the list is empty. */
+export function reportUnapplied(reply: FastifyReply | undefined, nodes: readonly string[]): void {
+  if (nodes.length > 0) reply?.header(unappliedHeader, nodes.join(", "));
+}
+
+/**
+ * In a cluster, returns a file thread whose changes apply on all nodes. Otherwise returns `thread`. Call this before
+ * the routes that use the result are registered.
+ */
+export function replicating(
+  api: FastifyInstance,
+  thread: FileThread,
+  { clusterFiles: cluster = null }: Pick<Broker, "clusterFiles">,
+): Pick<FileThread, "call"> {
+  if (cluster === null) return thread;
+  const replies = new AsyncLocalStorage<FastifyReply>();
+  api.addHook("onRoute", (route) => {
+    const { handler } = route;
+    route.handler = function handle(request, reply) {
+      return replies.run(reply, () => handler.call(this, request, reply));
+    };
+  });
+  return {
+    async call(name, args) {
+      if (reads.has(name) || !cluster.isReplicated(args.path)) return thread.call(name, args);
+      let result: unknown;
+      const unapplied = await cluster.edit(args.path, async (path) => {
+        result = await thread.call(name, { ...args, path });
+      });
+      reportUnapplied(replies.getStore(), unapplied);
+      // The result has the type of the operation.
+      return (result === false ? isRepeatedRemoval(cluster, args) : result) as never;
+    },
+  };
+}
+
+function isRepeatedRemoval(
+  cluster: ClusterFiles,
+  args: { readonly path: string; readonly userName?: string },
+): boolean {
+  return args.userName !== undefined && cluster.takeRemoval(args.path, args.userName);
+}

@@ -1,0 +1,34 @@
+import type { HookReference } from "../config/mod.ts";
+import type { ChangeFlowArgs, ChangeRuleArgs } from "../operations/mod.ts";
+
+/** The result of changing a file of a rule or flow. */
+export interface UploadOutcome {
+  /** An error message, "" on success, or null if the rule or flow does not exist. */
+  readonly problem: string | null;
+  /** The nodes that have not applied the committed change. */
+  readonly unapplied: readonly string[];
+}
+
+/**
+ * Changes configuration files on all nodes of a cluster. A change resolves when it is committed and the running nodes
+ * have applied it, and throws AkasaError `broker_unreachable` if etcd has no quorum.
+ */
+export interface ClusterFiles {
+  /** True for the files that {@link edit} accepts. */
+  isReplicated(path: string): boolean;
+  /**
+   * Runs `edit` on an up-to-date copy of a file, and commits what it has written. Returns the nodes that have not
+   * applied the change.
+   * @param edit runs again if another node has changed the same user or file concurrently
+   * @throws AkasaError `file_unwritable`, `usage` if the change is too large, or the error of `edit`
+   */
+  edit(path: string, edit: (copy: string) => Promise<void>): Promise<readonly string[]>;
+  /** Returns true once after a user was removed through another node, so that a script can repeat the removal here. */
+  takeRemoval(path: string, name: string): boolean;
+  changeRule(args: ChangeRuleArgs): Promise<UploadOutcome>;
+  changeFlow(args: ChangeFlowArgs): Promise<UploadOutcome>;
+  /** Updates the list of rule files after the hook modules were replaced. */
+  setHooks(hooks: readonly HookReference[]): void;
+  /** Calls `load` after files have changed. The change counts as applied when it resolves. */
+  onChange(load: () => Promise<unknown>): Disposable;
+}
