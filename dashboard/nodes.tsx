@@ -122,6 +122,7 @@ function Row({ node, onLeave }: { readonly node: Node; readonly onLeave: (() => 
       </th>
       <td>
         {labels[state]}
+        {node.isDraining && `, ${labels.draining}`}
         {role === "stateless" && `, ${labels.stateless}`}
         {state !== "gone" && !isReachable && `, ${labels.noConnection}`}
         {advice.map((text) => (

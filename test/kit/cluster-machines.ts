@@ -49,8 +49,8 @@ export interface ClusterMachinesOptions {
   readonly asInstalled?: boolean;
   /** Seconds that a start may take; default: 60. */
   readonly startSeconds?: number;
-  /** How the nodes start the first time. */
-  readonly firstStart?: ProgramStart;
+  /** How a machine's node starts the first time. */
+  readonly firstStart?: (machine: number) => ProgramStart;
 }
 
 /** How one start of a program differs from others. */
@@ -107,7 +107,7 @@ export class ClusterMachines implements AsyncDisposable {
       for (const machine of cluster.numbers) {
         mkdirSync(cluster.folderOf(machine), { recursive: true });
         cluster.run(machine, "etcd");
-        cluster.run(machine, "node", options.firstStart);
+        cluster.run(machine, "node", options.firstStart?.(machine));
       }
       await Promise.all(cluster.numbers.map((machine) => cluster.listens(machine)));
     } catch (error) {
@@ -213,7 +213,10 @@ export class ClusterMachines implements AsyncDisposable {
     return isOwn && pid !== null ? etcdOf(pid) : pid;
   }
 
-  #nodeCommand(machine: number, { aheadMilliseconds = 0, release, main: entry = main }: ProgramStart): readonly string[] {
+  #nodeCommand(
+    machine: number,
+    { aheadMilliseconds = 0, release, main: entry = main }: ProgramStart,
+  ): readonly string[] {
     const { machines } = this.site;
     const { node, mqtt } = machines[machine] as MachineAddresses;
     const {

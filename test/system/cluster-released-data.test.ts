@@ -35,6 +35,7 @@ scenario(
   `the sessions, queues, wills and retained messages of a ${release} cluster survive the upgrade`,
   async () => {
     const folder = temporaryFolder("released-data");
+    const main = checkOutRelease();
     await using machines = await ClusterMachines.start(await loopbackMachines(3), {
       folder,
       logs: join(folder, "logs"),
@@ -42,7 +43,7 @@ scenario(
       leaseSeconds: 10,
       startSeconds: 120,
       settings: { transport: "node" },
-      firstStart: { main: checkOutRelease() },
+      firstStart: () => ({ main }),
     });
     const connect = (node: number, clientId: string, more: IClientOptions = {}): Promise<MqttJs> => {
       const options = { clientId, clean: false, properties: { sessionExpiryInterval: 3600 }, ...more };
@@ -81,7 +82,8 @@ scenario(
     for (const node of nodes) {
       await using reader = await connect((node + 1) % nodes.length, `reader-${node}`);
       const received = await reader.receive(queued.length + 2);
-      const textsOf = (name: string): string[] => received.filter(({ topic }) => topic === name).map(({ text }) => text);
+      const textsOf = (name: string): string[] =>
+        received.filter(({ topic }) => topic === name).map(({ text }) => text);
       assert.deepEqual(brief(textsOf("queue")), brief([...queued, "after"]));
       assert.deepEqual(textsOf("will"), ["gone"]);
       await reader.client.subscribeAsync("kept/#", { qos: 1 });

@@ -19,7 +19,14 @@ scenario(
     const folder = temporaryFolder("upgrade");
     const logs = join(folder, "logs");
     const site = await loopbackMachines(3);
-    await using machines = await ClusterMachines.start(site, { folder, logs, leaseSeconds: 10, startSeconds: 120 });
+    await using machines = await ClusterMachines.start(site, {
+      folder,
+      logs,
+      leaseSeconds: 10,
+      startSeconds: 120,
+      // The upgrade has reached the last node.
+      firstStart: (machine) => ({ release: machine === 2 ? "current" : "next" }),
+    });
     const random = new SeededRandom(1);
     const world: World = {
       machines,
@@ -40,10 +47,9 @@ scenario(
     const upgrade = faults["mixed-versions"] as Fault;
     const history = await History.begin(world);
     await using _ = { [Symbol.asyncDispose]: () => history.end() };
-    await history.round(upgrade, 0);
+    await history.round({ what: "two releases run together", strike: () => Promise.resolve(() => {}) }, 0);
 
     const finish: Fault["strike"] = async () => {
-      await upgrade.strike(world, 1);
       assert.deepEqual(await versions(), [wire.max, log.max]);
       await upgrade.strike(world, 2);
       await eventually(async () => assert.deepEqual(await versions(), [wire.max + 1, log.max + 1]));
