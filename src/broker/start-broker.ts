@@ -17,21 +17,22 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   await checkRuntime(config);
   const blocker = config.cluster === null ? null : whyNoThreads(services);
   if (blocker !== null) throw new AkasaError("config_invalid", `cluster: not supported here: ${blocker}`);
-  const { count, reason } = shardCountOf(config, services);
+  const { count: wanted, reason } = shardCountOf(config, services);
   const logger = withoutDetails(services.logger ?? silentLogger);
   if (reason !== null) logger.warn("falling back to one shard", { reason });
   const memory = memoryWarning(config);
   if (memory !== null) logger.warn(memory.message, memory.fields);
   // Check the addresses first, so that a broker that cannot listen does not read or create any data.
   await checkAddresses(config);
-  if (config.cluster !== null) return startNode({ ...config, cluster: config.cluster }, { ...services, logger });
-  if (count === 1) return startShard(config, { ...services, logger });
-  if (!(await portsCanBeShared())) {
+  const canShare = wanted === 1 || (await portsCanBeShared());
+  if (!canShare) {
     logger.warn("falling back to one shard", {
       reason: "this system does not support load balancing with SO_REUSEPORT",
     });
-    return startShard(config, { ...services, logger });
   }
+  const count = canShare ? wanted : 1;
+  if (config.cluster !== null) return startNode({ ...config, cluster: config.cluster }, count, { ...services, logger });
+  if (count === 1) return startShard(config, { ...services, logger });
   // Imported lazily, so that a single-shard broker does not load the thread and cluster code.
   const { sharedPorts, ThreadedBroker } = await import("../threads/mod.ts");
   const broker = await ThreadedBroker.start({ config, count, logger, clock: systemClock, listeners: sharedPorts });
@@ -40,10 +41,11 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
 }
 
 /**
- * Starts this process as a cluster node. Its shard runs in a thread, so that applying the log does not delay clients.
+ * Starts this process as a cluster node. Its shards run in threads, so that applying the log does not delay clients.
  */
 async function startNode(
   config: ClusterNodeConfig,
+  shardCount: number,
   { logger, onLeft, onJoining }: BrokerServices & { readonly logger: Logger },
 ): Promise<Broker> {
   const clock = systemClock;
@@ -53,8 +55,9 @@ async function startNode(
   const host = new FileHost(config);
   const whileJoining: BrokerServices["onJoining"] = async (status) =>
     onJoining?.(() => ({ ...status(), hasOldFiles: !host.hasSynchronized }));
+  const shards = { count: shardCount, isAutomatic: config.shards === "auto" };
   for (;;) {
-    const node = await ClusterNode.join(config, { clock, logger, onJoining: onJoining && whileJoining }, host);
+    const node = await ClusterNode.join(config, { clock, logger, shards, onJoining: onJoining && whileJoining }, host);
     const filesOf = (broker: Pick<Broker, "call">): ClusterFiles =>
       new ReplicatedFiles({ config, host, configuration: node.configuration, broker });
     const { slots: count, listeners, openThread: open } = node;
@@ -72,6 +75,7 @@ async function startNode(
       host.loaders.add(() => broker.reload());
       node.onLeft = onLeft ?? ((): void => void broker.stop());
       node.supervise(broker.threads);
+      if (shardCount > 1) logger.info("shards started", { shards: node.homeSlots.length });
       return broker;
     } catch (error) {
       if (!node.wasEvicted) throw error;

@@ -5,7 +5,7 @@ import { durabilityLevels } from "./durability.ts";
 import type { Problem } from "./problem.ts";
 
 /** Finds contradictions in the cluster settings. */
-export function clusterProblems({ cluster, durability, shards }: Config): Problem[] {
+export function clusterProblems({ cluster, durability }: Config): Problem[] {
   const levels = durabilityLevels({ durability });
   if (cluster === null) {
     if (!levels.includes("quorum")) return [];
@@ -22,9 +22,6 @@ export function clusterProblems({ cluster, durability, shards }: Config): Proble
   }
   if (!levels.includes("quorum") || levels.includes("local") || levels.includes("interval")) {
     problems.push({ path: ["durability"], message: "expected quorum, because there is a cluster" });
-  }
-  if (typeof shards === "number" && shards > 1) {
-    problems.push({ path: ["shards"], message: "expected 1: each node of a cluster has one shard" });
   }
   if (nodes.length < 1 || nodes.length > 32) refuse("nodes", `expected 1 to 32 nodes, got ${nodes.length}`);
   const names = nodes.map(nodeName);

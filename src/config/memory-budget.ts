@@ -41,11 +41,12 @@ export interface MemoryBudget {
 /** Computes the budget from the memory limit of the container, or else from the memory of the machine. */
 export function memoryBudget({ shards: wanted, cluster }: Layout): MemoryBudget {
   const availableBytes = memoryAvailable();
-  const fitting = Math.floor((availableBytes - processBytes) / (threadBytes + safeDataBytes));
+  const fixedBytes = processBytes + (cluster === null ? 0 : clusterBytes);
+  const fitting = Math.floor((availableBytes - fixedBytes) / (threadBytes + safeDataBytes));
   const automatic = Math.max(1, Math.min(availableParallelism(), fitting));
-  const shards = cluster !== null ? 1 : wanted === "auto" ? automatic : wanted;
+  const shards = wanted === "auto" ? automatic : wanted;
   const threads = shards > 1 || cluster !== null ? shards : 0;
-  const idleBytes = processBytes + threads * threadBytes + (cluster === null ? 0 : clusterBytes);
+  const idleBytes = fixedBytes + threads * threadBytes;
   return {
     availableBytes,
     shards,

@@ -3,7 +3,15 @@ import { test } from "node:test";
 import { clusterWarnings } from "./cluster-warnings.ts";
 
 test("/health names the nodes with which something is wrong, and no machines that are none", () => {
-  const node = { sessionsOf: [], behind: 0, clients: 0, version: "1.2.3", isReachable: true, clockAheadSeconds: 0 };
+  const node = {
+    sessionsOf: [],
+    shards: 0,
+    behind: 0,
+    clients: 0,
+    version: "1.2.3",
+    isReachable: true,
+    clockAheadSeconds: 0,
+  };
   const running = { ...node, name: "a", state: "running", stores: true } as const;
   const well = {
     node: "a",

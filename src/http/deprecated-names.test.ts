@@ -12,8 +12,8 @@ import { addFlowRoutes } from "./routes/flow-routes.ts";
 describe("renamed API fields are returned under the new and the deprecated name", () => {
   it("in cluster responses", async () => {
     const common = { state: "running", isReachable: true, clients: 0, version: "1", clockAheadSeconds: 0 };
-    const storage = { ...common, name: "a", stores: true, sessionsOf: ["a", "b"], behind: 7 };
-    const stateless = { ...common, name: "b", stores: false, sessionsOf: [], behind: 0 };
+    const storage = { ...common, name: "a", stores: true, sessionsOf: ["a", "b"], shards: 2, behind: 7 };
+    const stateless = { ...common, name: "b", stores: false, sessionsOf: [], shards: 0, behind: 0 };
     const cluster = {
       node: "a",
       obstacle: "disk full",

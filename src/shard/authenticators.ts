@@ -42,8 +42,8 @@ const tokensMax = 16;
 /** Leaves one core for the event loop, and one of Node's four pool threads for file I/O. */
 function passwordLimits(config: Config): WorkLimits {
   const cores = Math.min(3, Math.max(1, availableParallelism() - 1));
-  // The shards of a process share its thread pool. In a cluster, each shard has its own process.
-  const shards = typeof config.shards === "number" && config.cluster === null ? config.shards : 1;
+  // The shards of a process share its thread pool.
+  const shards = typeof config.shards === "number" ? config.shards : 1;
   const concurrentMax = Math.max(1, Math.floor((config.max_concurrent_password_checks || cores) / shards));
   return { concurrentMax, waitingMax: config.max_waiting_authentications };
 }

@@ -17,6 +17,8 @@ export interface NodeStatus {
   readonly isReachable: boolean;
   /** The nodes whose session slots this node owns. Normally only itself. */
   readonly sessionsOf: readonly string[];
+  /** Number of shards that the node runs: one for each slot that it owns. */
+  readonly shards: number;
   /** Replication lag in log entries, sampled every few seconds. */
   readonly behind: number;
   /** Connected clients at the last sample. */

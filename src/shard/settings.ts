@@ -37,9 +37,16 @@ export function storeWaitingBytesMax(): number {
 /** Heap bytes for each topic whose subscribers are cached. */
 const cachedTopicShareBytes = 2048;
 
-/** @param connectionsMax the connection limit if the configuration sets none */
-export function settingsOf(config: Config, connectionsMax: number): BrokerSettings {
-  const { dataBytes, shards } = memoryBudget(config);
+/**
+ * @param connectionsMax the connection limit if the configuration sets none
+ * @param localShards the shards that share this process's memory; in a cluster, fewer than the slots
+ */
+export function settingsOf(
+  config: Config,
+  connectionsMax: number,
+  localShards: Config["shards"] = config.shards,
+): BrokerSettings {
+  const { dataBytes, shards } = memoryBudget({ ...config, shards: localShards });
   const cacheBytes = Math.min(memoryForObjects(), dataBytes / shards);
   return {
     connection: {

@@ -73,6 +73,8 @@ export interface BrokerServices {
 export interface OneShardDependencies extends BrokerServices {
   /** The link to the broker's other shards. Default: this is the only shard. */
   readonly carrier?: Carrier;
+  /** Shards in this process. Default: `config.shards`, which is the number of slots. */
+  readonly localShards?: number;
   /** Shared secret that lets a TLS session resume on another shard. Default: none, for a single shard. */
   readonly ticketSecret?: string;
   /** The cluster's bans, in ban file format. Default: none. */
@@ -175,7 +177,10 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const logger = services.logger ?? silentLogger;
   const clock = services.clock ?? systemClock;
   const counters = new AuthenticationCounters();
-  const authenticators = await Authenticators.open(config, { clock, logger, counters });
+  const authenticators = await Authenticators.open(
+    { ...config, shards: services.localShards ?? config.shards },
+    { clock, logger, counters },
+  );
   const authorizer = await openAuthorizer(config, { clock, logger }).catch((error: unknown) => {
     authenticators.close();
     throw error;
@@ -193,7 +198,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
   const random = services.random ?? unpredictableRandom();
   const own = { clock, random, logger, ...(services.carrier === undefined ? {} : { carrier: services.carrier }) };
-  const settings = settingsOf(config, descriptors);
+  const settings = settingsOf(config, descriptors, services.localShards);
   const shard = new Shard(settings, { ...own, hooks, authorizer, journal, transport });
   const { actions } = shard;
   shard.dispatcher.recordsUserNames = config.flows_dir !== null;

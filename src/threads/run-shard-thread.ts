@@ -47,7 +47,7 @@ export async function runShardThread(
     const stopped = stopping.promise.then(() => null);
     const prepare = await Promise.race([preparing.promise, stopped]);
     if (prepare !== null) {
-      const { config, ticketSecret, clusterBans } = prepare;
+      const { config, localShards, ticketSecret, clusterBans } = prepare;
       const beforeListeners = (): Promise<Config | null> => {
         post({ kind: "prepared" });
         return Promise.race([starting.promise, stopped]);
@@ -57,6 +57,7 @@ export async function runShardThread(
         ...services,
         logger,
         carrier,
+        localShards,
         ticketSecret,
         clusterBans,
         beforeListeners,

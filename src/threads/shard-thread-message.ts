@@ -50,7 +50,13 @@ export type ToThread =
   /** Provides the port to the shared store. */
   | ({ readonly kind: "store" } & StoreConnection)
   /** Makes the shard restore its state. */
-  | { readonly kind: "prepare"; readonly config: Config; readonly ticketSecret: string; readonly clusterBans: string }
+  | {
+      readonly kind: "prepare";
+      readonly config: Config;
+      readonly localShards: number;
+      readonly ticketSecret: string;
+      readonly clusterBans: string;
+    }
   /** Makes the shard open its listeners. */
   | { readonly kind: "start"; readonly config: Config }
   | { readonly kind: "call"; readonly id: number; readonly name: keyof ThreadCalls; readonly words: readonly unknown[] }

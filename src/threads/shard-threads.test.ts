@@ -242,7 +242,14 @@ test("a thread whose shard could not start is ended before the next one comes", 
 /** Other machines, which hear of a shard's end when `told` resolves. */
 function slowPeers(told: Promise<void>): ClusterPeers {
   let round = 0;
-  const parts = { store: null, first: [0], bans: { text: "" }, joined() {}, leave: () => Promise.resolve() };
+  const parts = {
+    store: null,
+    first: [0],
+    homeSlots: [0],
+    bans: { text: "" },
+    joined() {},
+    leave: () => Promise.resolve(),
+  };
   return { ...parts, nextShard: () => Promise.resolve(round++), left: () => told } as unknown as ClusterPeers;
 }
 

@@ -24,6 +24,8 @@ import type { ThreadListeners } from "./thread-listeners.ts";
 export interface ClusterPeers {
   /** The cluster-wide store. */
   readonly store: SharedStore;
+  /** The slots whose shards open this node's listeners. */
+  readonly homeSlots: readonly number[];
   /** The slots for which this process starts shards initially. */
   readonly first: readonly number[];
   /** Resolves with the number for the next shard in a slot, once this process may run it. */
@@ -373,6 +375,7 @@ export class ShardThreads {
     thread.send({
       kind: "prepare",
       config,
+      localShards: peers?.homeSlots.length ?? count,
       ticketSecret: this.#ticketSecret,
       clusterBans: peers?.bans.text ?? "",
     });

@@ -93,6 +93,7 @@ describe("commands that ask a running broker", () => {
       stores: true,
       isReachable: true,
       sessionsOf: [],
+      shards: 0,
       behind: 0,
       clients: 0,
       version: "1.2.3",

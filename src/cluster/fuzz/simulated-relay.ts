@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 import { Frame, frameHead, readFrames } from "../peer/frame.ts";
-import { nodesMax } from "../node/node-list.ts";
+import { slotsMax } from "../node/slot-homes.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink } from "../peer/node-link.ts";
 import type { NodeRecord, SentFrames } from "../log/record-bytes.ts";
@@ -328,7 +328,7 @@ function open({ link }: Peer, carrier: SimulatedCarrier, other: number): void {
 }
 
 function succeeds(shard: number, earlier: number): boolean {
-  return shard > earlier && shard % nodesMax === earlier % nodesMax;
+  return shard > earlier && shard % slotsMax === earlier % slotsMax;
 }
 
 /** The header of a frame whose body starts with shard numbers. */

@@ -34,6 +34,7 @@ test("a copy that a full disk has cut short is made again in a database that was
     progress: new Map(),
     end: 1,
     log: 1n,
+    homes: [],
     bansRevision: 0,
     refusals: [],
   };

@@ -6,6 +6,7 @@ import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
+import { homesOf } from "../node/slot-homes.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
 import { etcdUrls, nodeName } from "../../config/mod.ts";
@@ -132,14 +133,13 @@ export class ClusterRecovery {
     await writeDocuments?.();
     if (bans !== "") await changeSharedBans(this.#client, () => bans);
     const log = newLogId();
-    const known = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);
-    // Every slot in the data needs an entry in the node list, so that this node takes over its sessions.
-    const names = Array.from({ length: Math.max(known.length, this.#folder.slots) }, (_, number) => {
-      return known[number] ?? `lost-${number + 1}`;
-    });
+    const names = this.#state?.list.map(({ name }) => name) ?? this.#config.cluster.nodes.map(nodeName);
     if (!names.includes(this.report.node)) names.push(this.report.node);
     const nodes = names.map((name) => ({ name, hasLeft: name !== this.report.node }));
-    const position = await replaceNodeList(this.#client, { log: `${log}`, nodes });
+    // Every slot in the data must exist, so that this node takes over its sessions.
+    const known = this.#state?.homes ?? homesOf({ nodes });
+    const homes = Array.from({ length: Math.max(known.length, this.#folder.slots) }, (_, slot) => known[slot] ?? null);
+    const position = await replaceNodeList(this.#client, { log: `${log}`, nodes, homes });
     const store = await LevelStore.open(path);
     try {
       await store.moveTo({ log, position });

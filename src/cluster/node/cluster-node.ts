@@ -7,7 +7,6 @@ import {
   type ClusterPeers,
   type ShardThread,
   type ShardThreads,
-  sharedPorts,
   SpareThread,
   type ThreadListeners,
   type ThreadsOptions,
@@ -31,7 +30,6 @@ import {
 import type { JoinSteps, Obstacle } from "./join-status.ts";
 import type { ClusterState } from "./membership.ts";
 import { NodeChanges } from "./node-changes.ts";
-import { nodesMax } from "./node-list.ts";
 import { type ClusterDependencies, type ConnectedNode, connectNode } from "./node-startup.ts";
 import { nextState, type NodeEvent, type NodeState } from "./node-state.ts";
 import { PartitionResolver } from "./partition-resolver.ts";
@@ -39,6 +37,8 @@ import { PeerWarnings } from "./peer-warnings.ts";
 import { type EndCause, rejoinObstacle, runningObstacle } from "./readiness.ts";
 import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
 import { SlotFailover } from "./slot-failover.ts";
+import { slotsMax } from "./slot-homes.ts";
+import { homeSlotListeners } from "./slot-listeners.ts";
 import { StatusRefresh } from "./status-refresh.ts";
 
 /** Interval of the reconcile loop. It can delay a failover by this much. */
@@ -62,14 +62,7 @@ const endMessages: Readonly<Record<EndCause | "removed", string>> = {
 
 /** This process as a cluster node: a state machine over {@link NodeState}, which runs one incarnation at a time. */
 export class ClusterNode implements ClusterPeers {
-  /** Opens listeners only for this node's home slot. */
-  readonly listeners: ThreadListeners = {
-    of: (shardIndex, config, open) => {
-      if (shardIndex === this.#options.index) return sharedPorts.of(0, config, open);
-      return { ...config, listeners: { ...config.listeners, mqtt: null, mqtts: null, ws: null, wss: null } };
-    },
-    known: (before, opened) => sharedPorts.known(before, opened),
-  };
+  readonly listeners: ThreadListeners = homeSlotListeners(() => this.homeSlots);
   readonly bans: ClusterBans;
   readonly configuration: NodeConfiguration;
   /** A preloaded thread that speeds up a failover. */
@@ -158,12 +151,16 @@ export class ClusterNode implements ClusterPeers {
 
   /** The maximum number of slots in a cluster. */
   get slots(): number {
-    return nodesMax;
+    return slotsMax;
   }
 
   get store(): SharedStore {
     assert(this.#current !== null, "a node that has joined has a store");
     return this.#current.run.data.store;
+  }
+
+  get homeSlots(): readonly number[] {
+    return this.#current?.run.homeSlots ?? [];
   }
 
   get first(): readonly number[] {

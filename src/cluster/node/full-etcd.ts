@@ -5,7 +5,7 @@ import { LevelStore, StoreServer, StoreWriter } from "../../store/mod.ts";
 import { type LogRetention, spaceMessages } from "../log/log-retention.ts";
 import { NodeLog } from "../log/node-log.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
-import { nodesMax } from "./node-list.ts";
+import { slotsMax } from "./slot-homes.ts";
 import { unlessStopped } from "./retry.ts";
 import type { Joining } from "./unready-reason.ts";
 
@@ -34,7 +34,7 @@ export async function waitForSpace(options: Options, retention: LogRetention, lo
   if (options.servesOnly) return await waitWhile(hasAlarm);
   const writer = await openReadingReplica(options, logId);
   try {
-    const store = new StoreServer(writer, nodesMax);
+    const store = new StoreServer(writer, slotsMax);
     writer.given = () => store.lastNumbers;
     await store.follow();
     retention.replica = writer;

@@ -71,6 +71,7 @@ test("a node that has lost its data meets one that starts later, which is to hav
     config,
     onEvicted: () => {},
     servesOnly: false,
+    shards: { count: 1, isAutomatic: false },
     name: nodes[1] ?? "",
     about,
     index: 1,
@@ -115,6 +116,7 @@ test("a node whose disk has failed again and again does not join at once, and sa
     onGone: () => {},
     onEvicted: () => {},
     servesOnly: false,
+    shards: { count: 1, isAutomatic: false },
     backoffUntil: systemClock.now() + 60_000,
     isStopping: () => reasons.length > 0,
   });
@@ -132,6 +134,7 @@ test("a node whose disk fails leaves the sessions of one that is gone to the oth
     progress: new Map(),
     end: 1,
     log: 1n,
+    homes: [],
     bansRevision: 0,
     busy: new Set(),
     refusals: [],

@@ -1,7 +1,8 @@
 import { pause, type Timer, AkasaError, Lease } from "../../base/mod.ts";
 import type { ClusterConfig, Config } from "../../config/mod.ts";
 import { type ClusterState, Membership, replicasIn } from "./membership.ts";
-import { type ListedNode, nodesMax } from "./node-list.ts";
+import type { ListedNode } from "./node-list.ts";
+import { claimHomeSlots, homeSlots, slotsMax, type WantedShards } from "./slot-homes.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
 import { admissionIn, recordSupport } from "../lifecycle/stored-versions.ts";
@@ -21,6 +22,7 @@ export type ClusterNodeConfig = Config & { readonly cluster: ClusterConfig };
 export interface IncarnationOptions extends Joining {
   readonly config: ClusterNodeConfig;
   readonly tls: NodeTls | null;
+  readonly shards: WantedShards;
   /** True on a stateless node. */
   readonly servesOnly: boolean;
   /** Called when this incarnation has been evicted. `sign` describes how that was detected. */
@@ -33,8 +35,14 @@ export interface IncarnationOptions extends Joining {
   readonly backoffUntil?: number;
 }
 
-/** Poll interval while this node waits for its slot. */
+/** Poll interval while this node waits for its slots. */
 const waitMilliseconds = 50;
+
+/**
+ * How long a node that owns some of its home slots waits for the rest. A shard in another slot may need a shard in the
+ * slots that have arrived, in order to finish a handoff and stop.
+ */
+const remainingSlotsMilliseconds = 1000;
 
 /** Poll interval while this node waits for other nodes. */
 const pollMilliseconds = 250;
@@ -78,6 +86,8 @@ export class Incarnation {
   readonly data: NodeData;
   readonly log: NodeLog;
   readonly retention: LogRetention;
+  /** The slots in which this node runs shards with listeners, in ascending order. */
+  readonly homeSlots: readonly number[];
   /** The slots for which this node starts shards initially. */
   first: readonly number[] = [];
   /** Rounds that were assigned to this node and not used yet, by slot. */
@@ -107,6 +117,7 @@ export class Incarnation {
   ) {
     this.#options = options;
     this.enteredAt = state.revision;
+    this.homeSlots = homeSlots(state.homes, options.index);
     this.#slots = dependencies.slots;
     this.#know(state);
     this.membership = dependencies.membership;
@@ -145,7 +156,7 @@ export class Incarnation {
       host,
       port,
       tls,
-      slots: nodesMax,
+      slots: slotsMax,
       clock,
       logger,
       waitingBytesMax: config.max_shard_waiting_bytes,
@@ -172,7 +183,9 @@ export class Incarnation {
       retention.isJoined = true;
       await negotiate(options, membership, protocol);
       log.begin(await register(options, membership));
+      await retryUntilAvailable(options, () => claimHomeSlots(client, index, options.shards));
       const state = await read();
+      if (!isListed(state, options)) throw new NodeRemovedError(`${name} was removed from the cluster`);
       const meet = (now: ClusterState): void => relay.setPeers(peersIn(options, now), now.revision);
       meet(state);
       const slots = new UsedSlots();
@@ -260,25 +273,24 @@ export class Incarnation {
     if (data.kind === "serving") await this.#awaitReplica();
     else if (await this.#tryColdStart(data)) return;
     else await this.#follow(data);
-    this.first = [index];
-    // From now on, other nodes may return this node's slot.
+    // From now on, other nodes may return this node's slots.
     await retryUntilAvailable(this.#options, () => this.membership.publishStatus({ isReady: true, unreached: [] }));
-    await this.#awaitHomeSlot();
+    this.first = await this.#awaitHomeSlots();
     await this.#awaitPeers(meetMilliseconds);
   }
 
   /** Cold start: takes all slots if none has a live owner. Returns false otherwise. */
   async #tryColdStart({ writer, store }: StorageData): Promise<boolean> {
-    const { index, logger } = this.#options;
+    const { logger } = this.#options;
     const state = await this.#read();
-    const slots = Array.from(state.list, (_, shardIndex) => shardIndex);
+    const slots = Array.from(state.homes, (_, shardIndex) => shardIndex);
     const isRunning = slots.some((shardIndex) => isLive(state, shardIndex));
     if (isRunning || !(await this.#assign(slots, state))) return false;
-    logger.info("no other node is running; taking over all sessions", { nodes: slots.length });
+    logger.info("no other node is running; taking over all sessions", { nodes: state.list.length });
     await this.#applyLog(writer);
     // An interrupted handoff involves two slots, and resolving it requires both to be restored here.
     const isMoving = await writer.hasMarks();
-    this.first = isMoving ? slots : [index];
+    this.first = isMoving ? slots : this.homeSlots;
     // Not the current slot count: another node may have joined in the meantime and own its slot.
     store.beginning = this.first.length;
     if (!isMoving) await store.follow();
@@ -300,14 +312,15 @@ export class Incarnation {
     await writer.follow((reason) => this.#lost(reason));
   }
 
-  /** Waits until a storage node owns its slot, because the first storage node decides the slot assignment. */
+  /** Waits until a storage node owns a slot, because the first storage node decides the slot assignment. */
   async #awaitReplica(): Promise<void> {
     const { clock, logger, onWait } = this.#options;
     using _ = onWait?.({ cause: "noData", message: "this node is stateless and waits for a storage node" });
     for (let polls = 1; ; polls++) {
       const state = await this.#read();
       this.meet(state);
-      if (replicasIn(state).some(([node]) => isLive(state, node))) return;
+      const owners = [...state.slots].flatMap(([slot, { node }]) => (isLive(state, slot) ? [node] : []));
+      if (replicasIn(state).some(([node]) => owners.includes(node))) return;
       if (polls % pollsPerWarning === 0) logger.warn("stateless node is waiting for a storage node");
       await pause(clock, pollMilliseconds);
     }
@@ -337,19 +350,26 @@ export class Incarnation {
     }
   }
 
-  /** Waits until this node owns its home slot, which the current owner returns or loses by failing. */
-  async #awaitHomeSlot(): Promise<void> {
-    const { index } = this.#options;
-    for (;;) {
+  /**
+   * Waits for this node's home slots, which their current owners return or lose by failing. Returns the slots that have
+   * arrived in time, at least one. The reconcile loop starts the shards of the others.
+   */
+  async #awaitHomeSlots(): Promise<readonly number[]> {
+    const { clock, name } = this.#options;
+    for (let until = Infinity; ; await pause(clock, waitMilliseconds)) {
       const state = await this.#read();
+      // Other nodes reuse the slots of a removed node.
+      if (!isListed(state, this.#options)) throw new NodeRemovedError(`${name} was removed from the cluster`);
       this.meet(state);
-      const own = state.slots.get(index);
-      if (own?.run === this.membership.run) {
-        this.rounds.set(index, own.round);
-        return;
+      for (const slot of this.homeSlots) {
+        const entry = state.slots.get(slot);
+        if (entry?.run === this.membership.run) this.rounds.set(slot, entry.round);
       }
-      if (!isLive(state, index) && (await this.#assign([index], state))) return;
-      await pause(this.#options.clock, waitMilliseconds);
+      const vacant = this.homeSlots.filter((slot) => !isLive(state, slot));
+      if (vacant.length > 0) await this.#assign(vacant, state);
+      const owned = this.homeSlots.filter((slot) => this.rounds.has(slot));
+      if (owned.length > 0) until = Math.min(until, clock.now() + remainingSlotsMilliseconds);
+      if (owned.length === this.homeSlots.length || clock.now() >= until) return owned;
     }
   }
 

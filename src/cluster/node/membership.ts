@@ -19,6 +19,7 @@ import type { NodeInfo } from "./node-info.ts";
 import type { ListedNode, NodeList } from "./node-list.ts";
 import { fenceValue } from "../log/node-log.ts";
 import type { Refusal } from "./refusal.ts";
+import { homesOf, type SlotHomes, slotsMax } from "./slot-homes.ts";
 
 /** The etcd entry of a running node. */
 export interface NodeEntry extends NodeInfo {
@@ -69,6 +70,7 @@ export interface ClusterState {
   readonly revision: number;
   /** The node list, by node index. */
   readonly list: readonly ListedNode[];
+  readonly homes: SlotHomes;
   /** Running nodes, by node index. */
   readonly nodes: ReadonlyMap<number, NodeEntry & { readonly revision: number }>;
   /** Running nodes whose event loop is late, although it is not hung. */
@@ -104,6 +106,9 @@ export interface MembershipOptions {
 
 /** Margin beyond the renewal interval in which a running node must respond to a duplicate-node check. */
 const contestMarginMilliseconds = 3000;
+
+/** Half of all slots. With the fences, their operations stay below etcd's default limit of 128 per transaction. */
+const slotsPerTransaction = slotsMax / 2;
 
 /** Poll interval of the duplicate-node check. */
 const pollMilliseconds = 100;
@@ -213,7 +218,19 @@ export class Membership {
       return putOf(`${Prefix.slot}${slot}`, entry);
     });
     const fences = gone.map((node) => ({ request_put: { key: encoded(this.#logKey(node)), value: fenceValue } }));
-    const body = { compare: [...compare, ...isGone], success: [...puts, ...fences] };
+    // For many slots, check that no slot has changed, and nest the writes.
+    const isLarge = slots.length > slotsPerTransaction;
+    const noneChanged = {
+      ...allWith(Prefix.slot),
+      target: "MOD",
+      result: "LESS",
+      mod_revision: `${state.revision + 1}`,
+    };
+    const halves = [puts.slice(0, slotsPerTransaction), puts.slice(slotsPerTransaction)];
+    const body = {
+      compare: [...(isLarge ? [noneChanged] : compare), ...isGone],
+      success: [...(isLarge ? halves.map((success) => ({ request_txn: { success } })) : puts), ...fences],
+    };
     const { succeeded } = (await this.#call("/v3/kv/txn", body)) as EtcdTransaction;
     return succeeded === true ? rounds : null;
   }
@@ -320,6 +337,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
   return {
     revision: Number(header.revision),
     list: whole.nodes,
+    homes: homesOf(whole),
     nodes: new Map(
       nodes.map((entry) => {
         const node = valueOf(entry) as NodeEntry;

@@ -6,6 +6,7 @@ import { readNodes } from "./cluster-view.ts";
 import { type IncarnationOptions, isLive } from "./incarnation.ts";
 import type { ClusterState } from "./membership.ts";
 import { addToNodeList, nameAt, namesOf, type NodeList, removeFromNodeList, storageNodeNames } from "./node-list.ts";
+import { homeSlots } from "./slot-homes.ts";
 
 /** How long a node removal waits for the failover of the node's sessions. */
 const failoverMilliseconds = 60_000;
@@ -79,16 +80,20 @@ export class NodeChanges {
     return list;
   }
 
-  /** Waits until another node has taken over the slot of a removed node, and returns the new owner's name. */
+  /** Waits until other nodes have taken over the slots of a removed node, and returns the first slot's new owner. */
   async #failoverTarget(removed: number): Promise<string | null> {
     const { clock, index, isStopping } = this.#options;
     const until = clock.now() + failoverMilliseconds;
     while (removed !== index && !isStopping() && clock.now() < until) {
       const state = this.#latest();
+      const slots = state === null ? [] : homeSlots(state.homes, removed).filter((slot) => state.slots.has(slot));
       // The node never joined.
-      if (state?.slots.has(removed) === false && !state.nodes.has(removed)) return null;
-      const owner = state?.slots.get(removed)?.node ?? removed;
-      if (state !== null && owner !== removed && isLive(state, removed)) return nameAt(state.list, owner);
+      if (state !== null && slots.length === 0 && !state.nodes.has(removed)) return null;
+      const owners = slots.map(
+        (slot) => (state !== null && isLive(state, slot) ? state.slots.get(slot)?.node : undefined) ?? removed,
+      );
+      const [owner] = owners;
+      if (state !== null && owner !== undefined && !owners.includes(removed)) return nameAt(state.list, owner);
       await pause(clock, pollMilliseconds);
     }
     return null;

@@ -2,7 +2,7 @@ import { unpredictableRandom, type Lease } from "../../base/mod.ts";
 import { type ClusterState, type Membership, replicasIn } from "./membership.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
 import type { NodeLog } from "../log/node-log.ts";
-import { nodesMax } from "./node-list.ts";
+import { slotsMax } from "./slot-homes.ts";
 import type { Relay } from "../peer/relay.ts";
 import { ReplicaService } from "../stateless/replica-service.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
@@ -84,7 +84,7 @@ export async function storageData(
     { ...common, protocol: parts.protocol, onFenced: () => onGone(fenced) },
     folder,
   );
-  const store = new StoreServer(writer, nodesMax, lease, slots);
+  const store = new StoreServer(writer, slotsMax, lease, slots);
   writer.given = () => store.lastNumbers;
   const service = new ReplicaService({ server: store, writer, send: (to, message) => relay.fromReplica(to, message) });
   relay.onCopy = () => replica.copy();
@@ -142,5 +142,13 @@ export function statelessData({ index, clock, logger }: Joining, parts: Incarnat
     );
   };
   const cut = (): Promise<void> => Promise.resolve(store.cut());
-  return { kind: "serving", store, canHostOthers: false, diskFails: false, meet, forget: () => store.forget(), cut };
+  return {
+    kind: "serving",
+    store,
+    canHostOthers: false,
+    diskFails: false,
+    meet,
+    forget: (slot) => store.forget(slot),
+    cut,
+  };
 }

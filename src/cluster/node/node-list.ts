@@ -12,7 +12,7 @@ import {
   valueOf,
 } from "../etcd/etcd-keys.ts";
 
-/** A node of the cluster, running or not. Its index in the node list is also its home slot. */
+/** A node of the cluster, running or not. Its index in the node list identifies it in etcd. */
 export interface ListedNode {
   /** The node's peer address. */
   readonly name: string;
@@ -29,6 +29,8 @@ export interface NodeList {
   /** The log ID, a 64-bit integer. */
   readonly log: string;
   readonly nodes: readonly ListedNode[];
+  /** The home node of each slot; see `SlotHomes`. Default: each slot is the index of its node. */
+  readonly homes?: readonly (number | null)[];
 }
 
 /** Maximum length of the node list, including removed nodes whose indexes have not been reused. */
@@ -47,7 +49,7 @@ interface Change {
  */
 export function ensureNodeList(client: EtcdClient, names: readonly string[], stores: number): Promise<NodeList> {
   const list = initialNodeList(names, stores);
-  return change(client, (before) => (before === null ? { list } : null));
+  return changeNodeList(client, (before) => (before === null ? { list } : null));
 }
 
 /** The node list of a new cluster, whose first `stores` nodes are storage nodes. */
@@ -64,8 +66,8 @@ export function initialNodeList(names: readonly string[], stores: number): NodeL
 export async function addToNodeList(client: EtcdClient, name: string, stores: number): Promise<NodeList> {
   const { kvs = [] } = (await client.call("/v3/kv/range", allWith(Prefix.node))) as EtcdRange;
   const running = new Set(kvs.map((entry) => numberOf(entry, Prefix.node)));
-  return change(client, (before) => {
-    const { log, nodes } = known(before);
+  return changeNodeList(client, (before) => {
+    const { nodes, ...rest } = known(before);
     if (nodes.some((node) => node.name === name && !node.hasLeft)) throw usage(`${name} is already in the cluster`);
     // A removed node keeps its index until it has stopped.
     const free = nodes.map(({ hasLeft }, number) => hasLeft && !running.has(number));
@@ -73,7 +75,7 @@ export async function addToNodeList(client: EtcdClient, name: string, stores: nu
     const number = own >= 0 ? own : free.includes(true) ? free.indexOf(true) : nodes.length;
     if (number === nodesMax) throw usage(`a cluster has at most ${nodesMax} nodes`);
     const servesOnly = storageNodeNames(nodes).length >= stores;
-    const list = { log, nodes: nodes.toSpliced(number, 1, { name, hasLeft: false, servesOnly }) };
+    const list = { ...rest, nodes: nodes.toSpliced(number, 1, { name, hasLeft: false, servesOnly }) };
     return { list, also: [putOf(`${Prefix.position}${number}`, { flushed: 0, behind: 0, clients: 0, isNew: true })] };
   });
 }
@@ -88,15 +90,15 @@ export function removeFromNodeList(
   name: string,
   check: (storing: readonly string[]) => void,
 ): Promise<NodeList> {
-  return change(client, (before) => {
-    const { log, nodes } = known(before);
+  return changeNodeList(client, (before) => {
+    const { nodes, ...rest } = known(before);
     const number = nodes.findIndex((node) => node.name === name && !node.hasLeft);
     if (number < 0) throw usage(`${name} is not in the cluster, whose nodes are ${namesOf(nodes).join(", ")}`);
     if (storageNodeNames(nodes).every((each) => each === name)) {
       throw usage(`${name} is the only storage node: no other node could take over its sessions`);
     }
     check(storageNodeNames(nodes));
-    const list = { log, nodes: nodes.map((node, at) => (at === number ? { ...node, hasLeft: true } : node)) };
+    const list = { ...rest, nodes: nodes.map((node, at) => (at === number ? { ...node, hasLeft: true } : node)) };
     // The node no longer blocks log compaction.
     return { list, also: [{ request_delete_range: { key: encoded(`${Prefix.position}${number}`) } }] };
   });
@@ -134,7 +136,10 @@ export function newLogId(): bigint {
 }
 
 /** Updates the node list by compare-and-swap. @param decide returns null to leave the list unchanged */
-async function change(client: EtcdClient, decide: (before: NodeList | null) => Change | null): Promise<NodeList> {
+export async function changeNodeList(
+  client: EtcdClient,
+  decide: (before: NodeList | null) => Change | null,
+): Promise<NodeList> {
   const key = encoded(listKey);
   let wanted = "";
   for (;;) {

@@ -11,12 +11,14 @@ import type { ClusterNodeConfig, IncarnationOptions } from "./incarnation.ts";
 import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
 import { localNodeInfo } from "./node-info.ts";
 import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
+import type { WantedShards } from "./slot-homes.ts";
 import { reportRefusal } from "./unready-reason.ts";
 
 /** Dependencies of a cluster node. */
 export interface ClusterDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly shards: WantedShards;
   /** Called before the node starts to join, with a function that returns its status until it has started. */
   readonly onJoining?: ((status: () => ClusterStatus) => Promise<void>) | undefined;
 }
@@ -36,7 +38,7 @@ export interface ConnectedNode {
  */
 export async function connectNode<Node>(
   config: ClusterNodeConfig,
-  { clock, logger, onJoining }: ClusterDependencies,
+  { clock, logger, shards, onJoining }: ClusterDependencies,
   join: (connected: ConnectedNode) => Promise<Node>,
 ): Promise<Node> {
   const { cluster } = config;
@@ -64,7 +66,7 @@ export async function connectNode<Node>(
       }
       if (servesOnly) logger.info("running as a stateless node");
       await etcd?.settle();
-      return join({ options: { ...member, index, servesOnly }, etcd, steps });
+      return join({ options: { ...member, index, servesOnly, shards }, etcd, steps });
     });
   } catch (error) {
     if (error instanceof AkasaError) await keepProcessAlive(() => reportRefusal(common, error.message));

@@ -20,6 +20,7 @@ function clusterWith(other: Partial<NodeEntry>): ClusterState {
     progress: new Map(),
     end: 1,
     log: 1n,
+    homes: [],
     bansRevision: 0,
     busy: new Set(),
     refusals: [],

@@ -13,12 +13,12 @@ export type Reading = Exclude<ToStore, { readonly kind: "write" | "close" }>;
 
 /**
  * A message from a stateless node to a storage node. Reads belong to a numbered read session, called a *visit*, so that
- * a late response is not matched to the wrong request. A node has one visit at a time.
+ * a late response is not matched to the wrong request. Each shard has one visit at a time.
  */
 export type ToReplica = { readonly visit: number } &
-  /** Starts a visit for the shard in the node's home slot. The response is `current`. */
+  /** Starts a visit for the shard in a slot. The response is `current`. */
   (
-    | { readonly kind: "begin" }
+    | { readonly kind: "begin"; readonly slot: number }
     /** Requests another `current`. */
     | { readonly kind: "catchUp" }
     | { readonly kind: "read"; readonly message: Reading }

@@ -10,7 +10,7 @@ export interface ReplicaServiceOptions {
   readonly send: (to: IncarnationRef, message: FromReplica) => void;
 }
 
-/** The read session of one stateless node. */
+/** The read session of one shard of a stateless node. */
 interface Visit {
   readonly from: IncarnationRef;
   readonly number: number;
@@ -22,8 +22,8 @@ interface Visit {
 /** Serves reads from the local database to stateless nodes, as if their shards were local. */
 export class ReplicaService {
   readonly #options: ReplicaServiceOptions;
-  /** By node index. */
-  readonly #visits = new Map<number, Visit>();
+  /** By {@link keyOf}. */
+  readonly #visits = new Map<string, Visit>();
 
   constructor(options: ReplicaServiceOptions) {
     this.#options = options;
@@ -31,16 +31,16 @@ export class ReplicaService {
 
   /** Handles a message from a stateless node. */
   take(from: IncarnationRef, message: ToReplica): void {
-    if (message.kind === "begin") return void this.#begin(from, message.visit);
-    const visit = this.#visits.get(from.index);
-    if (visit?.number !== message.visit || visit.from.run !== from.run) return;
+    if (message.kind === "begin") return void this.#begin(from, message.visit, message.slot);
+    const visit = this.#visits.get(keyOf(from, message.visit));
+    if (visit === undefined) return;
     switch (message.kind) {
       case "catchUp":
         return void this.#catchUp(visit).then((isOn) => isOn && this.#sendCurrent(visit));
       case "read":
         return visit.port.onMessage(message.message);
       case "end":
-        return this.#end(from.index);
+        return this.#end(visit);
     }
   }
 
@@ -49,13 +49,12 @@ export class ReplicaService {
    * deleted.
    */
   keep(running: readonly IncarnationRef[]): void {
-    for (const [node, { from }] of this.#visits) {
-      if (!running.some(({ run }) => run === from.run)) this.#end(node);
+    for (const visit of this.#visits.values()) {
+      if (!running.some(({ run }) => run === visit.from.run)) this.#end(visit);
     }
   }
 
-  async #begin(from: IncarnationRef, number: number): Promise<void> {
-    this.#end(from.index);
+  async #begin(from: IncarnationRef, number: number, slot: number): Promise<void> {
     const { server, writer, send } = this.#options;
     const port: Visit["port"] = {
       send: (message) => {
@@ -66,10 +65,10 @@ export class ReplicaService {
       close: () => {},
     };
     const visit: Visit = { from, number, port, detach: () => {} };
-    this.#visits.set(from.index, visit);
+    this.#visits.set(keyOf(from, number), visit);
     // Catch up first. A lagging replica would redeliver messages that the reader already consumed through another node.
     if (!(await this.#catchUp(visit))) return;
-    visit.detach = server.attachReader(from.index, port);
+    visit.detach = server.attachReader(slot, port);
     this.#sendCurrent(visit);
   }
 
@@ -81,15 +80,19 @@ export class ReplicaService {
       // This node is stopping. The reader will notice and switch to another node.
       return false;
     }
-    return this.#visits.get(visit.from.index) === visit;
+    return this.#visits.has(keyOf(visit.from, visit.number));
   }
 
   #sendCurrent({ from, number }: Visit): void {
     this.#options.send(from, { kind: "current", visit: number });
   }
 
-  #end(node: number): void {
-    this.#visits.get(node)?.detach();
-    this.#visits.delete(node);
+  #end({ from, number, detach }: Visit): void {
+    detach();
+    this.#visits.delete(keyOf(from, number));
   }
+}
+
+function keyOf({ run }: IncarnationRef, visit: number): string {
+  return `${run} ${visit}`;
 }

@@ -1,7 +1,8 @@
 import type { Lease } from "../../base/mod.ts";
 import type { FromStore, JournalStatistics, SharedStore, StorePort, ToStore } from "../../store/mod.ts";
 import { OwnRecords, type OwnRecordsOptions } from "../log/own-records.ts";
-import type { FromReplica, IncarnationRef, Reading, ToReplica } from "./replica-message.ts";
+import type { FromReplica, IncarnationRef, ToReplica } from "./replica-message.ts";
+import { type ReaderContext, ReplicaReader, type Visit, working } from "./replica-reader.ts";
 
 /** A running storage node. */
 export interface Replica extends IncarnationRef {
@@ -11,7 +12,7 @@ export interface Replica extends IncarnationRef {
 
 /** Options of a {@link StatelessStore}. */
 export interface StatelessStoreOptions extends OwnRecordsOptions {
-  /** This node's index, which is also its slot. */
+  /** This node's index in the node list. */
   readonly index: number;
   readonly lease: Lease;
   /** Upper bound (exclusive) of the slots that have ever had a shard. */
@@ -21,26 +22,10 @@ export interface StatelessStoreOptions extends OwnRecordsOptions {
   readonly onInterrupted: () => void;
 }
 
-/** The node's only shard. */
-interface Client {
-  readonly port: StorePort<FromStore, ToStore>;
-  /** Pending requests, which are resent after a switch to another replica; see {@link requestIdOf}. */
-  readonly requests: Map<number, Reading>;
-  /** True from the restore request until its last response. */
-  isRestoring: boolean;
-}
-
-/** The current read session on a replica. */
-interface Visit {
-  readonly at: IncarnationRef;
-  readonly number: number;
-  /** True once the replica accepts requests. */
-  isOpen: boolean;
-  /** Bytes appended when the pending catch-up request was sent; null if none is pending. */
-  askedAt: number | null;
-  /** Bytes of this node's records that the replica is known to have applied. */
-  applied: number;
-  state: Extract<FromStore, { kind: "state" }>;
+/** The events of one turn of a shard. */
+interface Write {
+  readonly reader: ReplicaReader;
+  readonly events: Buffer;
 }
 
 /**
@@ -52,11 +37,6 @@ export const aheadBytesMax: number = 128 * 1024;
 /** Lag at which the replica is asked for its progress. */
 const askBytes = aheadBytesMax / 4;
 
-/** IDs for requests that carry none. */
-const RequestId = { restore: 0, forwardedMessages: -1, retainedChanges: -2 } as const;
-
-const working = { kind: "state", failing: false, refuses: false, outOfRoom: false, storeBytes: 0 } as const;
-
 /**
  * The store of a stateless node. It appends to the log directly, so it is fenced like any node, and the failure of
  * another node never leaves a write in doubt. It has no database and reads from a storage node. All storage nodes
@@ -67,13 +47,16 @@ export class StatelessStore implements SharedStore {
   readonly lease: Lease;
   readonly #options: StatelessStoreOptions;
   readonly #records: OwnRecords;
-  #client: Client | null = null;
-  /** The first write is in flight. A second write comes from the successor of a crashed shard. */
-  readonly #writes: { readonly client: Client; readonly events: Buffer }[] = [];
-  /** Callers that wait until all writes are committed or the quorum is lost. */
-  readonly #afterWrites: (() => void)[] = [];
+  readonly #context: ReaderContext;
+  /** The reader of each shard, by slot. */
+  readonly #readers = new Map<number, ReplicaReader>();
+  /** The writes in the record that is in flight. */
+  #writing: readonly Write[] = [];
+  /** The writes that arrived meanwhile, which form the next record. */
+  #waiting: Write[] = [];
+  /** Callers that wait for the next commit or change of state. */
+  readonly #afterCommit: (() => void)[] = [];
   #replica: IncarnationRef | null = null;
-  #visit: Visit | null = null;
   #visits = 0;
   #closed = false;
 
@@ -81,6 +64,19 @@ export class StatelessStore implements SharedStore {
     this.#options = options;
     this.lease = options.lease;
     this.#records = new OwnRecords(options, { answered: () => this.#commit(), state: () => this.#reportState() });
+    this.#context = {
+      ...options,
+      nextVisit: () => ++this.#visits,
+      committedBytes: () => this.statistics.committedBytes,
+      onState: (reader) => {
+        this.#reportState([reader]);
+        this.#commit();
+      },
+      onProgress: () => {
+        this.#requestProgress();
+        this.#commit();
+      },
+    };
   }
 
   /** The storage node that serves reads; null if none is available. */
@@ -92,50 +88,46 @@ export class StatelessStore implements SharedStore {
   choose(replicas: readonly Replica[]): void {
     const own = replicas.find(({ run }) => run === this.#replica?.run);
     const well = replicas.filter(({ isHealthy }) => isHealthy);
-    if (own !== undefined && (own.isHealthy || well.length === 0 || this.#client?.isRestoring === true)) return;
+    const isRestoring = [...this.#readers.values()].some((reader) => reader.isRestoring);
+    if (own !== undefined && (own.isHealthy || well.length === 0 || isRestoring)) return;
     const best = well.length > 0 ? well : replicas;
     // Choose by node index, to spread stateless nodes over the replicas.
     const next = best[this.#options.index % best.length] ?? null;
     if (next === null && this.#replica === null) return;
     this.#replica = next;
-    this.#restartVisit();
+    for (const reader of this.#readers.values()) reader.moveTo(next);
   }
 
-  attach(_shardIndex: number, port: StorePort<FromStore, ToStore>): void {
-    const client: Client = { port, requests: new Map(), isRestoring: false };
-    this.#client = client;
-    port.onMessage = (message) => this.#receive(client, message);
-    this.#restartVisit();
+  attach(slot: number, port: StorePort<FromStore, ToStore>): void {
+    this.#readers.get(slot)?.end();
+    const reader = new ReplicaReader(slot, port, this.#context);
+    this.#readers.set(slot, reader);
+    port.onMessage = (message) => this.#receive(reader, message);
+    reader.moveTo(this.#replica);
   }
 
-  detach(): void {
-    this.#client?.port.close();
-    this.#client = null;
-    this.#restartVisit();
+  detach(slot: number): void {
+    const reader = this.#readers.get(slot);
+    this.#readers.delete(slot);
+    reader?.port.close();
+    reader?.end();
+    this.#context.onProgress();
   }
 
-  /** Call when the shard has ended. Drops queued writes, and resolves when the write in flight has finished. */
-  forget(): Promise<void> {
-    this.#writes.splice(1);
+  /** Call when a slot's shard has ended. Drops its queued writes, and resolves when the record in flight is settled. */
+  forget(slot: number): Promise<void> {
+    this.#waiting = this.#waiting.filter(({ reader }) => reader.slot !== slot);
     return this.#records.appended();
   }
 
   /** Handles a message from the replica. */
   take(message: FromReplica): void {
-    const [visit, client] = [this.#visit, this.#client];
-    if (visit?.number !== message.visit || client === null) return;
-    if (message.kind === "current") return this.#caughtUp(visit, client);
-    // Messages that a shard sent over the mesh must arrive before those that it forwarded through the store later.
-    const late = message.heads.flatMap(([node, head]) => this.#options.frames.arrived(node, head) ?? []);
-    if (late.length === 0) return this.#answer(visit, client, message.message);
-    void Promise.all(late).then(() => {
-      if (this.#visit === visit) this.#answer(visit, client, message.message);
-    });
+    for (const reader of this.#readers.values()) reader.take(message);
   }
 
   /** Waits for pending writes, then closes the log. */
   async close(): Promise<void> {
-    await this.#written();
+    while (this.#writing.length > 0 && !this.#closed && !this.#records.isQuorumLost) await this.#nextCommit();
     this.cut();
   }
 
@@ -146,157 +138,84 @@ export class StatelessStore implements SharedStore {
     this.#reportState();
   }
 
-  #receive(client: Client, message: ToStore): void {
-    switch (message.kind) {
-      case "write": {
-        const { buffer, byteOffset, length } = message.events;
-        this.#writes.push({ client, events: Buffer.from(buffer, byteOffset, length) });
-        if (this.#writes.length === 1) this.#writeNext();
-        return;
-      }
-      case "restore":
-        return void this.#restore(client);
-      case "took":
-        return this.#ask(client, message);
-      case "queue":
-        client.requests.set(message.id, message);
-        return this.#ask(client, message);
-      case "owner":
-        // Not resent after a switch to another replica: the shard repeats its lookups.
-        return this.#lookUp(client, message);
-      case "forwardedMessages":
-        client.requests.set(RequestId.forwardedMessages, message);
-        return this.#ask(client, message);
-      case "retainedChanges":
-        // This request never completes: each new visit has to start the feed again.
-        client.requests.set(RequestId.retainedChanges, message);
-        return this.#ask(client, message);
-      case "close":
-        client.port.send({ kind: "closed" });
-        if (this.#client === client) this.detach();
+  #receive(reader: ReplicaReader, message: ToStore): void {
+    if (message.kind === "write") {
+      const { buffer, byteOffset, length } = message.events;
+      this.#waiting.push({ reader, events: Buffer.from(buffer, byteOffset, length) });
+      this.#writeNext();
+    } else if (message.kind === "restore") {
+      void this.#restore(reader);
+    } else if (message.kind === "close") {
+      reader.port.send({ kind: "closed" });
+      if (this.#readers.get(reader.slot) === reader) this.detach(reader.slot);
+    } else {
+      reader.read(message);
     }
   }
 
-  async #restore(client: Client): Promise<void> {
-    // The restored state must include the predecessor's last writes.
-    while (this.#writes.length > 0 && !this.#closed) await new Promise<void>((go) => void this.#afterWrites.push(go));
-    client.requests.set(RequestId.restore, { kind: "restore" });
-    this.#ask(client, { kind: "restore" });
+  async #restore(reader: ReplicaReader): Promise<void> {
+    // The restored state must include the last writes of the slot's previous shard.
+    const isPending = (): boolean =>
+      [...this.#writing, ...this.#waiting].some((write) => write.reader.slot === reader.slot);
+    while (isPending() && !this.#closed) await this.#nextCommit();
+    reader.read({ kind: "restore" });
   }
 
-  #lookUp(client: Client, message: Extract<Reading, { kind: "owner" }>): void {
-    if (this.#visit?.isOpen === true) this.#ask(client, message);
-    else client.port.send({ kind: "owner", id: message.id, owner: "unknown" });
+  /** The visit through which the replica reports its progress. All visits are on the same replica. */
+  get #mainVisit(): Visit | null {
+    for (const { visit } of this.#readers.values()) if (visit !== null) return visit;
+    return null;
   }
 
-  #ask(client: Client, message: Reading): void {
-    const visit = this.#visit;
-    if (visit?.isOpen !== true || this.#client !== client) return;
-    if (message.kind === "restore") client.isRestoring = true;
-    this.#options.send(visit.at, { kind: "read", visit: visit.number, message });
-  }
-
-  #answer(visit: Visit, client: Client, message: FromStore): void {
-    if (message.kind === "state") {
-      visit.state = message;
-      this.statistics.storeBytes = message.storeBytes;
-      this.#reportState();
-      return this.#commit();
-    }
-    // A failure without a code is not a data error; usually the replica is stopping. Retry in a new visit.
-    if (message.kind === "failed" && message.code === null) return this.#restartVisit();
-    const request = requestIdOf(message);
-    if (request !== null) client.requests.delete(request);
-    if (request === RequestId.restore) client.isRestoring = false;
-    if (message.kind !== "restored") return client.port.send(message);
-    // The replica may not know this node's slot yet.
-    client.port.send({ ...message, indexCount: Math.max(message.indexCount, this.#options.slots()) });
-  }
-
-  #restartVisit(): void {
-    const { send, onInterrupted } = this.#options;
-    if (this.#visit !== null) send(this.#visit.at, { kind: "end", visit: this.#visit.number });
-    this.#visit = null;
-    const at = this.#replica;
-    if (this.#client?.isRestoring === true) return onInterrupted();
-    if (at !== null && this.#client !== null) {
-      const { committedBytes } = this.statistics;
-      const number = ++this.#visits;
-      this.#visit = { at, number, isOpen: false, askedAt: committedBytes, applied: committedBytes, state: working };
-      send(at, { kind: "begin", visit: number });
-    }
-    this.#reportState();
-    this.#commit();
-  }
-
-  #caughtUp(visit: Visit, client: Client): void {
-    visit.applied = visit.askedAt ?? visit.applied;
-    visit.askedAt = null;
-    if (!visit.isOpen) {
-      visit.isOpen = true;
-      for (const request of client.requests.values()) this.#ask(client, request);
-    }
-    this.#requestProgress(visit);
-    this.#commit();
-  }
-
-  #requestProgress(visit: Visit): void {
+  #requestProgress(): void {
     const { committedBytes } = this.statistics;
-    if (visit.askedAt !== null || committedBytes - visit.applied < askBytes) return;
+    const visit = this.#mainVisit;
+    if (visit === null || visit.askedAt !== null || committedBytes - visit.applied < askBytes) return;
     visit.askedAt = committedBytes;
     this.#options.send(visit.at, { kind: "catchUp", visit: visit.number });
   }
 
   #writeNext(): void {
-    const [next] = this.#writes;
-    if (next !== undefined) return this.#records.append([{ shardIndex: this.#options.index, events: next.events }]);
-    for (const go of this.#afterWrites.splice(0)) go();
+    if (this.#writing.length > 0 || this.#waiting.length === 0) return;
+    this.#writing = this.#waiting;
+    this.#waiting = [];
+    this.#records.append(this.#writing.map(({ reader, events }) => ({ shardIndex: reader.slot, events })));
   }
 
   #commit(): void {
-    const [visit, write] = [this.#visit, this.#writes[0]];
-    if (!this.#records.isLogged || write === undefined) return;
+    if (!this.#records.isLogged) return;
+    const visit = this.#mainVisit;
     // Do not wait for a failing replica: handoffs between other nodes depend on this node's records.
     const isAhead = visit?.state.failing === false && this.statistics.committedBytes - visit.applied > aheadBytesMax;
     if (isAhead) return;
-    this.#writes.shift();
+    const written = this.#writing;
+    this.#writing = [];
     this.#records.committed();
     this.statistics.commits++;
-    this.statistics.committedBytes += write.events.length;
-    write.client.port.send({ kind: "written" });
-    if (visit !== null) this.#requestProgress(visit);
-    this.#writeNext();
-  }
-
-  async #written(): Promise<void> {
-    while (this.#writes.length > 0 && !this.#closed && !this.#records.isQuorumLost) {
-      await new Promise<void>((go) => void this.#afterWrites.push(go));
+    for (const { reader, events } of written) {
+      this.statistics.committedBytes += events.length;
+      reader.port.send({ kind: "written" });
     }
+    this.#requestProgress();
+    this.#writeNext();
+    this.#wakeWaiters();
   }
 
-  #reportState(): void {
-    const state = this.#visit?.state ?? working;
+  #nextCommit(): Promise<void> {
+    return new Promise((resolve) => void this.#afterCommit.push(resolve));
+  }
+
+  #wakeWaiters(): void {
+    for (const resolve of this.#afterCommit.splice(0)) resolve();
+  }
+
+  #reportState(readers: Iterable<ReplicaReader> = this.#readers.values()): void {
     const isQuorumLost = this.#closed || this.#records.isQuorumLost || this.#replica === null;
-    this.#client?.port.send({
-      ...state,
-      failing: isQuorumLost || state.failing,
-      refuses: isQuorumLost || state.refuses,
-    });
-    for (const go of this.#afterWrites.splice(0)) go();
-  }
-}
-
-/** Returns the ID of the request that a message completes, or null. */
-function requestIdOf(message: FromStore): number | null {
-  switch (message.kind) {
-    case "restored":
-      return RequestId.restore;
-    case "forwardedMessages":
-      return RequestId.forwardedMessages;
-    case "queue":
-    case "failed":
-      return message.id;
-    default:
-      return null;
+    for (const { port, visit } of readers) {
+      const state = visit?.state ?? working;
+      if (state !== working) this.statistics.storeBytes = state.storeBytes;
+      port.send({ ...state, failing: isQuorumLost || state.failing, refuses: isQuorumLost || state.refuses });
+    }
+    this.#wakeWaiters();
   }
 }

@@ -19,9 +19,10 @@ const ClusterNode = Type.Object(
     stores: deprecatedField(Type.Boolean(), "role"),
     isReachable: Type.Boolean({ description: "False if the responding node is not connected to this node." }),
     ownedSlots: Type.Array(Type.String(), {
-      description: "Session slots that the node owns, named after their home nodes. Normally only its own slot.",
+      description: "The home nodes of the session slots that the node owns. Normally only the node itself.",
     }),
     sessionsOf: deprecatedField(Type.Array(Type.String()), "ownedSlots"),
+    shards: Type.Integer({ description: "Shards that the node runs: one for each slot that it owns." }),
     lag: Type.Integer({ description: "Replication lag, in log entries. Sampled every few seconds." }),
     behind: deprecatedField(Type.Integer(), "lag"),
     clients: Type.Integer({ description: "Connected clients. Sampled every few seconds." }),

@@ -44,9 +44,9 @@ export const clusterMetrics: readonly ReadMetric[] = [
     type: "gauge",
     name: "akasa_cluster_node_slots",
     unit: "slots",
-    help: "Number of session slots that the node owns. Normally 1; higher after a failover.",
+    help: "Number of session slots that the node owns. Normally its shard count; higher after a failover.",
     labels: label,
-    read: byNode(({ sessionsOf }) => sessionsOf.length),
+    read: byNode(({ shards }) => shards),
   }),
   ...withOldName("akasa_cluster_node_behind", {
     type: "gauge",

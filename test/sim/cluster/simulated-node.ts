@@ -1,5 +1,5 @@
 import { type Logger, pause, SeededRandom, Lease } from "../../../src/base/mod.ts";
-import { type LogRetention, NodeLog, nodesMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
+import { type LogRetention, NodeLog, slotsMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
 import { createConfig } from "../../../src/config/mod.ts";
 import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
@@ -24,7 +24,7 @@ const fatalMessage = /\bbug\b|internal error|(?:cannot|could not) be read|read f
 /** The numbers of the nodes, which are also those of their places. */
 export const slots: readonly number[] = [0, 1, 2];
 
-const config = createConfig({ shards: nodesMax, durability: "local" });
+const config = createConfig({ shards: slotsMax, durability: "local" });
 
 /** As in `ClusterNode` and `Incarnation`. */
 const [lookMilliseconds, arrivalMilliseconds, meetMilliseconds] = [250, 5000, 5000];
@@ -171,7 +171,7 @@ export class NodeRun {
       protocol: this.#versions.protocol,
     };
     const writer = await ReplicatedWriter.open({ ...parts, onFenced: () => this.#gone("log append was fenced") }, "");
-    const store = new StoreServer(writer, nodesMax, this.#lease, () => slots.length);
+    const store = new StoreServer(writer, slotsMax, this.#lease, () => slots.length);
     writer.given = () => store.lastNumbers;
     return { writer, store };
   }
@@ -285,7 +285,7 @@ export class NodeRun {
   #startShard(store: StoreServer, slot: number, round: number): RunningShard {
     const life = this.life.thread();
     const { timeline } = life;
-    const number = round * nodesMax + slot;
+    const number = round * slotsMax + slot;
     const logger = this.#loggerOf(`shard ${number}`);
     this.#surroundings.note(`node ${this.name} starts shard ${number} at place ${slot}`);
     const ways = [new PacedChannel(), new PacedChannel()] as const;

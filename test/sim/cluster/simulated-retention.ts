@@ -45,6 +45,7 @@ function membershipOf(parts: RetentionParts): { read(): Promise<ClusterState>; n
       log: 1n,
       busy: new Set(),
       slots: new Map(),
+      homes: [],
       bansRevision: 0,
       refusals: [],
     };
