@@ -30,7 +30,9 @@ import { RouteConfirmations } from "./handoff/route-confirmations.ts";
 import { UnswitchedSources } from "./handoff/unswitched-sources.ts";
 import type { Carrier } from "./link/carrier.ts";
 import { BackPressure } from "./link/back-pressure.ts";
-import { Link } from "./link/link.ts";
+import { BatchSender } from "./link/batch-sender.ts";
+import { FanOut } from "./link/fan-out.ts";
+import type { Link } from "./link/link.ts";
 import type { Mesh } from "./mesh.ts";
 import { MeshClock } from "./mesh-clock.ts";
 import { MessageReader, writeMessage } from "./routing/message-record.ts";
@@ -39,7 +41,6 @@ import { LimitUpdates } from "./limit-updates.ts";
 import { Record } from "./link/record.ts";
 import { RetainedReplication } from "./retained/retained-replication.ts";
 import { DurableForwarding, type DurableForwardingDependencies } from "./routing/durable-forwarding.ts";
-import { SpareBatches } from "./link/spare-batches.ts";
 import { readGroupProgress, writeGroupProgress } from "./routing/group-progress-record.ts";
 
 /** Dependencies of a {@link BatchMesh}. */
@@ -70,7 +71,8 @@ const newMilliseconds = 5000;
  */
 export class BatchMesh implements Mesh {
   readonly #carrier: Carrier;
-  readonly #spare = new SpareBatches();
+  readonly #sender: BatchSender;
+  readonly #fanOut = new FanOut();
   readonly #dependencies: MeshDependencies;
   readonly #clock: MeshClock;
   readonly #claimClock: ClaimClock;
@@ -161,6 +163,8 @@ export class BatchMesh implements Mesh {
     this.#confirmations = new RouteConfirmations(ofClaims);
     this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#roundTrip() });
     if (journal !== null) journal.onConflict = (...conflict) => this.#claims.conflict(...conflict);
+    const backPressure = this.#backPressure;
+    this.#sender = new BatchSender({ carrier, links: this.#links, clock: this.#clock, backPressure, loop });
     this.#claims = new Claims({
       ...ofClaims,
       confirmations: this.#confirmations,
@@ -339,24 +343,23 @@ export class BatchMesh implements Mesh {
     this.#isForgettingEvents = false;
   }
 
-  /** Sends the message over the mesh. Encodes it once, and copies the bytes to the batches of further shards. */
+  /** Sends the message over the mesh. */
   #forward(publication: Publication, shards: readonly number[]): void {
     const now = this.#dependencies.loop.now();
-    let first: Link | null = null;
-    let start = 0;
-    let end = 0;
+    const fanOut = this.#fanOut;
+    fanOut.reset();
     for (let index = 0; index < shards.length; index++) {
       const link = this.#links.get(shards[index] as number);
       if (link === undefined || this.#backPressure.refuses(link, publication)) continue;
-      const writer = link.message(publication, now);
-      if (first === null) {
-        first = link;
-        start = writer.at;
-        writeMessage(writer, publication, now, shards.length === 1 ? "refers" : "whole");
-        end = writer.at;
-      } else {
-        writer.copy(first.writer.bytes, start, end);
-        writer.topic = null;
+      const own = link.message(publication, now);
+      if (shards.length === 1) {
+        own.byte(Record.forward);
+        writeMessage(own, publication, now, "refers");
+      } else if (!fanOut.repeat(link)) {
+        const writer = fanOut.begin(link);
+        writer.byte(Record.forward);
+        writeMessage(writer, publication, now);
+        fanOut.end(link);
       }
     }
     for (let index = 0; index < shards.length; index++) {
@@ -385,17 +388,23 @@ export class BatchMesh implements Mesh {
     const timestamp = this.#retained.changed(publication, previous);
     const persistent = this.#persistentOnOtherShards(publication);
     this.forwarding?.forward(publication, persistent);
+    this.#fanOut.reset();
     for (const link of this.#links.values()) {
       if (this.#backPressure.refuses(link, publication)) {
         this.#lagging.add(link.shard);
         continue;
       }
-      const writer = link.begin(Record.retained);
-      writer.byte(this.forwarding?.leadsTo(link.shard, persistent) === true ? 1 : 0);
+      link.begin(null);
+      if (this.#fanOut.repeat(link)) continue;
+      const writer = this.#fanOut.begin(link);
+      writer.byte(Record.retained);
+      writer.short(persistent.length);
+      for (const shard of persistent) writer.short(shard);
       writeMessage(writer, publication, this.#dependencies.loop.now());
       this.#retained.writeOrder(writer, publication, timestamp);
-      this.#sendIfLarge(link);
+      this.#fanOut.end(link);
     }
+    for (const link of this.#links.values()) this.#sendIfLarge(link);
   }
 
   /** Shards with persistent subscribers, which get the message through the store. */
@@ -413,7 +422,7 @@ export class BatchMesh implements Mesh {
     for (const link of this.#links.values()) {
       if (!link.begun) continue;
       if (mayWait && link.waits(loop.now())) this.#sendLater();
-      else this.#send(link);
+      else this.#sender.send(link);
     }
     this.#backPressure.update();
   }
@@ -460,19 +469,11 @@ export class BatchMesh implements Mesh {
   }
 
   #sendIfLarge(link: Link): void {
-    if (link.writer.at > batchBytesMax) this.#send(link);
-  }
-
-  #send(link: Link): void {
-    const batch = link.take(this.#clock.latest, this.#dependencies.loop.now());
-    const bytes = batch.length;
-    this.#carrier.send(link.shard, batch);
-    this.#backPressure.sent(link, bytes);
+    if (link.size > batchBytesMax) this.#sender.send(link);
   }
 
   #joined(shard: number): void {
-    const isRemote = this.#carrier.isRemote(shard);
-    const link = new Link(shard, { isRemote, spare: this.#spare, onBegun: () => this.#dependencies.loop.wake() });
+    const link = this.#sender.open(shard);
     this.#links.set(shard, link);
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
@@ -486,6 +487,8 @@ export class BatchMesh implements Mesh {
 
   #gone(shard: number): void {
     this.#retained.gone(shard);
+    const link = this.#links.get(shard);
+    if (link !== undefined) this.#sender.close(link);
     this.#links.delete(shard);
     this.#restored.delete(shard);
     if (this.forwarding === null) {
@@ -540,7 +543,7 @@ export class BatchMesh implements Mesh {
     const number = link === undefined ? 0 : (this.forwarding?.barrier(shard) ?? 0);
     if (link === undefined || number === 0) return;
     link.begin(Record.barrier).word(number);
-    this.#send(link);
+    this.#sender.send(link);
   }
 
   #echo(link: Link, timestamp: number): void {
@@ -563,7 +566,7 @@ export class BatchMesh implements Mesh {
       this.#record(record, link, reader);
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.
-    if (hasOnlyMessages && !this.#carrier.isDistributed) this.#spare.giveBack(batch.buffer);
+    if (hasOnlyMessages && !this.#carrier.isDistributed) this.#sender.spare.giveBack(batch.buffer);
     this.#dependencies.loop.wake();
   }
 
@@ -627,7 +630,13 @@ export class BatchMesh implements Mesh {
   }
 
   #retainedOnOtherShards(from: number, reader: BatchReader): void {
-    const comesByStore = reader.byte() === 1;
+    const { forwarding } = this;
+    let comesByStore = false;
+    // A listed shard may be this shard's predecessor in its slot.
+    for (let left = reader.short(); left > 0; left--) {
+      const shard = reader.short();
+      comesByStore ||= forwarding !== null && forwarding.shardIndexOf(shard) === forwarding.shardIndexOf(this.shard);
+    }
     const topic = this.#messages.read(reader, this.#dependencies.loop.now());
     this.#retained.receive(this.#messages.publication, reader);
     if (!comesByStore) this.#deliver(from, topic);

@@ -7,4 +7,5 @@ export { deliverLeft, type LeftDependencies } from "./handoff/deliver-left.ts";
 export type { Mesh } from "./mesh.ts";
 export { shardsMax } from "./mesh-clock.ts";
 export { type LimitReceiver, LimitUpdates } from "./limit-updates.ts";
-export { newChannel, PortCarrier, type PortEnd } from "./link/port-carrier.ts";
+export { partsOf, restoreBatch } from "./link/bundle-format.ts";
+export { newChannel, type Outgoing, PortCarrier, type PortEnd } from "./link/port-carrier.ts";

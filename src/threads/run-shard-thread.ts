@@ -35,6 +35,7 @@ export async function runShardThread(
     return { openJournal: (config, { clock }) => Promise.resolve(sharedJournal(opened, config, clock)) };
   };
   supervisor.on("message", (message: ToThread) => {
+    if (message.kind === "uplink") carrier.uplink = message.port;
     if (message.kind === "join") carrier.join(message.shard, message.end);
     if (message.kind === "leave") carrier.leave(message.shard);
     if (message.kind === "store") listener = message;

@@ -1,3 +1,4 @@
+import type { MessagePort } from "node:worker_threads";
 import type { LogFields, AkasaErrorCode } from "../base/mod.ts";
 import type { PortEnd } from "../mesh/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
@@ -45,6 +46,8 @@ export interface ThreadCalls {
 
 /** A message from the supervisor to a shard thread. */
 export type ToThread =
+  /** Provides the port for all data to other machines. */
+  | { readonly kind: "uplink"; readonly port: MessagePort }
   | { readonly kind: "join"; readonly shard: number; readonly end: PortEnd }
   | { readonly kind: "leave"; readonly shard: number }
   /** Provides the port to the shared store. */

@@ -6,7 +6,7 @@ import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink } from "../peer/node-link.ts";
 import type { NodeRecord, SentFrames } from "../log/record-bytes.ts";
 import type { FrameCounts } from "../log/own-records.ts";
-import type { Carrier } from "../../mesh/mod.ts";
+import { type Carrier, partsOf, restoreBatch } from "../../mesh/mod.ts";
 import type { Members } from "./simulated-etcd.ts";
 import { Lane, type Life } from "../../base/fuzz/timeline.ts";
 
@@ -78,7 +78,8 @@ class CableEnd extends EventEmitter {
 
 interface Channel {
   readonly send: (batch: Batch) => void;
-  readonly isRemote: boolean;
+  /** The other shard's node and the way to send it a bundle; null for a local shard. */
+  readonly remote: { readonly node: number; readonly sendBundle: (bundle: Batch) => void } | null;
   readonly incoming: Lane;
   held: Batch[] | null;
 }
@@ -102,8 +103,8 @@ export class SimulatedCarrier implements Carrier {
     return [...this.#channels.keys()].toSorted((one, other) => one - other);
   }
 
-  join(shard: number, channel: Pick<Channel, "send" | "isRemote">): void {
-    this.isDistributed ||= channel.isRemote;
+  join(shard: number, channel: Pick<Channel, "send" | "remote">): void {
+    this.isDistributed ||= channel.remote !== null;
     this.#channels.set(shard, { ...channel, incoming: new Lane(this.#life), held: null });
     this.onJoined(shard);
   }
@@ -124,7 +125,15 @@ export class SimulatedCarrier implements Carrier {
   }
 
   isRemote(shard: number): boolean {
-    return this.#channels.get(shard)?.isRemote === true;
+    return this.nodeOf(shard) !== null;
+  }
+
+  nodeOf(shard: number): number | null {
+    return this.#channels.get(shard)?.remote?.node ?? null;
+  }
+
+  sendBundle(_node: number, bundle: Batch, [first]: readonly { readonly shard: number }[]): void {
+    if (first !== undefined) this.#channels.get(first.shard)?.remote?.sendBundle(bundle);
   }
 
   send(to: number, batch: Batch): void {
@@ -160,6 +169,7 @@ export class SimulatedCarrier implements Carrier {
 }
 
 interface Peer {
+  readonly node: number;
   readonly run: string;
   readonly link: NodeLink;
   readonly shards: Set<number>;
@@ -224,8 +234,8 @@ export class SimulatedRelay implements FrameCounts {
     const { shard } = carrier;
     this.#endBefore(shard);
     for (const other of this.#own.values()) {
-      other.join(shard, { isRemote: false, send: (batch) => carrier.give(other.shard, batch) });
-      carrier.join(other.shard, { isRemote: false, send: (batch) => other.give(shard, batch) });
+      other.join(shard, { remote: null, send: (batch) => carrier.give(other.shard, batch) });
+      carrier.join(other.shard, { remote: null, send: (batch) => other.give(shard, batch) });
     }
     this.#own.set(shard, carrier);
     for (const peer of this.#peers.values()) {
@@ -267,7 +277,7 @@ export class SimulatedRelay implements FrameCounts {
   #meet(node: number, run: string): void {
     const onFrame = (kind: Frame, body: Buffer): void => this.#take(peer, kind, body);
     const link = new NodeLink({ clock: this.#life, onFrame, hasRoom: () => true, protocol: this.#protocol });
-    const peer: Peer = { run, link, shards: new Set(), isListed: false, isLate: false, waiting: [] };
+    const peer: Peer = { node, run, link, shards: new Set(), isListed: false, isLate: false, waiting: [] };
     this.#peers.set(node, peer);
     for (const shard of this.#own.keys()) link.send(shardsFrame(Frame.joined, [shard]));
     link.send(shardsFrame(Frame.listed, []));
@@ -294,6 +304,11 @@ export class SimulatedRelay implements FrameCounts {
     if (kind === Frame.left) this.#left(peer, body.readUInt16BE(0));
     if (kind === Frame.batch && peer.shards.has(body.readUInt16BE(0)))
       this.#own.get(body.readUInt16BE(2))?.give(body.readUInt16BE(0), new Uint8Array(body.subarray(4)));
+    if (kind === Frame.bundle && peer.shards.has(body.readUInt16BE(0))) {
+      const bundle = body.subarray(4);
+      for (const part of partsOf(bundle))
+        this.#own.get(part.shard)?.give(body.readUInt16BE(0), restoreBatch(bundle, part));
+    }
     for (const look of peer.waiting.splice(0)) look();
   }
 
@@ -322,9 +337,11 @@ function attach(end: CableEnd, link: NodeLink, taken: number): void {
   link.attach(socket, taken);
 }
 
-function open({ link }: Peer, carrier: SimulatedCarrier, other: number): void {
+function open({ node, link }: Peer, carrier: SimulatedCarrier, other: number): void {
   const send = (batch: Batch): void => link.send(shardsFrame(Frame.batch, [carrier.shard, other], batch.length), batch);
-  carrier.join(other, { isRemote: true, send });
+  const sendBundle = (bundle: Batch): void =>
+    link.send(shardsFrame(Frame.bundle, [carrier.shard, 0], bundle.length), bundle);
+  carrier.join(other, { remote: { node, sendBundle }, send });
 }
 
 function succeeds(shard: number, earlier: number): boolean {

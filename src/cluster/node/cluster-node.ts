@@ -218,6 +218,7 @@ export class ClusterNode implements ClusterPeers {
     this.#threads.set(shard, thread);
     if (this.#state === "aborted") void thread.worker.terminate();
     this.#current?.run.relay.add(shard, {
+      connect: (port) => thread.worker.postMessage({ kind: "uplink", port }, [port]),
       join: (other, end) => thread.worker.postMessage({ kind: "join", shard: other, end }, [end.port]),
       leave: (other) => thread.send({ kind: "leave", shard: other }),
     });

@@ -27,6 +27,8 @@ export const Frame = {
   toReplica: 10,
   /** A `FromReplica`, serialized with node:v8. */
   fromReplica: 11,
+  /** Sending shard (2), unused (2), the batches for several shards; see `Bundle`. */
+  bundle: 12,
   /** Wire version (2) of the counted frames that follow on this connection. Not counted. */
   version: 255,
 } as const;

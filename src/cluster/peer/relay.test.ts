@@ -14,6 +14,7 @@ class OneShard implements AsyncDisposable {
   readonly relay: Relay;
   readonly port: Promise<MessagePort>;
   #opened: MessagePort | null = null;
+  #uplink: MessagePort | null = null;
 
   private constructor(relay: Relay, shard: number) {
     this.relay = relay;
@@ -23,7 +24,12 @@ class OneShard implements AsyncDisposable {
       this.#opened = port;
       resolve(port);
     };
-    relay.add(shard, { join, leave: () => {} });
+    relay.add(shard, { connect: (uplink) => void (this.#uplink = uplink), join, leave: () => {} });
+  }
+
+  /** Sends a batch to the shard of another node. */
+  send(node: number, bytes: Uint8Array): void {
+    this.#uplink?.postMessage({ node, shard: node, bytes });
   }
 
   static async start(index: number, options: Partial<RelayOptions> = {}): Promise<OneShard> {
@@ -92,7 +98,7 @@ test("batches arrive once and in order, also where the connection between two no
   await using channel = new Breakable(other.relay.port);
   other.relay.setPeers([peerOf(0, one.relay.port)]);
   one.relay.setPeers([peerOf(1, await channel.port())]);
-  const [from, to] = await Promise.all([one.port, other.port]);
+  const [, to] = await Promise.all([one.port, other.port]);
   const came: number[] = [];
   const all = Promise.withResolvers<void>();
   to.on("message", (batch: Uint8Array) => {
@@ -100,7 +106,7 @@ test("batches arrive once and in order, also where the connection between two no
     if (came.length % 50 === 0) channel.break();
     if (came.length === 200) all.resolve();
   });
-  for (let number = 0; number < 200; number++) from.postMessage(Uint8Array.of(number));
+  for (let number = 0; number < 200; number++) one.send(1, Uint8Array.of(number));
   await all.promise;
   assert.deepEqual(came, [...came.keys()]);
 });
@@ -131,16 +137,16 @@ test("a shard is over when another one has come to its place elsewhere, whicheve
     port.close();
     note(`join ${shard}`);
   };
-  one.relay.add(32, { join, leave: (shard) => note(`leave ${shard}`) });
+  one.relay.add(32, { connect: () => {}, join, leave: (shard) => note(`leave ${shard}`) });
   for (const other of [dead, successor]) other.relay.setPeers([peerOf(0, one.relay.port)]);
   one.relay.setPeers([peerOf(1, dead.relay.port)]);
   await one.relay.met(new Set([1]));
-  successor.relay.add(33, { join: (_, { port }) => port.close(), leave: () => {} });
+  successor.relay.add(33, { connect: () => {}, join: (_, { port }) => port.close(), leave: () => {} });
   one.relay.setPeers([peerOf(1, dead.relay.port), peerOf(2, successor.relay.port)]);
   await done.promise;
   assert.deepEqual(steps, ["join 1", "join 2", "leave 1", "join 33"]);
   // It has not heard yet that it is.
-  dead.relay.add(1, { join: () => {}, leave: () => {} });
+  dead.relay.add(1, { connect: () => {}, join: () => {}, leave: () => {} });
   await dead.relay.askAll();
   assert.deepEqual(steps.slice(4), []);
 });
@@ -150,6 +156,7 @@ test("a shard that comes to a place here never hears of the one before it, whose
   await using other = await OneShard.start(1);
   const steps: string[] = [];
   const noting = (own: number): OwnShard => ({
+    connect: () => {},
     join: (shard, { port }) => {
       port.close();
       steps.push(`${own}: join ${shard}`);
@@ -207,9 +214,9 @@ test("nodes show each other certificates, and refuse one of another authority wi
   one.relay.setPeers([peerOf(1, other.relay.port), peerOf(2, third.relay.port)]);
   other.relay.setPeers([peerOf(0, one.relay.port)]);
   third.relay.setPeers([peerOf(0, one.relay.port)]);
-  const [from, to] = await Promise.all([one.port, other.port]);
+  const [, to] = await Promise.all([one.port, other.port]);
   const came = once(to, "message");
-  from.postMessage(Uint8Array.of(7));
+  one.send(1, Uint8Array.of(7));
   assert.deepEqual((await came)[0], Uint8Array.of(7));
   await refused.promise;
   assert.deepEqual(one.relay.connected, [1]);

@@ -1,15 +1,16 @@
 import { connect as connectTcp, createServer as createTcpServer, type Server, type Socket } from "node:net";
 import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { deserialize, serialize } from "node:v8";
-import { receiveMessageOnPort } from "node:worker_threads";
+import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
 import { cannotListen, type Clock, type Logger } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
-import { newChannel, type PortEnd, shardsMax } from "../../mesh/mod.ts";
+import { newChannel, type Outgoing, type PortEnd, shardsMax } from "../../mesh/mod.ts";
 import { Frame, frameHead, readFrames } from "./frame.ts";
 import { askFlushed, type FlushedRequest, greetingFrame } from "./ask-flushed.ts";
 import type { FlushedReport } from "../log/log-retention.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
 import { NodeLink, readLink } from "./node-link.ts";
+import { type Channel, receiveBatch, receiveBundle, sendToPeer } from "./shard-channel.ts";
 import type { FrameCounts, RecordHead } from "../log/own-records.ts";
 import type { SentFrames } from "../log/record-bytes.ts";
 import type { FromReplica, IncarnationRef, ToReplica } from "../stateless/replica-message.ts";
@@ -33,6 +34,8 @@ export interface Peer {
 
 /** A local shard, which is notified when remote shards start and end. */
 export interface OwnShard {
+  /** Provides the port on which the shard posts its {@link Outgoing} messages. Called first. */
+  connect(uplink: MessagePort): void;
   join(shard: number, end: PortEnd): void;
   leave(shard: number): void;
 }
@@ -74,11 +77,6 @@ interface Greeting extends Partial<FlushedRequest> {
 
 /** A page of database entries. */
 export type EntryPage = readonly (readonly [key: Buffer, value: Buffer])[];
-
-/** The relay's end of the channel between a local and a remote shard. */
-interface Channel extends PortEnd {
-  readonly counts: Int32Array;
-}
 
 /** Timeout of a statistics request. */
 const answerMilliseconds = 1000;
@@ -131,6 +129,8 @@ export class Relay implements FrameCounts {
   /** Sockets to close with the relay: incoming connections, snapshot connections and the certificate self-test. */
   readonly #sockets = new Set<Socket>();
   readonly #own = new Map<number, OwnShard>();
+  /** The relay's end of each local shard's uplink. */
+  readonly #uplinks = new Map<number, MessagePort>();
   readonly #links = new Map<number, PeerState>();
   readonly #questions = new PendingCalls<Buffer | null>();
   #lastWarning = "";
@@ -235,6 +235,10 @@ export class Relay implements FrameCounts {
   add(shard: number, own: OwnShard): void {
     this.#endBefore(shard);
     this.#own.set(shard, own);
+    const { port1: uplink, port2 } = new MessageChannel();
+    this.#uplinks.set(shard, uplink);
+    uplink.on("message", (outgoing: Outgoing) => this.#forward(shard, outgoing));
+    own.connect(port2);
     for (const connected of this.#links.values()) {
       connected.link.send(shardFrame(Frame.joined, shard));
       for (const [other, channels] of connected.shards) this.#open(connected, channels, { own: shard, other });
@@ -245,6 +249,8 @@ export class Relay implements FrameCounts {
   remove(shard: number): void {
     if (!this.#own.delete(shard)) return;
     this.#drain();
+    this.#uplinks.get(shard)?.close();
+    this.#uplinks.delete(shard);
     for (const { link, shards } of this.#links.values()) {
       for (const channels of shards.values()) {
         channels.get(shard)?.port.close();
@@ -390,6 +396,7 @@ export class Relay implements FrameCounts {
     this.#closed = true;
     for (const index of this.#links.keys()) this.#removePeer(index);
     for (const socket of this.#sockets) socket.destroy();
+    for (const uplink of this.#uplinks.values()) uplink.close();
     await new Promise<void>((resolve) => void this.#server.close(() => resolve()));
   }
 
@@ -523,11 +530,12 @@ export class Relay implements FrameCounts {
       case Frame.listed:
         connected.listed.resolve();
         break;
-      case Frame.batch: {
-        const channel = connected.shards.get(body.readUInt16BE(0))?.get(body.readUInt16BE(2));
-        if (channel !== undefined) give(channel, new Uint8Array(body.buffer, 4));
+      case Frame.batch:
+        receiveBatch(connected, body);
         break;
-      }
+      case Frame.bundle:
+        receiveBundle(connected, body);
+        break;
       case Frame.question:
         void this.#answer(connected, body.readUInt32BE(0));
         break;
@@ -582,23 +590,19 @@ export class Relay implements FrameCounts {
     const [shardEnd, ownEnd] = newChannel();
     const channel: Channel = { ...ownEnd, counts: new Int32Array(ownEnd.waiting) };
     channels.set(own, channel);
-    channel.port.on("message", (batch: Uint8Array) => forward(connected.link, channel, batch, { own, other }));
-    this.#own.get(own)?.join(other, { ...shardEnd, isRemote: true });
+    this.#own.get(own)?.join(other, { ...shardEnd, node: connected.peer.index });
+  }
+
+  #forward(own: number, outgoing: Outgoing): void {
+    const connected = this.#links.get(outgoing.node);
+    if (connected !== undefined) sendToPeer(connected, own, outgoing);
   }
 
   /** Forwards all batches that the local shards have posted so far. */
   #drain(): void {
-    for (const { link, shards } of this.#links.values()) {
-      for (const [other, channels] of shards) {
-        for (const [own, channel] of channels) {
-          for (
-            let next = receiveMessageOnPort(channel.port);
-            next !== undefined;
-            next = receiveMessageOnPort(channel.port)
-          ) {
-            forward(link, channel, (next as { readonly message: Uint8Array }).message, { own, other });
-          }
-        }
+    for (const [own, uplink] of this.#uplinks) {
+      for (let next = receiveMessageOnPort(uplink); next !== undefined; next = receiveMessageOnPort(uplink)) {
+        this.#forward(own, next.message as Outgoing);
       }
     }
   }
@@ -638,21 +642,6 @@ function drained(socket: Socket): Promise<void> {
     };
     socket.on("drain", end).on("close", end);
   });
-}
-
-/** Delivers a received batch to a local shard. */
-function give({ port, counts, side }: Channel, batch: Uint8Array<ArrayBuffer>): void {
-  Atomics.add(counts, side, batch.byteLength);
-  port.postMessage(batch, [batch.buffer]);
-}
-
-/** Sends a local shard's batch, which counts as in flight until the peer acknowledges it. */
-function forward(link: NodeLink, channel: Channel, batch: Uint8Array, shards: { own: number; other: number }): void {
-  const head = frameHead(Frame.batch, 4, batch.byteLength);
-  head.writeUInt16BE(shards.own, head.length - 4);
-  head.writeUInt16BE(shards.other, head.length - 2);
-  const { byteLength } = batch;
-  link.send(head, batch, () => Atomics.sub(channel.counts, 1 - channel.side, byteLength));
 }
 
 function shardFrame(kind: Frame, shard: number): Buffer {

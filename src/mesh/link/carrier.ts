@@ -1,3 +1,5 @@
+import type { BundlePart } from "./bundle-format.ts";
+
 /**
  * Transports batches from one shard to the other shards, in the same process or on other machines.
  *
@@ -13,8 +15,12 @@ export interface Carrier {
   readonly isDistributed: boolean;
   /** True if `shard` is on another machine. */
   isRemote(shard: number): boolean;
+  /** The index of the other node that runs `shard`; null if batches for the shard cannot be bundled. */
+  nodeOf(shard: number): number | null;
   /** Sends a batch and takes ownership of it: its memory may be transferred to the receiver. */
   send(to: number, batch: Uint8Array<ArrayBuffer>): void;
+  /** Like {@link send}, for a bundle of batches for the shards of one node. */
+  sendBundle(node: number, bundle: Uint8Array<ArrayBuffer>, parts: readonly BundlePart[]): void;
   /** Synchronously delivers all batches that have already arrived. */
   takeArrived(): void;
   /** Buffers further batches from a shard. They still count as in flight. */

@@ -2,6 +2,8 @@ import type { TopicFilter } from "../../protocol/mod.ts";
 import type { CrossShardGroup } from "../../router/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import { BatchWriter } from "./batch-writer.ts";
+import type { Bundle } from "./bundle.ts";
+import { type BundlePart, insertionBytes } from "./bundle-format.ts";
 import { Coalescing } from "./coalescing.ts";
 import { Record } from "./record.ts";
 import type { SpareBatches } from "./spare-batches.ts";
@@ -9,10 +11,15 @@ import type { SpareBatches } from "./spare-batches.ts";
 /** Size of the batch header, which holds the sender's clock. */
 const headBytes = 8;
 
+/** A link whose batches are bundled reuses its buffer, unless the buffer has grown beyond this size. */
+const reusedBytesMax = 256 * 1024;
+
 /** Options of a {@link Link}. */
 export interface LinkOptions {
   /** True if the other shard is on another machine. */
   readonly isRemote: boolean;
+  /** Shared by the links to the shards of one other node; null for a local shard. */
+  readonly bundle: Bundle | null;
   readonly spare: SpareBatches;
   readonly onBegun: () => void;
 }
@@ -21,17 +28,22 @@ export interface LinkOptions {
 export class Link {
   readonly shard: number;
   readonly writer: BatchWriter;
+  readonly bundle: Bundle | null;
   /** Local time in milliseconds at which the shard reported that it is ready; infinity until then. */
   readyAt: number = Infinity;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;
   /** Null for a shard on this machine, whose batches are never delayed. */
   readonly #coalescing: Coalescing | null;
+  /** Where the bundle's shared records belong in the batch; null until the first insertion. */
+  #insertions: BatchWriter | null = null;
+  #insertedBytes = 0;
   #begun = false;
   /** True if the batch contains a record that must not be delayed. */
   #isUrgent = false;
 
-  constructor(shard: number, { isRemote, spare, onBegun }: LinkOptions) {
+  constructor(shard: number, { isRemote, bundle, spare, onBegun }: LinkOptions) {
+    this.bundle = bundle;
     this.shard = shard;
     this.writer = new BatchWriter(spare);
     this.#onBegun = onBegun;
@@ -41,6 +53,11 @@ export class Link {
   /** True if there is a batch to send. */
   get begun(): boolean {
     return this.#begun;
+  }
+
+  /** Size of the batch so far, including its shared records. */
+  get size(): number {
+    return this.writer.at + this.#insertedBytes;
   }
 
   /** Begins a record; null only makes sure that a batch, perhaps empty, is sent. */
@@ -57,13 +74,30 @@ export class Link {
     return writer;
   }
 
-  /** Begins a message for the other shard's subscribers. QoS 0 messages may be delayed for coalescing. */
+  /** Begins a batch for a {@link Record.forward}, which the caller writes. QoS 0 messages may be delayed for coalescing. */
   message({ qos }: Publication, now: number): BatchWriter {
     const isUrgent = this.#isUrgent || qos > 0;
-    const writer = this.begin(Record.forward);
+    const writer = this.begin(null);
     this.#isUrgent = isUrgent;
     this.#coalescing?.wrote(now);
     return writer;
+  }
+
+  /** Appends the shared records from `start` to `end` of the bundle to the batch. */
+  insert(start: number, end: number): void {
+    const { writer } = this;
+    const insertions = (this.#insertions ??= new BatchWriter());
+    const { bytes } = insertions;
+    const last = insertions.at - insertionBytes;
+    if (last >= 0 && bytes.readUInt32LE(last) === writer.at && bytes.readUInt32LE(last + 8) === start) {
+      bytes.writeUInt32LE(end, last + 8);
+    } else {
+      insertions.word(writer.at);
+      insertions.word(start);
+      insertions.word(end);
+    }
+    this.#insertedBytes += end - start;
+    writer.topic = null;
   }
 
   /** True if the batch should be delayed, by at most one millisecond; see {@link Coalescing}. */
@@ -92,10 +126,23 @@ export class Link {
 
   /** Returns the batch to send, with the current time on the mesh clock. @param now milliseconds of this shard */
   take(timestamp: number, now: number): Uint8Array<ArrayBuffer> {
+    this.#finish(timestamp, now);
+    return this.writer.take();
+  }
+
+  /** Like {@link take}, for a bundle. The part's buffers are valid until the next record is written. */
+  takePart(timestamp: number, now: number): BundlePart {
+    const { shard, size, writer } = this;
+    this.#finish(timestamp, now);
+    this.#insertedBytes = 0;
+    const own = writer.bytes.length > reusedBytesMax ? (writer.take() as Buffer) : writer.view();
+    return { shard, size, insertions: this.#insertions?.view() ?? Buffer.alloc(0), own };
+  }
+
+  #finish(timestamp: number, now: number): void {
     this.#begun = false;
     this.#isUrgent = false;
     this.#coalescing?.sent(now);
     this.writer.bytes.writeDoubleLE(timestamp, 0);
-    return this.writer.take();
   }
 }

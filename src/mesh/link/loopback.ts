@@ -1,4 +1,4 @@
-import type { Random } from "../../base/mod.ts";
+import { assert, type Random } from "../../base/mod.ts";
 import type { Carrier } from "./carrier.ts";
 
 /** A batch in flight. */
@@ -156,6 +156,14 @@ class LoopbackCarrier implements Carrier {
     this.shard = shard;
     this.others = others;
     this.#network = network;
+  }
+
+  nodeOf(): null {
+    return null;
+  }
+
+  sendBundle(): void {
+    assert(false, "batches are not bundled without nodes");
   }
 
   isRemote(): boolean {

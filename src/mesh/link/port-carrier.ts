@@ -1,4 +1,5 @@
 import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:worker_threads";
+import type { BundlePart } from "./bundle-format.ts";
 import type { Carrier } from "./carrier.ts";
 
 /** One end of the channel between two shards. */
@@ -7,15 +8,23 @@ export interface PortEnd {
   /** Two shared counters: the bytes in flight from each side. */
   readonly waiting: SharedArrayBuffer;
   readonly side: 0 | 1;
-  /** True if the other shard is on another machine. */
-  readonly isRemote?: boolean;
+  /** The index of the other shard's node, if that is another machine. The port is then used only for receiving. */
+  readonly node?: number;
+}
+
+/** A message on a shard's uplink: the one port for all data to other machines, so that bundles and batches stay in order. */
+export interface Outgoing {
+  readonly node: number;
+  /** The receiver of a batch; null for a bundle. */
+  readonly shard: number | null;
+  readonly bytes: Uint8Array;
 }
 
 interface Channel {
   readonly port: MessagePort;
   readonly waiting: Int32Array;
   readonly side: 0 | 1;
-  readonly isRemote: boolean;
+  readonly node: number | null;
   /** Batches buffered since {@link PortCarrier.hold}; null if batches are delivered immediately. */
   held: Uint8Array<ArrayBuffer>[] | null;
 }
@@ -36,6 +45,8 @@ export class PortCarrier implements Carrier {
   onJoined: Carrier["onJoined"] = () => {};
   onGone: Carrier["onGone"] = () => {};
   isDistributed = false;
+  /** Takes {@link Outgoing} messages. Must be set before a shard of another machine joins. */
+  uplink: MessagePort | null = null;
   readonly #channels = new Map<number, Channel>();
   /** Null until the mesh exists. Until then, batches wait in the ports. */
   #onBatch: Carrier["onBatch"] | null = null;
@@ -55,16 +66,20 @@ export class PortCarrier implements Carrier {
   }
 
   /** Adds the channel to a new shard. */
-  join(shard: number, { port, side, waiting, isRemote = false }: PortEnd): void {
-    if (isRemote) this.isDistributed = true;
-    const channel = { port, side, isRemote, waiting: new Int32Array(waiting), held: null };
+  join(shard: number, { port, side, waiting, node }: PortEnd): void {
+    if (node !== undefined) this.isDistributed = true;
+    const channel = { port, side, node: node ?? null, waiting: new Int32Array(waiting), held: null };
     this.#channels.set(shard, channel);
     this.onJoined(shard);
     if (this.#onBatch !== null) this.#listen(shard, channel);
   }
 
   isRemote(shard: number): boolean {
-    return this.#channels.get(shard)?.isRemote === true;
+    return this.nodeOf(shard) !== null;
+  }
+
+  nodeOf(shard: number): number | null {
+    return this.#channels.get(shard)?.node ?? null;
   }
 
   #listen(shard: number, channel: Channel): void {
@@ -98,7 +113,17 @@ export class PortCarrier implements Carrier {
     const channel = this.#channels.get(to);
     if (channel === undefined) return;
     Atomics.add(channel.waiting, channel.side, batch.byteLength);
-    channel.port.postMessage(batch, [batch.buffer]);
+    const { node } = channel;
+    if (node === null) channel.port.postMessage(batch, [batch.buffer]);
+    else this.uplink?.postMessage({ node, shard: to, bytes: batch } satisfies Outgoing, [batch.buffer]);
+  }
+
+  sendBundle(node: number, bundle: Uint8Array<ArrayBuffer>, parts: readonly BundlePart[]): void {
+    for (const { shard, size } of parts) {
+      const channel = this.#channels.get(shard);
+      if (channel !== undefined) Atomics.add(channel.waiting, channel.side, size);
+    }
+    this.uplink?.postMessage({ node, shard: null, bytes: bundle } satisfies Outgoing, [bundle.buffer]);
   }
 
   takeArrived(): void {
@@ -134,5 +159,6 @@ export class PortCarrier implements Carrier {
   close(): void {
     for (const { port } of this.#channels.values()) port.close();
     this.#channels.clear();
+    this.uplink?.close();
   }
 }

@@ -17,8 +17,9 @@ export const Record = {
    */
   handOn: 5,
   /**
-   * 1 if subscribers get it through the store(1), message, 1 if it is stored(1), timestamp or version(8): the sender
-   * has retained the message, or deleted one if the payload is empty. The receiver does the same, and delivers it.
+   * number of shards that get it through the store(2), these(2 each), message, 1 if it is stored(1), timestamp or
+   * version(8): the sender has retained the message, or deleted one if the payload is empty. The receiver does the
+   * same, and delivers it.
    */
   retained: 6,
   /** timestamp(8): asks for an {@link Record.echo}, which confirms that the receiver has everything sent before. */
