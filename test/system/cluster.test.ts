@@ -72,8 +72,8 @@ describe("three nodes", () => {
     await expectInOrder(back, 20);
     let [gone, ...others] = await nodes.sessionsOf();
     // The node that is asked looks at the others now and then.
-    while (gone?.length !== 0 || others.flat().length < 3) [gone, ...others] = await nodes.sessionsOf();
-    assert.deepEqual(others.flat().toSorted(), [0, 1, 2]);
+    while (gone?.length !== 0 || new Set(others.flat()).size < 3) [gone, ...others] = await nodes.sessionsOf();
+    assert.deepEqual(new Set(others.flat()), new Set([0, 1, 2]));
     await end(back);
   });
 

@@ -319,8 +319,8 @@ export class Incarnation {
     for (let polls = 1; ; polls++) {
       const state = await this.#read();
       this.meet(state);
-      const owners = [...state.slots].flatMap(([slot, { node }]) => (isLive(state, slot) ? [node] : []));
-      if (replicasIn(state).some(([node]) => owners.includes(node))) return;
+      const owners = new Set([...state.slots].flatMap(([slot, { node }]) => (isLive(state, slot) ? [node] : [])));
+      if (replicasIn(state).some(([node]) => owners.has(node))) return;
       if (polls % pollsPerWarning === 0) logger.warn("stateless node is waiting for a storage node");
       await pause(clock, pollMilliseconds);
     }

@@ -282,7 +282,7 @@ test("a copy that has failed is over: nothing of it comes behind what the next a
   assert.deepEqual(steps, ["taken", "failed"]);
 });
 
-test("nodes know how far tsuccessor clocks are apart", async () => {
+test("nodes know how far their clocks are apart", async () => {
   const ahead: Clock = { ...systemClock, wallTime: () => systemClock.wallTime() + 60_000 };
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1, { clock: ahead });

@@ -237,7 +237,7 @@ export class Relay implements FrameCounts {
     this.#own.set(shard, own);
     const { port1: uplink, port2 } = new MessageChannel();
     this.#uplinks.set(shard, uplink);
-    uplink.on("message", (outgoing: Outgoing) => this.#forward(shard, outgoing));
+    uplink.on("message", (outgoing: Outgoing) => this.#forward(shard, outgoing)).unref();
     own.connect(port2);
     for (const connected of this.#links.values()) {
       connected.link.send(shardFrame(Frame.joined, shard));

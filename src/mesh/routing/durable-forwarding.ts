@@ -137,12 +137,6 @@ export class DurableForwarding {
     return shard % this.#dependencies.journal.shardCount;
   }
 
-  /** True if `shard` is in the same slot as one of `shards`, which it may have replaced. */
-  leadsTo(shard: number, shards: readonly number[]): boolean {
-    const shardIndex = this.shardIndexOf(shard);
-    return shards.some((each) => this.shardIndexOf(each) === shardIndex);
-  }
-
   /** True for a message that must not be lost in transit. */
   takes(publication: Publication): boolean {
     return publication.durable && publication.qos > 0;
