@@ -14,7 +14,7 @@ import { startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { describeMachine } from "./machine.ts";
 import { median, medianOf } from "./median.ts";
-import { peers } from "./peers.ts";
+import { durableAkasa, peers } from "./peers.ts";
 import { shortNumber } from "./report.ts";
 import { appendResult } from "./results.ts";
 
@@ -41,6 +41,7 @@ const usage = `node bench/cluster.ts [options]
   --only LIST       the scenarios to run
   --repeat N        runs per case; the median is reported (default 1)
   --seconds N       measured time of a run (default 3)
+  --shards N        shards on each node, and on the single node that it is compared with (default 1)
   --no-record       do not append to bench/results.ndjson
 `;
 
@@ -48,8 +49,12 @@ interface Words {
   readonly only: readonly string[];
   readonly repeat: number;
   readonly seconds: number;
+  readonly shards: number;
   readonly record: boolean;
 }
+
+/** The options that apply to each run. */
+type Setup = Pick<Words, "seconds" | "shards">;
 
 const sessions = 1000;
 const nodes = 3;
@@ -65,7 +70,11 @@ function targetOf(cluster: ClusterMachines, node: number): Target {
  */
 const settleMilliseconds = 6000;
 
-async function withCluster<T>(body: (cluster: ClusterMachines) => Promise<T>, count = nodes): Promise<T> {
+async function withCluster<T>(
+  { shards }: Setup,
+  body: (cluster: ClusterMachines) => Promise<T>,
+  count = nodes,
+): Promise<T> {
   const folder = mkdtempSync(join(tmpdir(), "akasa-cluster-"));
   try {
     const options = {
@@ -75,6 +84,7 @@ async function withCluster<T>(body: (cluster: ClusterMachines) => Promise<T>, co
       asInstalled: true,
       ownEtcd: true,
       stores: nodes,
+      settings: { shards },
     };
     await using cluster = await ClusterMachines.start(await loopbackMachines(count), options);
     await pause(settleMilliseconds);
@@ -98,9 +108,9 @@ async function writeDurable(options: Readonly<Record<string, number>>, seconds: 
   return delivered / measured;
 }
 
-async function durable(seconds: number, apart: number): Promise<Measurement> {
-  const peer = peers.get("akasa");
-  if (peer === undefined) throw new Error("akasa is not among the peers");
+async function durable(setup: Setup, apart: number): Promise<Measurement> {
+  const { seconds } = setup;
+  const peer = durableAkasa(setup.shards);
   const broker = await startBroker(peer, { onAllCores: true });
   let single = 0;
   try {
@@ -108,7 +118,7 @@ async function durable(seconds: number, apart: number): Promise<Measurement> {
   } finally {
     await broker.stop();
   }
-  const rate = await withCluster((cluster) => writeDurable({ ...portsOf(cluster), apart }, seconds));
+  const rate = await withCluster(setup, (cluster) => writeDurable({ ...portsOf(cluster), apart }, seconds));
   return { single, rate, ratio: rate / single };
 }
 
@@ -130,25 +140,30 @@ function cpuSecondsOfNodes(cluster: ClusterMachines): number {
  * Measures the cost of a message published to the last node for a session on that node.
  * @param count the number of nodes; any node beyond the storage nodes is stateless
  */
-function parts(seconds: number, count: number): Promise<Measurement> {
-  return withCluster(async (cluster) => {
-    const read = (): number[] => {
-      const ofNodes = cluster.numbers.map((machine) => cpuSecondsOf(cluster, machine, "node"));
-      return [...ofNodes, ...cluster.storing.map((machine) => cpuSecondsOf(cluster, machine, "etcd"))];
-    };
-    const marks: number[][] = [];
-    const { port } = cluster.endpointOf(count - 1);
-    const { delivered = 0 } = await runGenerator({
-      workload: "durable-write",
-      options: { ...durableLoad, port, milliseconds: seconds * 1000 },
-      onMark: () => void marks.push(read()),
-    });
-    const [before = [], after = []] = marks;
-    const used = after.map((cpu, index) => ((cpu - (before[index] ?? 0)) * 1e6) / delivered);
-    const [others, members] = [used.slice(0, count - 1), used.slice(count)];
-    const ofNodes = { serving_us: used[count - 1] ?? 0, applying_us: meanOf(others) };
-    return { ...ofNodes, etcd_us: meanOf(members), etcd_most_us: Math.max(...members) };
-  }, count);
+function parts(setup: Setup, count: number): Promise<Measurement> {
+  const { seconds } = setup;
+  return withCluster(
+    setup,
+    async (cluster) => {
+      const read = (): number[] => {
+        const ofNodes = cluster.numbers.map((machine) => cpuSecondsOf(cluster, machine, "node"));
+        return [...ofNodes, ...cluster.storing.map((machine) => cpuSecondsOf(cluster, machine, "etcd"))];
+      };
+      const marks: number[][] = [];
+      const { port } = cluster.endpointOf(count - 1);
+      const { delivered = 0 } = await runGenerator({
+        workload: "durable-write",
+        options: { ...durableLoad, port, milliseconds: seconds * 1000 },
+        onMark: () => void marks.push(read()),
+      });
+      const [before = [], after = []] = marks;
+      const used = after.map((cpu, index) => ((cpu - (before[index] ?? 0)) * 1e6) / delivered);
+      const [others, members] = [used.slice(0, count - 1), used.slice(count)];
+      const ofNodes = { serving_us: used[count - 1] ?? 0, applying_us: meanOf(others) };
+      return { ...ofNodes, etcd_us: meanOf(members), etcd_most_us: Math.max(...members) };
+    },
+    count,
+  );
 }
 
 function meanOf(values: readonly number[]): number {
@@ -165,8 +180,9 @@ async function cpuPerMessage(cluster: ClusterMachines, options: Readonly<Record<
   return ((to - from) * 1e6) / delivered;
 }
 
-function farther(seconds: number, load: Readonly<Record<string, number>>): Promise<Measurement> {
-  return withCluster(async (cluster) => {
+function farther(setup: Setup, load: Readonly<Record<string, number>>): Promise<Measurement> {
+  const { seconds } = setup;
+  return withCluster(setup, async (cluster) => {
     const { port = 0, port2 = 0 } = portsOf(cluster);
     const options = { ...load, port, milliseconds: seconds * 1000, warmup: 2000 };
     const local = await cpuPerMessage(cluster, options);
@@ -190,8 +206,8 @@ async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - since;
 }
 
-function takeOver(): Promise<Measurement> {
-  return withCluster(async (cluster) => {
+function takeOver(setup: Setup): Promise<Measurement> {
+  return withCluster(setup, async (cluster) => {
     await leaveSession(cluster);
     const publishers = await Promise.all(
       cluster.numbers.map((node) => RawClient.connected(targetOf(cluster, node), 4)),
@@ -217,8 +233,8 @@ function takeOver(): Promise<Measurement> {
 /** How long a client keeps publishing after the event under test. */
 const afterMilliseconds = 5000;
 
-function leaderDies(): Promise<Measurement> {
-  return withCluster(async (cluster) => {
+function leaderDies(setup: Setup): Promise<Measurement> {
+  return withCluster(setup, async (cluster) => {
     await leaveSession(cluster);
     const end = { at: Infinity };
     const times: number[] = [];
@@ -247,8 +263,8 @@ const returning = 50;
 /** The retry delay of a rejected client. Most real clients wait longer. */
 const againMilliseconds = 20;
 
-function nodeDies(leads: boolean): Promise<Measurement> {
-  return withCluster(async (cluster) => {
+function nodeDies(setup: Setup, leads: boolean): Promise<Measurement> {
+  return withCluster(setup, async (cluster) => {
     const dying = (((await leadingMachine(cluster)) ?? 0) + (leads ? 0 : 1)) % nodes;
     const { port } = cluster.endpointOf(dying);
     // 2000 more arrive first and are not counted.
@@ -273,17 +289,17 @@ function nodeDies(leads: boolean): Promise<Measurement> {
   });
 }
 
-const figures: Readonly<Record<string, (seconds: number) => Promise<Measurement>>> = {
-  durable: (seconds) => durable(seconds, 0),
-  crossing: (seconds) => durable(seconds, 1),
-  parts: (seconds) => parts(seconds, nodes),
-  serving: (seconds) => parts(seconds, nodes + 1),
-  pairs: (seconds) => farther(seconds, { publishers: 1000, subscribers: 1000 }),
-  windows: (seconds) => farther(seconds, { publishers: 50, subscribers: 50, window: 32 }),
+const figures: Readonly<Record<string, (setup: Setup) => Promise<Measurement>>> = {
+  durable: (setup) => durable(setup, 0),
+  crossing: (setup) => durable(setup, 1),
+  parts: (setup) => parts(setup, nodes),
+  serving: (setup) => parts(setup, nodes + 1),
+  pairs: (setup) => farther(setup, { publishers: 1000, subscribers: 1000 }),
+  windows: (setup) => farther(setup, { publishers: 50, subscribers: 50, window: 32 }),
   "take-over": takeOver,
   leader: leaderDies,
-  death: () => nodeDies(false),
-  "leader-death": () => nodeDies(true),
+  death: (setup) => nodeDies(setup, false),
+  "leader-death": (setup) => nodeDies(setup, true),
 };
 
 function readWords(): Words | null {
@@ -293,26 +309,37 @@ function readWords(): Words | null {
       only: { type: "string", default: Object.keys(figures).join(",") },
       repeat: { type: "string", default: "1" },
       seconds: { type: "string", default: "3" },
+      shards: { type: "string", default: "1" },
       record: { type: "boolean", default: true },
       help: { type: "boolean", default: false },
     },
   });
   if (values.help) return null;
   const { only, repeat, seconds, record } = values;
-  return { only: only.split(","), repeat: Number(repeat), seconds: Number(seconds), record };
+  return {
+    only: only.split(","),
+    repeat: Number(repeat),
+    seconds: Number(seconds),
+    shards: Number(values.shards),
+    record,
+  };
 }
 
-async function run({ only, repeat, seconds, record }: Words): Promise<void> {
+async function run({ only, repeat, seconds, shards, record }: Words): Promise<void> {
   for (const name of only) {
     const measure = figures[name];
     if (measure === undefined) throw new Error(`no figure ${name}: there are ${Object.keys(figures).join(", ")}`);
     const runs: Measurement[] = [];
-    for (let round = 0; round < repeat; round++) runs.push(await measure(seconds));
+    for (let round = 0; round < repeat; round++) runs.push(await measure({ seconds, shards }));
     const measured = medianOf(runs);
     const told = Object.entries(measured).map(([what, value]) => `${what} ${shortNumber(value)}`);
     process.stdout.write(`${name.padEnd(14)}${told.join("; ")}\n`);
     if (!record) continue;
-    const about = { workload: `cluster-${name}`, peer: "akasa", version: peers.get("akasa")?.version() ?? "" };
+    const about = {
+      workload: `cluster-${name}`,
+      peer: shards === 1 ? "akasa" : `akasa-shards-${shards}`,
+      version: peers.get("akasa")?.version() ?? "",
+    };
     const ratio = measured["ratio"] ?? null;
     const date = new Date().toISOString();
     appendResult({ date, ...describeMachine(), ...about, unit: "message", repeat, seconds, ratio, median: measured });

@@ -90,6 +90,11 @@ function akasaShards(count: number): Peer {
   return { ...akasa(`akasa-shards-${count}`, `durability: memory\nshards: ${count}`), onAllCores: true };
 }
 
+/** Akasa with its default durability and the given number of shards. */
+export function durableAkasa(shards: number): Peer {
+  return akasa("akasa", `shards: ${shards}`);
+}
+
 const table: readonly Peer[] = [
   akasa("akasa"),
   akasa("akasa-io_uring", "transport: io_uring"),

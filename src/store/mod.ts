@@ -56,3 +56,4 @@ export {
   type RetainedStore,
 } from "./retained.ts";
 export { formatVersion, ForwardedContentKind } from "./events/event-type.ts";
+export { eventEnd } from "./events/stored-event.ts";

@@ -17,6 +17,11 @@ test(`the same where a node dies before the last one is replaced (seed ${seed})`
   assert.ok((await runHistory({ seed, faults: ["apart-then-power", "kill"], deathsOverlap: true })) > 0);
 });
 
+test(`a simulated cluster with several shards per node loses no message (seeds from ${seed})`, async () => {
+  assert.ok((await runHistory({ seed, shards: [2, 2, 2] })) > 0);
+  assert.ok((await runHistory({ seed: seed + 1, shards: [3, 1, 2] })) > 0);
+});
+
 for (const [fault, event] of [
   ["long-down", /copying a snapshot/],
   ["drain", /has drained \d+ clients/],

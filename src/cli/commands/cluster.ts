@@ -85,7 +85,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
   const response = (await (await callApi(options, "/cluster")).json()) as ClusterResponse;
   if (options.json === true) return void process.stdout.write(`${JSON.stringify(response)}\n`);
   const rows = response.nodes.map((node) => {
-    const { name, state, stores, isReachable, sessionsOf, behind, clients, version } = node;
+    const { name, state, stores, isReachable, sessionsOf, behind, clients, version, shards } = node;
     const activity = node.isDraining && state === "running" ? "draining" : state;
     const shown = state === "gone" || isReachable ? activity : `${activity}, no connection`;
     return [
@@ -96,6 +96,8 @@ async function showStatus(options: ApiOptions): Promise<void> {
       String(clients),
       stores ? String(behind) : "-",
       sessionsOf.join(" ") || "-",
+      // A node of an earlier version does not report its shards.
+      String(shards ?? sessionsOf.length),
     ];
   });
   const problems = [
@@ -113,7 +115,10 @@ async function showStatus(options: ApiOptions): Promise<void> {
     ...(response.wireVersion ? [`versions wire ${response.wireVersion}, log ${response.logVersion}`] : []),
     ...(rows.length === 0
       ? []
-      : ["", ...tableLines([["NODE", "STATE", "STORAGE", "VERSION", "CLIENTS", "LAG", "OWNED SLOTS"], ...rows])]),
+      : [
+          "",
+          ...tableLines([["NODE", "STATE", "STORAGE", "VERSION", "CLIENTS", "LAG", "OWNED SLOTS", "SHARDS"], ...rows]),
+        ]),
     ...(problems.length === 0 ? [] : ["", ...problems]),
   ];
   process.stdout.write(`${lines.map(safeText).join("\n")}\n`);

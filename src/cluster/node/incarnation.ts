@@ -183,8 +183,11 @@ export class Incarnation {
       retention.isJoined = true;
       await negotiate(options, membership, protocol);
       log.begin(await register(options, membership));
-      await retryUntilAvailable(options, () => claimHomeSlots(client, index, options.shards));
-      const state = await read();
+      const registered = await read();
+      const known = { nodes: registered.list, homes: registered.homes };
+      const state = (await retryUntilAvailable(options, () => claimHomeSlots(client, known, options)))
+        ? await read()
+        : registered;
       if (!isListed(state, options)) throw new NodeRemovedError(`${name} was removed from the cluster`);
       const meet = (now: ClusterState): void => relay.setPeers(peersIn(options, now), now.revision);
       meet(state);

@@ -40,7 +40,8 @@ export function homeSlots(homes: SlotHomes, node: number): number[] {
  */
 export function resizeHomes(list: Pick<NodeList, "nodes" | "homes">, node: number, wanted: WantedShards): SlotHomes {
   const homes = [...homesOf(list)];
-  const isInUse = (home: number | null): boolean => home !== null && list.nodes[home]?.hasLeft === false;
+  const isInUse = (home: number | null): boolean =>
+    home === node || (home !== null && list.nodes[home]?.hasLeft === false);
   const ofOthers = homes.filter((home) => home !== node && isInUse(home));
   // Reserve one slot for each node that could still be added.
   const available = slotsMax - ofOthers.length - (nodesMax - 1 - new Set(ofOthers).size);
@@ -62,13 +63,21 @@ export function resizeHomes(list: Pick<NodeList, "nodes" | "homes">, node: numbe
 
 /**
  * Gives a node one home slot for each of its shards. Call it while the node is registered but runs no shards.
+ * @param known the node list as last read, which usually shows that nothing has to change
+ * @returns false if the homes in `known` are unchanged
  * @throws AkasaError `config_invalid`; EtcdUnavailable, EtcdError
  */
-export async function claimHomeSlots(client: EtcdClient, node: number, wanted: WantedShards): Promise<void> {
+export async function claimHomeSlots(
+  client: EtcdClient,
+  known: Pick<NodeList, "nodes" | "homes">,
+  { index: node, shards: wanted }: { readonly index: number; readonly shards: WantedShards },
+): Promise<boolean> {
+  if (resizeHomes(known, node, wanted).join() === homesOf(known).join()) return false;
   await changeNodeList(client, (list) => {
     // A node that was just removed notices the removal when it next reads the list.
     if (list?.nodes[node]?.hasLeft !== false) return null;
     const homes = resizeHomes(list, node, wanted);
     return homes.join() === homesOf(list).join() ? null : { list: { ...list, homes } };
   });
+  return true;
 }

@@ -14,6 +14,7 @@ import { type Channel, receiveBatch, receiveBundle, sendToPeer } from "./shard-c
 import type { FrameCounts, RecordHead } from "../log/own-records.ts";
 import type { SentFrames } from "../log/record-bytes.ts";
 import type { FromReplica, IncarnationRef, ToReplica } from "../stateless/replica-message.ts";
+import { type PackedResponse, ReplicaPages } from "../stateless/replica-pages.ts";
 
 /** Certificates for mutual TLS between nodes. PEM. */
 export interface NodeTls {
@@ -86,6 +87,7 @@ interface PeerState {
   readonly link: NodeLink;
   /** The channels, by remote shard and then by local shard. */
   readonly shards: Map<number, Map<number, Channel>>;
+  readonly pages: ReplicaPages;
   readonly listed: PromiseWithResolvers<void>;
   /** True after a record was applied although frames sent before it were still missing. */
   isLate: boolean;
@@ -296,7 +298,9 @@ export class Relay implements FrameCounts {
 
   /** Sends a response to a stateless node. */
   fromReplica(to: IncarnationRef, message: FromReplica): void {
-    this.#send(to, Frame.fromReplica, message);
+    const connected = this.#links.get(to.index);
+    const isShared = connected?.peer.run === to.run && connected.shards.size > 1;
+    this.#send(to, Frame.fromReplica, isShared ? connected.pages.pack(message) : message);
   }
 
   #send({ index, run }: IncarnationRef, kind: Frame, message: object): void {
@@ -408,7 +412,7 @@ export class Relay implements FrameCounts {
       protocol: this.#options.protocol,
     });
     const state = { listed: Promise.withResolvers<void>(), isLate: false, wasConnected: false, waiting: [] };
-    const connected: PeerState = { peer, link, shards: new Map(), ...state };
+    const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), ...state };
     this.#links.set(peer.index, connected);
     for (const shard of this.#own.keys()) link.send(shardFrame(Frame.joined, shard));
     link.send(frameHead(Frame.listed, 0, 0));
@@ -546,7 +550,7 @@ export class Relay implements FrameCounts {
         this.onToReplica(connected.peer, deserialize(body) as ToReplica);
         break;
       case Frame.fromReplica:
-        this.onFromReplica(deserialize(body) as FromReplica);
+        this.onFromReplica(connected.pages.unpack(deserialize(body) as PackedResponse));
         break;
       default:
         this.#options.logger.warn("peer sent an unknown frame type", { kind });

@@ -8,7 +8,7 @@ import { ConfigurationCheck } from "./configuration.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
 import { SimulatedVersions } from "./lifecycle-faults.ts";
 import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
-import { slots, SimulatedNode } from "./simulated-node.ts";
+import { nodeIndexes, SimulatedNode } from "./simulated-node.ts";
 import { Network } from "../../../src/cluster/fuzz/simulated-relay.ts";
 import { Timeline } from "../../../src/base/fuzz/timeline.ts";
 
@@ -19,6 +19,8 @@ export interface HistoryOptions {
   readonly faults?: readonly FaultName[];
   /** True: a node may die before the places of the last one that died have successors. */
   readonly deathsOverlap?: boolean;
+  /** The number of shards of each node. Default: 1. */
+  readonly shards?: readonly number[];
   /** Gets everything that happens, line by line. */
   readonly onLine?: (line: string) => void;
 }
@@ -46,11 +48,18 @@ class History {
   readonly #configuration: ConfigurationCheck;
   #isLively = false;
 
-  constructor({ seed, faults: chosen = faultNames, deathsOverlap = false, onLine = () => {} }: HistoryOptions) {
+  constructor({
+    seed,
+    faults: chosen = faultNames,
+    deathsOverlap = false,
+    shards = [],
+    onLine = () => {},
+  }: HistoryOptions) {
     const timeline = new Timeline(seed);
     const note = (text: string): void => onLine(`${timeline.now.toFixed(3)} ${text}`);
     const machines: SimulatedNode[] = [];
-    const versions = new SimulatedVersions(slots.length, note);
+    const versions = new SimulatedVersions(nodeIndexes.length, note);
+    const further = shards.flatMap((count, node) => Array.from({ length: count - 1 }, () => node));
     const surroundings = {
       timeline,
       note,
@@ -58,8 +67,9 @@ class History {
       network: new Network(),
       machines,
       versions,
+      homes: [...nodeIndexes, ...further],
     };
-    machines.push(...slots.map((index) => new SimulatedNode(index, surroundings)));
+    machines.push(...nodeIndexes.map((index) => new SimulatedNode(index, surroundings)));
     this.#world = { ...surroundings, nodes: machines };
     this.#timeline = timeline;
     this.#configuration = new ConfigurationCheck(this.#world, seed, () => this.#isLively);
@@ -143,7 +153,8 @@ class History {
 
   #connect(client: PersistentClient): void {
     const { run } = this.#timeline.pick(this.#world.nodes);
-    const peer = run === null || run.life.isPaused ? null : (run.listener?.connect() ?? null);
+    const listeners = run === null || run.life.isPaused ? [] : run.listeners;
+    const peer = (listeners.length > 1 ? this.#timeline.pick(listeners) : listeners[0])?.connect() ?? null;
     if (run === null || peer === null) return;
     const note = (text: string): void => this.#world.note(`${client.clientId} at node ${run.name} ${text}`);
     client.dial = (_, handler) => {
@@ -206,15 +217,16 @@ class History {
 
   /** Places that have no shard, or one on a node that may yet be taken for dead. */
   #unserved(): string[] {
-    const { nodes, etcd } = this.#world;
+    const { nodes, etcd, homes } = this.#world;
     const runs = nodes.flatMap(({ run }) => (run !== null && etcd.isRenewed(run.name) ? [run] : []));
     const isServed = (slot: number): boolean => runs.some(({ shards }) => shards.get(slot)?.isStarted === true);
-    return slots.filter((slot) => !isServed(slot)).map((slot) => `place ${slot} has no shard`);
+    return [...homes.keys()].filter((slot) => !isServed(slot)).map((slot) => `place ${slot} has no shard`);
   }
 
   /** What has yet to come to rest. */
   #unsettled(): string[] {
-    const isHome = ({ run }: SimulatedNode): boolean => run !== null && run.listener !== null && run.shards.size === 1;
+    const isHome = ({ run }: SimulatedNode): boolean =>
+      run !== null && run.listeners.length === run.homeSlots.length && run.shards.size === run.homeSlots.length;
     const subscribers = this.#subscribers.filter((each) => this.#present.includes(each));
     return [
       ...this.#world.nodes.filter((node) => !isHome(node)).map(({ index }) => `node ${index} is not at its place`),

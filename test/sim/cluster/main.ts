@@ -2,10 +2,12 @@ import { parseArgs } from "node:util";
 import { type FaultName, faultNames } from "./faults.ts";
 import { runHistory } from "./history.ts";
 
-const usage = `node test/sim/cluster/main.ts [--runs N] [--seconds T] [--seed S] [--faults A,B] [--overlap] [--trace]
+const usage = `node test/sim/cluster/main.ts [--runs N] [--seconds T] [--seed S] [--faults A,B] [--shards N[,N,N]]
+                              [--overlap] [--trace]
 
 Runs N histories (100) of a simulated cluster, from seed S (1) on, and begins none after T seconds. The same seed and
-faults give the same history. --trace prints everything that happens.
+faults give the same history. --trace prints everything that happens. --shards sets the shards of all three nodes,
+or of each node (1).
 
 With --overlap a node may die before another one that has died is replaced. That is more than a cluster promises to
 survive: see "Limits" in docs/guide/cluster.md.
@@ -19,6 +21,7 @@ const { values } = parseArgs({
     seconds: { type: "string", default: "Infinity" },
     seed: { type: "string", default: "1" },
     faults: { type: "string", default: faultNames.join() },
+    shards: { type: "string", default: "1" },
     overlap: { type: "boolean", default: false },
     trace: { type: "boolean", default: false },
     help: { type: "boolean", default: false },
@@ -27,7 +30,10 @@ const { values } = parseArgs({
 const [first, runs] = [Number(values.seed), Number(values.runs)];
 const faults = values.faults.split(",") as FaultName[];
 const areFaults = faults.every((name) => faultNames.includes(name));
-const isValid = Number.isInteger(first) && runs > 0 && Number(values.seconds) > 0 && areFaults;
+const counts = values.shards.split(",").map(Number);
+const shards = counts.length === 1 ? [...counts, ...counts, ...counts] : counts;
+const areShards = shards.length === 3 && shards.every((count) => Number.isInteger(count) && count > 0 && count <= 32);
+const isValid = areShards && Number.isInteger(first) && runs > 0 && Number(values.seconds) > 0 && areFaults;
 const print = (line: string): void => void process.stdout.write(`${line}\n`);
 
 if (values.help || !isValid) {
@@ -41,6 +47,7 @@ if (values.help || !isValid) {
       messages += await runHistory({
         seed,
         faults,
+        shards,
         deathsOverlap: values.overlap,
         onLine: values.trace ? print : () => {},
       });

@@ -1,5 +1,5 @@
 import { type Logger, pause, SeededRandom, Lease } from "../../../src/base/mod.ts";
-import { type LogRetention, NodeLog, slotsMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
+import { homeSlots, type LogRetention, NodeLog, slotsMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
 import { createConfig } from "../../../src/config/mod.ts";
 import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
@@ -21,13 +21,13 @@ import { copyIfBehind, type Machine, retentionOf, type RetentionParts } from "./
 /** Log messages that report an internal error or lost data. */
 const fatalMessage = /\bbug\b|internal error|(?:cannot|could not) be read|read failed|has lost|messages lost/;
 
-/** The numbers of the nodes, which are also those of their places. */
-export const slots: readonly number[] = [0, 1, 2];
+/** The indexes of the nodes. */
+export const nodeIndexes: readonly number[] = [0, 1, 2];
 
-const config = createConfig({ shards: slotsMax, durability: "local" });
+const config = { ...createConfig({ durability: "local" }), shards: slotsMax };
 
 /** As in `ClusterNode` and `Incarnation`. */
-const [lookMilliseconds, arrivalMilliseconds, meetMilliseconds] = [250, 5000, 5000];
+const [lookMilliseconds, arrivalMilliseconds, meetMilliseconds, remainingSlotsMilliseconds] = [250, 5000, 5000, 1000];
 
 /** What all nodes of a history have in common. */
 export interface Surroundings {
@@ -35,6 +35,8 @@ export interface Surroundings {
   readonly etcd: SimulatedEtcd;
   readonly network: Network;
   readonly versions: SimulatedVersions;
+  /** The home node of each slot. */
+  readonly homes: readonly number[];
   /** All machines, by node index. */
   readonly machines: readonly Machine[];
   /** Adds a line to the history. */
@@ -82,8 +84,10 @@ export class NodeRun {
   readonly life: Life;
   /** Its shards, by their places. */
   readonly shards: Map<number, RunningShard> = new Map();
-  /** Null until clients can come. */
-  listener: MemoryListener | null = null;
+  /** The listeners of the shards in the home slots. Empty until the node accepts clients. */
+  readonly listeners: MemoryListener[] = [];
+  readonly homeSlots: readonly number[];
+  readonly #slots: readonly number[];
   /** Run when it ends. */
   readonly onEnd: (() => void)[] = [];
   readonly retention: LogRetention;
@@ -104,6 +108,8 @@ export class NodeRun {
     this.life = life;
     this.#node = node;
     this.#surroundings = surroundings;
+    this.#slots = [...surroundings.homes.keys()];
+    this.homeSlots = homeSlots(surroundings.homes, node.index);
     this.#etcd = surroundings.etcd;
     this.#client = new SimulatedEtcdClient(surroundings.etcd, life, node.reach);
     this.#versions = surroundings.versions.start(node.index);
@@ -135,7 +141,6 @@ export class NodeRun {
 
   async #live(): Promise<void> {
     const { life } = this;
-    const { index } = this.#node;
     await this.#waitForSpace();
     this.retention.isJoined = true;
     await this.#enter();
@@ -145,7 +150,7 @@ export class NodeRun {
     const first = Array.from(rounds, ([slot, round]) => this.#startShard(store, slot, round).started);
     let startedAt = Infinity;
     const listen = (): void => {
-      this.listener = (this.shards.get(index) as RunningShard).listen();
+      for (const slot of rounds.keys()) this.#listen(slot);
       startedAt = life.now();
     };
     life.watch(Promise.all(first).then(listen));
@@ -155,6 +160,10 @@ export class NodeRun {
     }
     await Promise.all(Array.from(this.shards.keys(), (slot) => this.#stopShard(writer, store, slot)));
     this.#stopped.resolve();
+  }
+
+  #listen(slot: number): void {
+    if (this.homeSlots.includes(slot)) this.listeners.push((this.shards.get(slot) as RunningShard).listen());
   }
 
   async #open(log: NodeLog): Promise<{ readonly writer: ReplicatedWriter; readonly store: StoreServer }> {
@@ -171,7 +180,7 @@ export class NodeRun {
       protocol: this.#versions.protocol,
     };
     const writer = await ReplicatedWriter.open({ ...parts, onFenced: () => this.#gone("log append was fenced") }, "");
-    const store = new StoreServer(writer, slotsMax, this.#lease, () => slots.length);
+    const store = new StoreServer(writer, slotsMax, this.#lease, () => this.#slots.length);
     writer.given = () => store.lastNumbers;
     return { writer, store };
   }
@@ -225,12 +234,13 @@ export class NodeRun {
     };
     await this.#meetAll(Infinity);
     const state = await this.#read();
+    const slots = this.#slots;
     const isFirst = !slots.some((slot) => isLive(state, slot));
     const rounds = isFirst ? await this.#retryUntilAvailable(() => this.#etcd.assign(slots, index, state)) : null;
     if (rounds !== null) {
       await follow();
       const isMoving = await writer.hasMarks();
-      const first = isMoving ? slots : [index];
+      const first = isMoving ? slots : this.homeSlots;
       store.beginning = first.length;
       if (!isMoving) await store.follow();
       return new Map(first.map((slot) => [slot, rounds[slot] as number]));
@@ -238,15 +248,15 @@ export class NodeRun {
     await store.follow();
     await follow();
     await this.#retryUntilAvailable(() => this.#etcd.ready(index, this.name));
-    for (;;) {
+    for (let until = Infinity; ; await pause(this.life, 50)) {
       const now = await this.#read();
-      const own = now.slots.get(index);
-      if (own?.run === this.name) {
+      const owned = [...now.slots].filter(([slot, { run }]) => run === this.name && this.homeSlots.includes(slot));
+      if (owned.length > 0) until = Math.min(until, this.life.now() + remainingSlotsMilliseconds);
+      if (owned.length === this.homeSlots.length || this.life.now() >= until) {
         await this.#meetAll(meetMilliseconds);
-        return new Map([[index, own.round]]);
+        return new Map(owned.map(([slot, { round }]) => [slot, round]));
       }
-      if (!isLive(now, index)) await this.#assign(index, index, now);
-      await pause(this.life, 50);
+      for (const slot of this.homeSlots) if (!isLive(now, slot)) await this.#assign(slot, index, now);
     }
   }
 
@@ -264,20 +274,21 @@ export class NodeRun {
     const isStarting = startedAt === Infinity;
     if (!isStarting && state.nodes.get(index)?.isReady === false)
       await this.#client.ask(() => this.#etcd.ready(index, this.name));
-    for (const slot of slots) {
+    for (const [slot, home] of this.#surroundings.homes.entries()) {
       const isOwn = state.slots.get(slot)?.run === this.name;
-      const isHomeReady = slot !== index && state.nodes.get(slot)?.isReady === true && this.#relay.reaches(slot);
-      const isArriving = state.nodes.has(slot) && this.life.now() - startedAt < arrivalMilliseconds;
+      const isHomeReady = home !== index && state.nodes.get(home)?.isReady === true && this.#relay.reaches(home);
+      const isArriving = home !== index && state.nodes.has(home) && this.life.now() - startedAt < arrivalMilliseconds;
       const isEmpty = !this.shards.has(slot);
       if (isOwn && isHomeReady && (isEmpty || !isStarting)) {
         const running = this.shards.get(slot);
         if (running?.isStarted === true && running.shard.mesh?.drain() === false) continue;
         await this.#stopShard(writer, store, slot);
         const now = await this.#read();
-        if (now.slots.get(slot)?.run === this.name) await this.#assign(slot, slot, now);
+        if (now.slots.get(slot)?.run === this.name) await this.#assign(slot, home, now);
       } else if (isOwn ? isEmpty && !isArriving : !isHomeReady && !writer.failing && !isLive(state, slot)) {
         const round = isStarting ? null : await this.#assign(slot, index, state);
-        if (round !== null) this.#startShard(store, slot, round);
+        if (round !== null)
+          this.life.watch(this.#startShard(store, slot, round).started.then(() => this.#listen(slot)));
       }
     }
   }
@@ -335,7 +346,7 @@ export class NodeRun {
   async #watchLease(): Promise<void> {
     for (;;) {
       await pause(this.life, 100);
-      this.#lease.isTaken = this.#lease.isOver && this.#relay.audible < slots.length - 1;
+      this.#lease.isTaken = this.#lease.isOver && this.#relay.audible < nodeIndexes.length - 1;
     }
   }
 

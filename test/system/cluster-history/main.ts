@@ -23,6 +23,7 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --seed N         chooses what goes wrong, and where (default: another one each time; it is printed)
   --faults LIST    only these of: ${Object.keys(faults).join(", ")}
   --serving N      machines beside the three that store, which only serve clients (default 0)
+  --shards N       shards on each node (default 1)
   --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
   --lease N        seconds after which a silent node counts as dead (default 3)
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
@@ -36,6 +37,7 @@ interface Words {
   readonly seed: number;
   readonly names: readonly string[];
   readonly serving: number;
+  readonly shards: number;
   readonly ownEtcd: boolean;
   readonly lease: number;
   readonly patience: number;
@@ -51,6 +53,7 @@ function readWords(): Words | null {
       seed: { type: "string", default: `${Date.now() % 1_000_000}` },
       faults: { type: "string", default: Object.keys(faults).join(",") },
       serving: { type: "string", default: "0" },
+      shards: { type: "string", default: "1" },
       "own-etcd": { type: "boolean", default: false },
       lease: { type: "string", default: "3" },
       patience: { type: "string", default: "60" },
@@ -70,6 +73,7 @@ function readWords(): Words | null {
     seed,
     names,
     serving,
+    shards: Number(values.shards),
     ownEtcd: values["own-etcd"],
     lease,
     patience,
@@ -129,7 +133,8 @@ function lastWords(logs: string): string {
     .join("\n");
 }
 
-async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, logs, inside }: Words): Promise<number> {
+async function run(words: Words): Promise<number> {
+  const { rounds, seed, names, serving, shards, ownEtcd, lease, patience, logs, inside } = words;
   const folder = inside ?? temporaryFolder("history");
   const logFolder = logs ?? join(folder, "logs");
   const random = new SeededRandom(seed);
@@ -144,6 +149,7 @@ async function run({ rounds, seed, names, serving, ownEtcd, lease, patience, log
     leaseSeconds: lease,
     startSeconds: patience,
     settingsOf: configurationSettings(logFolder, site.machines.length),
+    settings: { shards },
   });
   const world: World = {
     machines,
