@@ -44,6 +44,7 @@ export interface ApiSchemas {
     readonly ownedSlots: readonly string[];
     /** @deprecated */
     readonly sessionsOf: readonly string[];
+    readonly shards: number;
     readonly lag: number;
     /** @deprecated */
     readonly behind: number;
