@@ -29,6 +29,7 @@ export {
   type Principal,
   type ReceiveGate,
 } from "./authorizer.ts";
+export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export { type Digest, type PasswordEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
 export { countUsers, insertUser, listUsers, type NewUser, removeUser } from "./password-file.ts";

@@ -1,6 +1,6 @@
 // The stored form of a password: hash parameters, their limits, and the text format used in password files.
 
-import { isTenantName, tenantNameRule } from "../base/mod.ts";
+import { assert, isTenantName, tenantNameRule } from "../base/mod.ts";
 
 /** A hash algorithm and its parameters. */
 export type PasswordHashing =
@@ -16,12 +16,15 @@ export type PasswordHashing =
       readonly parallelization: number;
     };
 
+/** An algorithm that Akasa can check. It writes no bcrypt hashes; their `salt` and `hash` are two parts of one text. */
+export type StoredHashing = PasswordHashing | { readonly kind: "bcrypt"; readonly cost: number };
+
 /** The digests a password file may name. */
 export type Digest = "sha256" | "sha512";
 
 /** A stored password. */
 export interface PasswordEntry {
-  readonly hashing: PasswordHashing;
+  readonly hashing: StoredHashing;
   readonly salt: Buffer;
   readonly hash: Buffer;
   /** The user's tenant, written as ` tenant=NAME` after the hash. */
@@ -37,6 +40,9 @@ export const saltBytes = 16;
 export const recommendedIterations = { sha256: 600_000, sha512: 210_000 } as const;
 /** OWASP's minimum for scrypt: the product of cost, block size and parallelization. */
 const recommendedScryptWork = 16_384 * 8 * 5;
+
+/** OWASP's minimum for bcrypt. */
+const recommendedBcryptCost = 10;
 
 const iterationsMax = 100_000_000;
 /** Maximum memory for hashing one password, in bytes. */
@@ -67,8 +73,10 @@ export function argon2id(kibibytes: number, passes: number, parallelization: num
 }
 
 /** True if the hash is weaker than OWASP recommends. */
-export function isWeakHash(hashing: PasswordHashing): boolean {
+export function isWeakHash(hashing: StoredHashing): boolean {
   switch (hashing.kind) {
+    case "bcrypt":
+      return hashing.cost < recommendedBcryptCost;
     case "digest":
       return true;
     case "generated":
@@ -84,6 +92,7 @@ export function isWeakHash(hashing: PasswordHashing): boolean {
 
 /** Formats the part of a line after the colon: comma-separated fields, with bytes in unpadded base64. */
 export function formatEntry(entry: PasswordEntry): string {
+  assert(entry.hashing.kind !== "bcrypt", "only new entries are formatted, and they never use bcrypt");
   const salt = unpadded(entry.salt);
   const fields = [...hashingFields(entry.hashing), salt, unpadded(entry.hash)].join(",");
   return entry.tenant === undefined ? fields : `${fields} tenant=${entry.tenant}`;

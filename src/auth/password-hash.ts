@@ -1,6 +1,7 @@
 // A default import, so that old Node.js versions without this export can link and reach src/required-node.ts.
 import crypto, { createHash, pbkdf2Sync, randomBytes, scryptSync, timingSafeEqual } from "node:crypto";
 
+import { assert } from "../base/mod.ts";
 import { hashBytes, type PasswordEntry, type PasswordHashing, saltBytes } from "./password-entry.ts";
 
 /** The default for new passwords: OWASP's second scrypt profile, which takes 16 MiB and over 100 ms. */
@@ -29,6 +30,7 @@ function newEntry(password: Uint8Array, hashing: PasswordHashing): PasswordEntry
 
 /** True if the password matches the entry. Hashes synchronously and compares in constant time. */
 export function matchesNow(password: Uint8Array, { hashing, salt, hash }: PasswordEntry): boolean {
+  assert(hashing.kind !== "bcrypt", "bcrypt hashes are checked by their library, in a hash thread");
   return timingSafeEqual(derive(password, hashing, { salt, length: hash.length }), hash);
 }
 

@@ -28,7 +28,11 @@ export class PasswordSet {
     const entry = this.users.get(userName);
     if (entry !== null) return { entry, real: true };
     const pick = createHmac("sha256", this.#key).update(userName).digest().readUInt32LE();
-    const hashing = this.users.pick(pick)?.entry.hashing ?? defaultHashing;
-    return { entry: { hashing, salt: Buffer.alloc(saltBytes), hash: Buffer.alloc(hashBytes(hashing)) }, real: false };
+    const model = this.users.pick(pick)?.entry;
+    const hashing = model?.hashing ?? defaultHashing;
+    // A bcrypt salt is text with a fixed syntax, and the cost of PBKDF2 depends on the length of the hash.
+    const salt = model?.salt ?? Buffer.alloc(saltBytes);
+    const hash = Buffer.alloc(model?.hash.length ?? hashBytes(defaultHashing), ".");
+    return { entry: { hashing, salt, hash }, real: false };
   }
 }

@@ -1,9 +1,6 @@
 // The cost of a password check, which decides where the check runs and whether a hash is accepted.
 
-import type { PasswordHashing } from "../password-entry.ts";
-
-/** The algorithm of a password file, or bcrypt, which only databases contain. */
-export type StoredHashing = PasswordHashing | { readonly kind: "bcrypt"; readonly cost: number };
+import type { PasswordHashing, StoredHashing } from "../password-entry.ts";
 
 /** A stored password. For bcrypt, `salt` and `hash` are the two parts of its text form. */
 export interface StoredHash {

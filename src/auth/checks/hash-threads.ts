@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/mod.ts";
 import { WorkerPool } from "../../runtime/mod.ts";
-import type { StoredHash, StoredHashing } from "./hash-cost.ts";
+import type { StoredHashing } from "../password-entry.ts";
+import type { StoredHash } from "./hash-cost.ts";
 
 /** A task for a hashing thread. */
 export interface HashTask {

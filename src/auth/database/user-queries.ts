@@ -9,7 +9,8 @@ import { readGrants } from "../grants.ts";
 import type { SqlConnection, SqlResult, SqlValue } from "./connection-pool.ts";
 import type { UserDatabase } from "./drivers.ts";
 import { prepareStatement, type Statement } from "./statement.ts";
-import { parseStoredHash, type SaltEncoding } from "./stored-hash.ts";
+import type { SaltEncoding } from "../mosquitto-line.ts";
+import { parseStoredHash } from "./stored-hash.ts";
 
 /** A valid row of the password query. */
 export interface UserRow {

@@ -29,7 +29,7 @@ export class AccessConverter {
   readonly #sections: Sections;
   readonly #files: GeneratedFiles;
   readonly #findings: Findings;
-  /** By password file, or by name for other kinds. */
+  /** By password file, by the settings of a plugin's backend, or by name for other kinds. */
   readonly #authenticators = new Map<string, Keys>();
   #emptyPasswordFile: string | undefined;
 
@@ -82,7 +82,13 @@ export class AccessConverter {
       keys["authenticators"] = [this.#authenticator("certificate", { client_certificate: {} })];
       return;
     }
-    if (isAnonymousAllowed) keys["allow_anonymous"] = true;
+    const goAuth = authentication?.goAuth;
+    if (goAuth !== undefined && goAuth.authenticators.length > 0) {
+      keys["authenticators"] = goAuth.authenticators.map((entry) => this.#backend(entry));
+      return;
+    }
+    // mosquitto-go-auth refuses anonymous clients, whatever allow_anonymous says.
+    if (isAnonymousAllowed && goAuth === undefined) keys["allow_anonymous"] = true;
     let file = authentication?.passwordFile ?? null;
     if (file === null) {
       file = this.#emptyPasswordFile ??= this.#files.add("passwords", "");
@@ -92,6 +98,11 @@ export class AccessConverter {
     const count = [...this.#authenticators.values()].filter((entry) => "password_file" in entry).length;
     const entry = { name: count === 0 ? "users" : `users-${count + 1}`, password_file: { file, format: "mosquitto" } };
     keys["authenticators"] = [this.#authenticator(file, entry)];
+  }
+
+  #backend(entry: Keys): unknown {
+    const name = `${Object.keys(entry).join()}-${this.#authenticators.size + 1}`;
+    return this.#authenticator(JSON.stringify(entry), { name, ...entry });
   }
 
   /** Adds an authenticator unless it exists, and returns its name. */
@@ -138,8 +149,9 @@ export class AccessConverter {
     const content = [...head, ...rules, ...titled("Connecting", knownUserRules(policy))].join("\n");
     const file = generated.get(content) ?? this.#files.add("acl", content);
     generated.set(content, file);
-    this.#findings.note(line, `the rules were copied to ${file}; edit that file from now on`);
-    return { file };
+    this.#findings.note(line, `the rules were written to ${file}; edit that file from now on`);
+    if (authorization.goAuth === undefined) return { file };
+    return { file, default: authorization.goAuth.isOpen ? "allow" : "deny", allow_slash_in_names: true };
   }
 
   #sharedSubscriptions(policies: readonly Policy[]): Keys {

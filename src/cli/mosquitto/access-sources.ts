@@ -4,9 +4,11 @@ import { basename } from "node:path";
 import { countUsers } from "../../auth/mod.ts";
 import { readTextFile, AkasaError } from "../../base/mod.ts";
 import { type AclFile, readAclFile } from "./acl-file.ts";
+import type { Keys } from "./conversion.ts";
 import { convertDynamicSecurity, type DynamicSecurity } from "./dynamic-security.ts";
 import { fileProblem, type Findings } from "./findings.ts";
 import type { GeneratedFiles } from "./generated-files.ts";
+import { GoAuthConverter, isGoAuth } from "./go-auth.ts";
 import type { ConfLine } from "./read-conf.ts";
 import type { Listener, Plugin, Sections } from "./sections.ts";
 
@@ -21,6 +23,15 @@ export interface AccessSource {
   /** Set if the source authorizes clients with a file that Akasa can read in place. */
   readonly aclFile?: AclFile;
   readonly dynamicSecurity?: DynamicSecurity;
+  /** Set for the plugin mosquitto-go-auth. */
+  readonly goAuth?: {
+    /** Entries of `authenticators` without their names, in the order of the backends. */
+    readonly authenticators: readonly Keys[];
+    /** True if the plugin allows every topic to every user. */
+    readonly isOpen: boolean;
+    /** True if an authenticator caches access rights. */
+    readonly isCached: boolean;
+  };
 }
 
 /** True if the source restricts topics. */
@@ -63,6 +74,9 @@ export class AccessSourceReader {
   #plugin(plugin: Plugin): AccessSource[] {
     const all = this.#sections.listeners;
     const listeners = plugin.listeners === "all" ? all : plugin.listeners.filter((one) => all.includes(one));
+    if (isGoAuth(plugin) && listeners.length > 0) {
+      return [new GoAuthConverter(plugin, listeners, this.#files, this.#findings).convert()];
+    }
     const kind = bundledPlugin(plugin);
     if (kind === "persist_sqlite") {
       const help = "docs/guide/flows-mqtt.md#moving-from-another-broker";

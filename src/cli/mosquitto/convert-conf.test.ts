@@ -255,7 +255,7 @@ const pem = (text: string): string => `-----BEGIN CERTIFICATE-----\n${text}\n---
 
 describe("the import disables a listener", () => {
   const cases = {
-    "with a plugin": "auth_plugin /usr/lib/go-auth.so\nauth_opt_backends files\nallow_anonymous true",
+    "with a plugin": "auth_plugin /usr/lib/auth-plug.so\nauth_opt_backends files\nallow_anonymous true",
     "with a named plugin": "plugin_load ldap /ldap.so\nplugin_use ldap",
     "with a plugin that was never loaded": "plugin_use ldap",
     "with a bundled plugin that has no file": "plugin /mosquitto_dynamic_security.so",
@@ -516,4 +516,24 @@ it("the report lists the more permissive defaults that apply, and no others", ()
     assert.ok(!none.includes(text), text);
   }
   assert.match(none, /may queue 10,000 messages/);
+});
+
+describe("mosquitto-go-auth disables its listeners", () => {
+  const sqlite = `sqlite_source ${inputFile("")}\nsqlite_userquery SELECT ?\nsqlite_aclquery SELECT ?`;
+  const cases = {
+    "without a backend": "cache true",
+    "with a backend that Akasa lacks": `backends sqlite, redis\n${sqlite}`,
+    "with an incomplete backend": "backends postgres\npg_dbname mqtt",
+    "with a missing database file": "backends sqlite\nsqlite_source /none\nsqlite_userquery SELECT ?",
+    "with an invalid ACL file": `backends files\nfiles_acl_path ${inputFile("topic maybe a\n")}`,
+    "with a database that only checks access": `backends files, sqlite\n${sqlite}\nsqlite_register acl`,
+    "with prefixes for backends": `backends sqlite\n${sqlite}\ncheck_prefix true`,
+    "with client identifiers as user names": `backends sqlite\n${sqlite}\nuse_clientid_as_username true`,
+  };
+  for (const [name, lines] of Object.entries(cases)) {
+    it(name, () => {
+      const text = `listener 1883\nauth_plugin /go-auth.so\n${lines.replaceAll(/^/gm, "auth_opt_")}\n`;
+      assert.deepEqual(converted(text).disabled, ["listener 1883"]);
+    });
+  }
 });

@@ -79,7 +79,7 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     ),
     enable_control_api: harmless("global", "Akasa has no $CONTROL topics; use its HTTP API"),
 
-    // Plugins. Any plugin that does not ship with mosquitto is a restriction.
+    // Plugins. Any plugin that does not ship with mosquitto is a restriction, except for mosquitto-go-auth.
     plugin: translated("security"),
     auth_plugin: translated("security"),
     global_plugin: translated("global"),

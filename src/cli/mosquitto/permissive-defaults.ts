@@ -10,23 +10,29 @@ export function permissiveDefaults(sections: Sections, sources: readonly AccessS
   const { global, listeners } = sections;
   const findings: Finding[] = [];
   const add = (line: Finding["line"], text: string): void => void findings.push({ line, text });
-  for (const { line, aclFile } of sources.filter(authorizes)) {
+  for (const { line, aclFile, goAuth } of sources.filter(authorizes)) {
     if (global.line("check_retain_source") === undefined) {
       add(line, "retained messages are still delivered after their publisher has lost write access; delete them");
     }
+    if (goAuth?.isCached === true) add(line, "access rights are cached for at least one second");
+    if (goAuth !== undefined) add(line, "clients may have / in their names, as in mosquitto 2.0 but not 2.1");
     if (aclFile?.hasPlaceholderInsideLevel === true) {
       add(line, "%c and %u are also replaced inside a topic level, as in mosquitto 2.0 but not 2.1");
     }
   }
   for (const listener of listeners) {
     const own = sources.filter((source) => source.listeners.includes(listener));
-    if (allowsAnonymous(sections, listener) && own.some(({ passwordFile }) => passwordFile !== undefined)) {
+    if (
+      allowsAnonymous(sections, listener) &&
+      own.some(({ passwordFile, goAuth }) => passwordFile !== undefined && goAuth === undefined)
+    ) {
       add(null, `${listener.label}: a client with an empty user name and no password counts as anonymous`);
     }
     const mountPoint = listener.options.line("mount_point");
     if (mountPoint !== undefined)
       add(mountPoint, "shared subscriptions work below it; in mosquitto they get no messages");
-    const { rules, aclFile } = own.find(authorizes) ?? {};
+    const source = own.find(authorizes);
+    const { rules, aclFile } = source?.goAuth === undefined ? (source ?? {}) : {};
     if (
       aclFile?.allowsSystemWrites ??
       rules?.some((rule) => /^allow \S*(publish|all)\S* "?\$SYS\//.test(rule)) ??

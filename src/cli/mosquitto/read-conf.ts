@@ -30,10 +30,11 @@ const confBytesMax = 16 * 1024 * 1024;
 
 /** Options whose value is a file or a directory. */
 const pathOption = /^((bridge_)?(ca|cert|key|crl)(file|path)|(\w+_)?(password|acl|psk|config)_file)$/;
+const goAuthPathOption = /^(auth|plugin)_opt_(files_\w+_path|sqlite_source|(pg|mysql)_ssl(cert|key|rootcert))$/;
 const folderOption = /^(persistence_location|include_dir)$/;
 
 /** Options whose value may contain a `#` that does not start a comment. */
-const textOption = /^(topic|remote_password|password|clientid_prefixes)$/;
+const textOption = /^(topic|remote_password|password|clientid_prefixes|(auth|plugin)_opt_\w+(password|query))$/;
 
 /**
  * Reads a mosquitto configuration and the `.conf` files of its `include_dir` directories. Paths inside mosquitto's
@@ -59,7 +60,7 @@ function readLines(file: string, mainFolder: string): ConfLine[] {
     if (text.includes(undecodable)) throw new AkasaError("file_malformed", `${where}: ${notUtf8}`);
     // mosquitto has no trailing comments, but many published configurations contain them.
     const value = textOption.test(name) ? rest : rest.replace(/(?:^|\s)#.*$/s, "").trimEnd();
-    const isPath = (pathOption.test(name) || folderOption.test(name)) && value !== "";
+    const isPath = [pathOption, goAuthPathOption, folderOption].some((option) => option.test(name)) && value !== "";
     lines.push({ name, value: isPath ? resolve(dirname(file), mountedPath(value, mainFolder)) : value, where });
   }
   return lines;
