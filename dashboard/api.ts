@@ -17,6 +17,24 @@ function noteUnapplied({ ok, headers }: Response): void {
   if (ok) unappliedNodes.value = headers.get("akasa-unapplied-nodes");
 }
 
+/** The tenant that an account for the whole broker has selected; null: all tenants. */
+export const selectedTenant = signal<string | null>(null);
+
+/** True if the account is limited to one tenant. */
+export function isLimitedToTenant(): boolean {
+  return account.value?.tenant !== undefined;
+}
+
+/** Adds a tenant to an API path: the tenant of a listed item, or by default the selected tenant. */
+export function inTenant(path: string, tenant: string | null = selectedTenant.value): string {
+  return tenant === null ? path : `${path}${path.includes("?") ? "&" : "?"}tenant=${tenant}`;
+}
+
+/** The name of a client or topic, followed by its tenant while the page shows several tenants. */
+export function withTenant(name: string, tenant: string | undefined): string {
+  return tenant === undefined || isLimitedToTenant() || selectedTenant.value !== null ? name : `${name} (${tenant})`;
+}
+
 /** An error response from the API (RFC 9457). */
 export class ApiError extends Error {
   override readonly name = "ApiError";
@@ -109,6 +127,7 @@ export async function logIn(secret: Secret): Promise<void> {
 
 export async function logOut(): Promise<void> {
   await call("session", "DELETE");
+  selectedTenant.value = null;
   account.value = null;
 }
 

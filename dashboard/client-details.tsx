@@ -1,7 +1,7 @@
 import { useEffect, useRef } from "preact/hooks";
 import type { ApiSchemas } from "../src/http/api-types.ts";
 import { Problem, useRequest } from "./answer.tsx";
-import { call, mayOperate, nameInPath } from "./api.ts";
+import { call, inTenant, mayOperate, nameInPath, withTenant } from "./api.ts";
 import { Downloads } from "./downloads.tsx";
 import { Explain } from "./explain.tsx";
 import { bytes, short } from "./format.ts";
@@ -15,13 +15,21 @@ type Queue = ApiSchemas["ClientQueue"];
 const shownMessages = 20;
 
 /** Shows a client's subscriptions and queue, and explains missing messages. */
-export function ClientDetails({ clientId, onClose }: { clientId: string; onClose: () => void }) {
+export function ClientDetails({
+  clientId,
+  tenant,
+  onClose,
+}: {
+  clientId: string;
+  tenant: string | undefined;
+  onClose: () => void;
+}) {
   const labels = texts();
   const card = useRef<HTMLElement>(null);
   const path = `clients/${nameInPath(clientId)}`;
   const subscriptions = useList<Subscription>();
   useEffect(() => {
-    subscriptions.load(`${path}/subscriptions`);
+    subscriptions.load(inTenant(`${path}/subscriptions`, tenant));
     // The card opens above the list, so move the keyboard focus to it.
     card.current?.focus();
     card.current?.scrollIntoView({ block: "nearest" });
@@ -29,14 +37,14 @@ export function ClientDetails({ clientId, onClose }: { clientId: string; onClose
   return (
     <section class="card" ref={card} tabIndex={-1} aria-label={`${labels.details} ${clientId}`}>
       <div class="row">
-        <h2>{clientId}</h2>
+        <h2>{withTenant(clientId, tenant)}</h2>
         <button type="button" onClick={onClose}>
           {labels.close}
         </button>
       </div>
       <Problem text={subscriptions.problem} />
       <h3>
-        {labels.subscriptions} <Downloads path={`${path}/subscriptions`} />
+        {labels.subscriptions} <Downloads path={inTenant(`${path}/subscriptions`, tenant)} />
       </h3>
       {subscriptions.items?.length === 0 && <p class="quiet">{labels.noSubscriptions}</p>}
       <ul class="names">
@@ -51,8 +59,10 @@ export function ClientDetails({ clientId, onClose }: { clientId: string; onClose
           {labels.more}
         </button>
       )}
-      {mayOperate() && <WaitingMessages path={path} />}
-      <Explain clientId={clientId} />
+      {mayOperate() && (
+        <WaitingMessages path={inTenant(`${path}/queue?limit=${shownMessages}&payloads=true`, tenant)} />
+      )}
+      <Explain clientId={clientId} tenant={tenant} />
     </section>
   );
 }
@@ -60,7 +70,7 @@ export function ClientDetails({ clientId, onClose }: { clientId: string; onClose
 function WaitingMessages({ path }: { path: string }) {
   const labels = texts();
   const [queue, problem, ask] = useRequest<Queue>();
-  useEffect(() => ask(call(`${path}/queue?limit=${shownMessages}&payloads=true`)), []);
+  useEffect(() => ask(call(path)), []);
   return (
     <>
       <h3>

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../src/http/api-types.ts";
 import { Problem, useRequest } from "./answer.tsx";
-import { call, mayOperate, nameInPath } from "./api.ts";
+import { call, inTenant, mayOperate, nameInPath, withTenant } from "./api.ts";
 import { ClientDetails } from "./client-details.tsx";
 import { Downloads } from "./downloads.tsx";
 import { bytes, short } from "./format.ts";
@@ -18,26 +18,41 @@ export function Clients() {
   const labels = texts();
   const [text, setText] = useState("");
   const [state, setState] = useState("");
-  const [opened, setOpened] = useState<string | null>(null);
-  const [traced, setTraced] = useState<string | null>(null);
+  const [opened, setOpened] = useState<Client | null>(null);
+  const [traced, setTraced] = useState<Client | null>(null);
   const [, refusal, ask] = useRequest<void>();
   const list = useList<Client>();
   const query = new URLSearchParams({ ...(text === "" ? {} : { text }), ...(state === "" ? {} : { state }) });
-  const path = `clients?${query}`;
+  const path = inTenant(`clients?${query}`);
   useEffect(() => {
     // Debounce the search.
     const pause = setTimeout(() => list.load(path), 200);
     return () => clearTimeout(pause);
   }, [path]);
-  const disconnect = async (clientId: string): Promise<void> => {
-    if (!confirm(`${labels.reallyDisconnect}\n${clientId}`)) return;
-    await call(`clients/${nameInPath(clientId)}`, "DELETE");
+  const disconnect = async ({ clientId, tenant }: Client): Promise<void> => {
+    if (!confirm(`${labels.reallyDisconnect}\n${withTenant(clientId, tenant)}`)) return;
+    await call(inTenant(`clients/${nameInPath(clientId)}`, tenant), "DELETE");
     list.load(path);
   };
   return (
     <>
-      {traced !== null && <Trace key={traced} of={{ client: traced }} title={traced} onClose={() => setTraced(null)} />}
-      {opened !== null && <ClientDetails key={opened} clientId={opened} onClose={() => setOpened(null)} />}
+      {traced !== null && (
+        <Trace
+          key={keyOf(traced)}
+          of={{ client: traced.clientId }}
+          tenant={traced.tenant ?? ""}
+          title={withTenant(traced.clientId, traced.tenant)}
+          onClose={() => setTraced(null)}
+        />
+      )}
+      {opened !== null && (
+        <ClientDetails
+          key={keyOf(opened)}
+          clientId={opened.clientId}
+          tenant={opened.tenant}
+          onClose={() => setOpened(null)}
+        />
+      )}
       <section class="card">
         <form class="row" onSubmit={(event) => event.preventDefault()}>
           <label>
@@ -62,11 +77,11 @@ export function Clients() {
               <tbody>
                 {list.items.map((client) => (
                   <Row
-                    key={client.clientId}
+                    key={keyOf(client)}
                     client={client}
-                    onOpen={() => setOpened(client.clientId)}
-                    onTrace={() => setTraced(client.clientId)}
-                    onDisconnect={() => ask(disconnect(client.clientId))}
+                    onOpen={() => setOpened(client)}
+                    onTrace={() => setTraced(client)}
+                    onDisconnect={() => ask(disconnect(client))}
                   />
                 ))}
               </tbody>
@@ -84,6 +99,10 @@ export function Clients() {
       </section>
     </>
   );
+}
+
+function keyOf({ tenant = "", clientId }: Client): string {
+  return `${tenant}/${clientId}`;
 }
 
 function Columns() {
@@ -113,7 +132,8 @@ interface RowOptions {
 
 function Row({ client, onOpen, onTrace, onDisconnect }: RowOptions) {
   const labels = texts();
-  const { clientId, connected } = client;
+  const { connected } = client;
+  const clientId = withTenant(client.clientId, client.tenant);
   return (
     <tr>
       <th scope="row">{clientId}</th>

@@ -3,13 +3,14 @@ import { dropText, eventText } from "./explanations.ts";
 import { clock, reasonCode } from "./format.ts";
 import { type Happening, happenings, logLines } from "./live.ts";
 import { texts } from "./texts.ts";
+import { isLimitedToTenant } from "./api.ts";
 
 /** The Events page: live client events, dropped and denied messages, and the broker log. */
 export function Events() {
   return (
     <>
       <Happenings />
-      <Log />
+      {!isLimitedToTenant() && <Log />}
     </>
   );
 }

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { Problem, useRequest } from "./answer.tsx";
-import { call } from "./api.ts";
+import { call, inTenant, isLimitedToTenant } from "./api.ts";
 import { ClientInput } from "./client-input.tsx";
 import { type Explanation, explanationText } from "./explanations.ts";
 import { fieldsOf } from "./form.ts";
@@ -9,13 +9,14 @@ import { texts } from "./texts.ts";
 /** An explanation and the client ID that it refers to. */
 type Explained = Explanation & { readonly asked: string };
 
-const questions = ["receive", "retained", "publish", "subscribe", "connect"] as const;
+const deliveryQuestions = ["receive", "retained"] as const;
+const questions = [...deliveryQuestions, "publish", "subscribe", "connect"] as const;
 
 /**
  * Explains a missing message or a denied request.
  * @param clientId the displayed client, if any
  */
-export function Explain({ clientId }: { clientId?: string }) {
+export function Explain({ clientId, tenant }: { clientId?: string; tenant?: string | undefined }) {
   const labels = texts();
   const [question, setQuestion] = useState<string>("receive");
   const action = question === "retained" ? "receive" : question;
@@ -23,7 +24,7 @@ export function Explain({ clientId }: { clientId?: string }) {
   const explain = async (event: SubmitEvent): Promise<Explained> => {
     const { qos, publisherId = "", ...fields } = fieldsOf(event);
     const asked = clientId ?? fields["clientId"] ?? "";
-    const explanation = await call<Explanation>("explain", "POST", {
+    const explanation = await call<Explanation>(inTenant("explain", tenant ?? null), "POST", {
       ...fields,
       action,
       clientId: asked,
@@ -40,7 +41,7 @@ export function Explain({ clientId }: { clientId?: string }) {
         <label>
           {labels.question}
           <select value={question} onChange={({ currentTarget }) => setQuestion(currentTarget.value)}>
-            {questions.map((one) => (
+            {(isLimitedToTenant() ? deliveryQuestions : questions).map((one) => (
               <option key={one} value={one}>
                 {labels.questions[one]}
               </option>

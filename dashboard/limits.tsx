@@ -1,12 +1,12 @@
 import { useEffect } from "preact/hooks";
 import type { ApiSchemas } from "../src/http/api-types.ts";
 import { Problem, useRequest } from "./answer.tsx";
-import { call, mayOperate, nameInPath } from "./api.ts";
+import { call, inTenant, mayOperate, nameInPath, withTenant } from "./api.ts";
 import { fieldsOf } from "./form.ts";
 import { bytes, short } from "./format.ts";
 import { texts } from "./texts.ts";
 
-const scopes = ["client", "user", "group", "listener"] as const;
+const scopes = ["client", "user", "group", "listener", "tenant"] as const;
 
 type Limits = ApiSchemas["RateLimits"];
 
@@ -34,8 +34,8 @@ export function LimitsPage() {
     await call(pathOf(scope, name), "PUT", Object.fromEntries(limits));
     load();
   };
-  const lift = async ({ scope, name }: Limits): Promise<void> => {
-    await call(pathOf(scope, name), "DELETE");
+  const lift = async ({ scope, name, tenant }: Limits): Promise<void> => {
+    await call(inTenant(pathOf(scope, name), tenant ?? null), "DELETE");
     load();
   };
   return (
@@ -73,7 +73,7 @@ export function LimitsPage() {
   );
 }
 
-const wordOf = { client: "clientId", user: "user", group: "group", listener: "listener" } as const;
+const wordOf = { client: "clientId", user: "user", group: "group", listener: "listener", tenant: "tenant" } as const;
 
 function pathOf(scope: string, name: string): string {
   return `rates/${scope}/${nameInPath(name)}`;
@@ -104,9 +104,9 @@ function Table({ items, onLift }: TableProperties) {
         </thead>
         <tbody>
           {items.map((limits) => (
-            <tr key={`${limits.scope} ${limits.name}`}>
+            <tr key={`${limits.scope} ${limits.tenant} ${limits.name}`}>
               <td>{labels[wordOf[limits.scope]]}</td>
-              <th scope="row">{limits.name}</th>
+              <th scope="row">{withTenant(limits.name, limits.tenant)}</th>
               {rates.map((rate) => (
                 <td key={rate} class="number">
                   {limits[rate] ? (rate.startsWith("bytes") ? bytes : short)(limits[rate]) : ""}

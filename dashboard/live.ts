@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { account, call, findAccount } from "./api.ts";
+import { account, call, findAccount, isLimitedToTenant } from "./api.ts";
 
 /** A sample of all metrics, named as in /metrics. */
 export interface Sample {
@@ -49,11 +49,12 @@ let count = 0;
 /** Follows the broker's events until {@link unfollow}. */
 export function follow(): void {
   if (stream !== null) return;
-  void readPast();
+  // The metric history and the log cover the whole broker.
+  if (!isLimitedToTenant()) void readPast();
   stream = new EventSource("api/v1/events");
   stream.addEventListener("open", () => {
     connection.value = "open";
-    void readLog();
+    if (!isLimitedToTenant()) void readLog();
   });
   stream.addEventListener("error", lost);
   stream.addEventListener("stopping", () => (connection.value = "stopping"));

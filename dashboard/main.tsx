@@ -3,7 +3,7 @@ import { render } from "preact";
 import { useEffect } from "preact/hooks";
 import { Access } from "./access.tsx";
 import { Problem, useRequest } from "./answer.tsx";
-import { account, begin, logOut, tokenInLink, unappliedNodes } from "./api.ts";
+import { account, begin, isLimitedToTenant, logOut, selectedTenant, tokenInLink, unappliedNodes } from "./api.ts";
 import { Clients } from "./clients.tsx";
 import { dropAllDrafts } from "./drafts.ts";
 import { Events } from "./events.tsx";
@@ -21,6 +21,7 @@ import "./style.css";
 import { Topics } from "./topics.tsx";
 import { choose, language, languages, texts } from "./texts.ts";
 import { watchTroubles } from "./troubles.ts";
+import { TenantSelect } from "./tenant-select.tsx";
 
 const pages = {
   overview: Overview,
@@ -37,6 +38,11 @@ const pages = {
 } as const;
 type PageName = keyof typeof pages;
 const names = Object.keys(pages) as PageName[];
+
+/** The pages that show the clients and messages of a selected tenant. */
+const selectingPages: ReadonlySet<PageName> = new Set(["clients", "topics", "messages"]);
+/** The pages of an account that is limited to a tenant. */
+const tenantPages: ReadonlySet<PageName> = new Set(["overview", ...selectingPages, "events"]);
 
 const page = signal<PageName>("overview");
 
@@ -66,7 +72,8 @@ function App() {
     document.querySelector("nav [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   }, [isIn, page.value, language.value]);
   const [, logOutProblem, request] = useRequest<void>();
-  const Page = pages[page.value];
+  const isOffered = (name: PageName): boolean => !isLimitedToTenant() || tenantPages.has(name);
+  const Page = pages[isOffered(page.value) ? page.value : "overview"];
   return (
     <>
       <header>
@@ -76,6 +83,7 @@ function App() {
         {isIn && (
           <nav>
             {names
+              .filter(isOffered)
               .filter((name) => name !== "settings" || who.role === "admin")
               .map((name) => (
                 <a key={name} href={`#${name}`} aria-current={name === page.value ? "page" : undefined}>
@@ -112,7 +120,8 @@ function App() {
             {texts().unapplied} {unappliedNodes.value}
           </p>
         )}
-        {isIn ? <Page /> : who === null && <LogIn />}
+        {isIn && (isLimitedToTenant() || selectingPages.has(page.value)) && <TenantSelect />}
+        {isIn ? <Page key={selectedTenant.value} /> : who === null && <LogIn />}
       </main>
     </>
   );

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { Problem, useRequest } from "./answer.tsx";
-import { call, mayOperate } from "./api.ts";
+import { call, inTenant, mayOperate } from "./api.ts";
 import { fieldsOf } from "./form.ts";
 import { texts } from "./texts.ts";
 import { Trace } from "./trace.tsx";
@@ -41,7 +41,7 @@ function Publish() {
   const publish = async (event: SubmitEvent): Promise<Outcome> => {
     const { topic, payload, qos, retain } = fieldsOf(event);
     const message = { topic, payload, qos: Number(qos), retain: retain !== undefined };
-    const { items } = await call<{ items: { outcome: Outcome }[] }>("messages", "POST", [message]);
+    const { items } = await call<{ items: { outcome: Outcome }[] }>(inTenant("messages"), "POST", [message]);
     return items[0]?.outcome ?? "refused";
   };
   return (

@@ -7,6 +7,7 @@ import { connection, past, rateBetween, rates, type Sample, samples, valueOf } f
 import { type Listener, type Node, useNode } from "./node.ts";
 import { texts } from "./texts.ts";
 import { troubles } from "./troubles.ts";
+import { isLimitedToTenant } from "./api.ts";
 
 /** The Overview page: health and key metrics. */
 export function Overview() {
@@ -20,7 +21,8 @@ export function Overview() {
   const charted = [...past.value.filter(({ time }) => first !== undefined && time < first.time), ...list];
   const times = charted.slice(1).map(({ time }) => time);
   const [node, problem] = useNode();
-  const isUnused = last !== undefined && valueOf(last, "akasa_sessions") === 0;
+  const isLimited = isLimitedToTenant();
+  const isUnused = !isLimited && last !== undefined && valueOf(last, "akasa_sessions") === 0;
   return (
     <>
       <Condition />
@@ -34,12 +36,18 @@ export function Overview() {
         <Figure name={labels.dropped} value={short(valueOf(last, "akasa_messages_dropped_total"))}>
           {labels.sinceStart}
         </Figure>
-        <Figure name={labels.waiting} value={short(valueOf(last, "akasa_queued_messages"))}>
-          {bytes(valueOf(last, "akasa_queued_bytes"))}
-        </Figure>
-        <Figure name={labels.eventLoop} value={`${Math.round(busy * 100)} %`}>
-          {labels.memory} {bytes(valueOf(last, "process_resident_memory_bytes"))}
-        </Figure>
+        {isLimited ? (
+          <Figure name={labels.waiting} value={bytes(valueOf(last, "akasa_queued_bytes"))} />
+        ) : (
+          <>
+            <Figure name={labels.waiting} value={short(valueOf(last, "akasa_queued_messages"))}>
+              {bytes(valueOf(last, "akasa_queued_bytes"))}
+            </Figure>
+            <Figure name={labels.eventLoop} value={`${Math.round(busy * 100)} %`}>
+              {labels.memory} {bytes(valueOf(last, "process_resident_memory_bytes"))}
+            </Figure>
+          </>
+        )}
       </dl>
       {!isUnused && <Explain />}
       <div class="charts">
@@ -57,8 +65,8 @@ export function Overview() {
           lines={[{ label: labels.clients, values: charted.slice(1).map((one) => valueOf(one, "akasa_clients")) }]}
         />
       </div>
-      <Drops sample={last} />
-      {node === null ? <Problem text={problem} /> : <About node={node} />}
+      {!isLimited && <Drops sample={last} />}
+      {node === null ? <Problem text={problem} /> : !isLimited && <About node={node} />}
     </>
   );
 }

@@ -4,6 +4,7 @@ import { Problem } from "./answer.tsx";
 import { Downloads } from "./downloads.tsx";
 import { useList } from "./list.ts";
 import { texts } from "./texts.ts";
+import { inTenant, withTenant } from "./api.ts";
 
 type Topic = ApiSchemas["Topic"];
 
@@ -21,11 +22,11 @@ const order = new Intl.Collator(undefined, { numeric: true });
  * Shows recently active topics as a tree.
  * @param onChoose called with the clicked topic
  */
-export function TopicTree({ onChoose }: { onChoose: (topic: string) => void }) {
+export function TopicTree({ onChoose }: { onChoose: (topic: Topic) => void }) {
   const labels = texts();
   const [text, setText] = useState("");
   const list = useList<Topic>();
-  const path = `topics?${new URLSearchParams({ limit: "1000", ...(text === "" ? {} : { text }) })}`;
+  const path = inTenant(`topics?${new URLSearchParams({ limit: "1000", ...(text === "" ? {} : { text }) })}`);
   useEffect(() => {
     const pause = setTimeout(() => list.load(path), 200);
     return () => clearTimeout(pause);
@@ -59,7 +60,7 @@ export function TopicTree({ onChoose }: { onChoose: (topic: string) => void }) {
 interface LevelsOptions {
   readonly level: Level;
   readonly isOpen: boolean;
-  readonly onChoose: (topic: string) => void;
+  readonly onChoose: (topic: Topic) => void;
 }
 
 function Levels({ level, isOpen, onChoose }: LevelsOptions) {
@@ -71,8 +72,8 @@ function Levels({ level, isOpen, onChoose }: LevelsOptions) {
         .map(([name, inner]) => (
           <li key={name}>
             {inner.topic !== null && (
-              <button type="button" onClick={() => onChoose(inner.topic?.topic ?? "")}>
-                {inner.topic.topic}
+              <button type="button" onClick={() => inner.topic !== null && onChoose(inner.topic)}>
+                {withTenant(inner.topic.topic, inner.topic.tenant)}
                 {inner.topic.isRetained && ` (${labels.isRetained})`}
               </button>
             )}
@@ -92,7 +93,8 @@ function treeOf(topics: readonly Topic[]): Level {
   const root: Level = { below: new Map(), topic: null };
   for (const topic of topics) {
     let level = root;
-    for (const name of topic.topic.split("/")) {
+    const [first = "", ...rest] = topic.topic.split("/");
+    for (const name of [withTenant(first, topic.tenant), ...rest]) {
       let next = level.below.get(name);
       if (next === undefined) {
         next = { below: new Map(), topic: null };

@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../src/http/api-types.ts";
 import { Problem, useRequest } from "./answer.tsx";
-import { call, mayOperate, nameInPath } from "./api.ts";
+import { call, inTenant, isLimitedToTenant, mayOperate, nameInPath, selectedTenant, withTenant } from "./api.ts";
 import { Downloads } from "./downloads.tsx";
 import { fieldsOf } from "./form.ts";
 import { bytes, short } from "./format.ts";
@@ -15,23 +15,23 @@ type Retained = ApiSchemas["WaitingMessage"];
 
 /** The Topics page: active topics, subscribers and retained messages. */
 export function Topics() {
-  const [topic, setTopic] = useState("");
+  const [topic, setTopic] = useState<ApiSchemas["Topic"] | null>(null);
   return (
     <>
       <TopicTree onChoose={setTopic} />
-      <Subscribers key={topic} topic={topic} />
+      <Subscribers key={`${topic?.tenant}/${topic?.topic}`} topic={topic?.topic ?? ""} tenant={topic?.tenant} />
       <RetainedMessages />
     </>
   );
 }
 
 /** @param topic the selected topic, or "" if none is selected */
-function Subscribers({ topic: chosen }: { topic: string }) {
+function Subscribers({ topic: chosen, tenant }: { topic: string; tenant: string | undefined }) {
   const labels = texts();
   const list = useList<Subscriber>();
   const [path, setPath] = useState<string | null>(null);
   const show = (topic: string): void => {
-    const wanted = `subscriptions?${new URLSearchParams({ topic })}`;
+    const wanted = inTenant(`subscriptions?${new URLSearchParams({ topic })}`, topic === chosen ? tenant : undefined);
     setPath(wanted);
     list.load(wanted);
   };
@@ -89,9 +89,14 @@ function RetainedMessages() {
   const [filter, setFilter] = useState("#");
   const [deleted, setDeleted] = useState<number | null>(null);
   const [, refusal, ask] = useRequest<void>();
-  const path = `retained?${new URLSearchParams({ filter, ...(mayOperate() ? { payloads: "true" } : {}) })}`;
-  const remove = async (topic: string): Promise<void> => {
-    await call(`retained/${nameInPath(topic)}`, "DELETE");
+  const path = inTenant(`retained?${new URLSearchParams({ filter, ...(mayOperate() ? { payloads: "true" } : {}) })}`);
+  // One request deletes in one tenant, which would not match a list of several tenants.
+  const isOneTenant =
+    isLimitedToTenant() ||
+    selectedTenant.value !== null ||
+    list.items?.every(({ tenant }) => tenant === undefined) === true;
+  const remove = async (topic: string, tenant: string | undefined): Promise<void> => {
+    await call(inTenant(`retained/${nameInPath(topic)}`, tenant), "DELETE");
     list.load(path);
   };
   const removeAll = async (): Promise<void> => {
@@ -102,7 +107,7 @@ function RetainedMessages() {
     while (!isComplete) {
       setDeleted(count);
       const answer = await call<{ readonly deleted: number; readonly complete: boolean }>(
-        `retained?${query}`,
+        inTenant(`retained?${query}`),
         "DELETE",
       );
       count += answer.deleted;
@@ -132,7 +137,7 @@ function RetainedMessages() {
           />
         </label>
         <button type="submit">{labels.show}</button>
-        {mayOperate() && list.items !== null && list.items.length > 0 && (
+        {mayOperate() && isOneTenant && list.items !== null && list.items.length > 0 && (
           <button type="button" onClick={() => ask(removeAll())}>
             {labels.deleteAll}
           </button>
@@ -156,13 +161,17 @@ function RetainedMessages() {
               </tr>
             </thead>
             <tbody>
-              {list.items.map(({ topic, payload, payloadBytes }) => (
-                <tr key={topic}>
-                  <th scope="row">{topic}</th>
+              {list.items.map(({ topic, tenant, payload, payloadBytes }) => (
+                <tr key={`${tenant}/${topic}`}>
+                  <th scope="row">{withTenant(topic, tenant)}</th>
                   <td>{payload ?? bytes(payloadBytes)}</td>
                   {mayOperate() && (
                     <td>
-                      <button type="button" aria-label={`${labels.remove} ${topic}`} onClick={() => ask(remove(topic))}>
+                      <button
+                        type="button"
+                        aria-label={`${labels.remove} ${topic}`}
+                        onClick={() => ask(remove(topic, tenant))}
+                      >
                         {labels.remove}
                       </button>
                     </td>

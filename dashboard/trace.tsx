@@ -2,12 +2,14 @@ import { useEffect, useState } from "preact/hooks";
 import { dropText, eventText } from "./explanations.ts";
 import { clock } from "./format.ts";
 import { texts } from "./texts.ts";
+import { inTenant, withTenant } from "./api.ts";
 
 interface TraceEvent {
   readonly number: number;
   readonly time: string;
   readonly event: string;
   readonly clientId?: string | null;
+  readonly tenant?: string;
   readonly topic?: string | null;
   readonly filter?: string;
   readonly payload?: string;
@@ -17,6 +19,8 @@ interface TraceEvent {
 interface TraceOptions {
   /** The client or topic filter to trace. */
   readonly of: { readonly client: string } | { readonly topic: string };
+  /** Empty: no tenant. Default: the selected tenant. */
+  readonly tenant?: string;
   readonly title: string;
   readonly onClose: () => void;
 }
@@ -24,15 +28,15 @@ interface TraceOptions {
 const shownMax = 200;
 
 /** A live trace of a client or topic filter. */
-export function Trace({ of, title, onClose }: TraceOptions) {
+export function Trace({ of, tenant, title, onClose }: TraceOptions) {
   const labels = texts();
   const [events, setEvents] = useState<readonly TraceEvent[]>([]);
   const [missed, setMissed] = useState(0);
   const [isOpen, setOpen] = useState(false);
-  const query = new URLSearchParams(of).toString();
+  const query = inTenant(`events?${new URLSearchParams(of)}`, tenant);
   useEffect(() => {
     let number = 0;
-    const stream = new EventSource(`api/v1/events?${query}`);
+    const stream = new EventSource(`api/v1/${query}`);
     stream.addEventListener("open", () => setOpen(true));
     stream.addEventListener("trace", ({ data }: MessageEvent<string>) => {
       const event = { ...(JSON.parse(data) as Omit<TraceEvent, "number">), number: ++number };
@@ -73,11 +77,11 @@ export function Trace({ of, title, onClose }: TraceOptions) {
               </tr>
             </thead>
             <tbody>
-              {events.map(({ number, time, event, clientId, topic, filter, payload, reason }) => (
+              {events.map(({ number, time, event, clientId, tenant: own, topic, filter, payload, reason }) => (
                 <tr key={number}>
                   <td class="whole">{clock(time)}</td>
                   <td class="whole">{eventText(event)}</td>
-                  <td>{clientId}</td>
+                  <td>{withTenant(clientId ?? "", own)}</td>
                   <td>{topic ?? filter}</td>
                   <td>{payload ?? (reason === undefined ? "" : dropText(reason))}</td>
                 </tr>

@@ -48,5 +48,10 @@ function logEvent(
   event: string,
   fields: Readonly<Record<string, string | number | boolean | null>>,
 ): void {
-  broker.logger.info(`audit: ${event}`, { clientId: client.id, userName: client.userName, ...fields });
+  broker.logger.info(`audit: ${event}`, {
+    clientId: client.id,
+    ...(client.tenant === undefined ? {} : { tenant: client.tenant }),
+    userName: client.userName,
+    ...fields,
+  });
 }

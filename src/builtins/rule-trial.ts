@@ -1,6 +1,6 @@
 import { silentLogger, systemClock } from "../base/mod.ts";
 import { encodeForwardedProperties } from "../codec/mod.ts";
-import { noProperties, type ReasonCode, topicName } from "../protocol/mod.ts";
+import { noProperties, qualified, type ReasonCode, topicName } from "../protocol/mod.ts";
 import { Publication } from "../store/mod.ts";
 import {
   isRuleHooks,
@@ -112,9 +112,20 @@ function resultOf(counts: RuleCounts): TrialStep["result"] {
   return results.find((result) => counts[result] > 0) ?? "ignored";
 }
 
-function messageOf({ topic, payload, qos, retain, properties, clientId, userName, at }: TrialMessage): HookMessage {
+function messageOf({
+  topic,
+  payload,
+  qos,
+  retain,
+  properties,
+  clientId,
+  userName,
+  tenant,
+  at,
+}: TrialMessage): HookMessage {
+  const name = qualified(tenant, topicName(topic));
   const publication = new Publication({
-    topic: { name: topicName(topic), bytes: Buffer.from(topic) },
+    topic: { name, bytes: Buffer.from(name) },
     payload,
     properties: properties === noProperties ? Buffer.alloc(0) : encodeForwardedProperties(properties),
     qos,
@@ -123,7 +134,7 @@ function messageOf({ topic, payload, qos, retain, properties, clientId, userName
     receivedAt: at,
     publisherId: clientId,
   });
-  const message = new HookMessage(publication, { id: clientId, userName } as Client);
+  const message = new HookMessage(publication, { id: clientId, userName, tenant } as Client);
   // The caller reads the message after the rules have processed later messages.
   message.keep();
   return message;

@@ -20,6 +20,8 @@ export interface ApiOptions {
   readonly cafile?: string;
   /** Print JSON, one line for each item. */
   readonly json?: boolean;
+  /** Only for commands with {@link addTenantOptions}. */
+  readonly tenant?: string;
 }
 
 /** Adds the options of all commands that call the HTTP API. */
@@ -36,6 +38,16 @@ export function addApiOptions(command: Command): Command {
       new Option("--cafile <file>", "PEM file with additional CA certificates for https").env("AKASA_API_CAFILE"),
     )
     .option("--json", "print JSON");
+}
+
+/** Like {@link addApiOptions}, for commands on clients and messages, which can be in a tenant. */
+export function addTenantOptions(command: Command): Command {
+  return addApiOptions(command.option("--tenant <name>", "the tenant of the clients and topics"));
+}
+
+/** The name of a client or topic for display, followed by its tenant if it has one. */
+export function nameWithTenant(name: string, tenant: string | undefined): string {
+  return safeText(tenant === undefined ? name : `${name} (tenant ${tenant})`);
 }
 
 /** A file as the body of a request. */
@@ -111,6 +123,7 @@ export async function callApi(
 ): Promise<Response> {
   const { url, key } = contextOf(options);
   const address = apiAddress(url, path);
+  if (options.tenant !== undefined) address.searchParams.set("tenant", options.tenant);
   let response: Response;
   try {
     const type = json === undefined ? file?.type : "application/json";

@@ -2,7 +2,7 @@
 // like any other message: a reserved publisher identifier, and two user properties after the message's own. Clients
 // cannot use the reserved identifier, so they cannot forge an envelope to skip steps or to choose an id.
 import { encodeForwardedProperties } from "../codec/mod.ts";
-import { type Properties, type Qos, topicName } from "../protocol/mod.ts";
+import { type Properties, type Qos, routedTopicName } from "../protocol/mod.ts";
 import { Publication } from "../store/mod.ts";
 import { propertiesOf, withParts } from "./steps/step-message.ts";
 
@@ -49,7 +49,7 @@ export function plainMessageOf(publication: Publication): PlainMessage {
 export function publicationFrom(origin: Publication, message: PlainMessage): Publication {
   const { topic, payload, properties, qos, retain } = message;
   const parts = { payload, properties: Buffer.from(properties), qos, retain };
-  return withParts(origin, { ...parts, topic: { name: topicName(topic), bytes: Buffer.from(topic) } });
+  return withParts(origin, { ...parts, topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) } });
 }
 
 /** Puts a message into an envelope. */

@@ -12,7 +12,7 @@ export type TopicPrediction =
   | { readonly kind: "unknown" };
 
 /** The parts of a client that a predictable topic may depend on. */
-export type TopicPublisher = Pick<Client, "id" | "userName">;
+export type TopicPublisher = Pick<Client, "id" | "userName" | "tenant">;
 
 /** Describes the topic changes that a built-in hook can make. */
 export interface TopicChanges {

@@ -8,6 +8,8 @@ export interface TrialMessage {
   readonly retain: boolean;
   readonly properties: Readonly<Properties>;
   readonly clientId: string;
+  /** Default: no tenant. */
+  readonly tenant?: string | undefined;
   readonly userName: string | null;
   /** Arrival time, in milliseconds since 1970. */
   readonly at: number;

@@ -15,6 +15,7 @@ export interface ApiSchemas {
   readonly Account: {
     readonly name: string;
     readonly role: "viewer" | "operator" | "admin";
+    readonly tenant?: string;
     readonly viaProxy?: boolean;
   };
   readonly Node: {
@@ -118,6 +119,7 @@ export interface ApiSchemas {
     readonly inflightMessages: number;
     readonly heldBackIn: boolean;
     readonly heldBackOut: boolean;
+    readonly tenant?: string;
   };
   readonly Message: {
     readonly topic: string;
@@ -183,6 +185,7 @@ export interface ApiSchemas {
     readonly payload: string;
     readonly payloadBytes: number;
     readonly reason: string;
+    readonly tenant?: string;
   };
   readonly Connection: {
     readonly name: string;
@@ -200,6 +203,7 @@ export interface ApiSchemas {
     readonly expiresInSeconds: number | null;
     readonly publisherId: string;
     readonly state?: string;
+    readonly tenant?: string;
   };
   readonly Subscription: {
     readonly filter: string;
@@ -212,15 +216,38 @@ export interface ApiSchemas {
     readonly clientId: string;
     readonly connected: boolean;
     readonly subscriptions: readonly ApiSchemas["Subscription"][];
+    readonly tenant?: string;
   };
   readonly ClientQueue: {
     readonly items: readonly ApiSchemas["WaitingMessage"][];
     readonly queuedMessages: number;
     readonly queuedBytes: number;
   };
+  readonly Tenant: {
+    readonly tenant: string;
+    readonly clients: number;
+    readonly sessions: number;
+    readonly subscriptions: number;
+    readonly queuedBytes: number;
+    readonly retainedMessages: number;
+    readonly retainedBytes: number;
+    readonly messagesReceived: number;
+    readonly payloadBytesReceived: number;
+    readonly messagesSent: number;
+    readonly payloadBytesSent: number;
+    readonly messagesDropped: number;
+    readonly quotaRejections: number;
+    readonly quotas: {
+      readonly connections: number | null;
+      readonly sessions: number | null;
+      readonly queuedBytes: number | null;
+      readonly retainedBytes: number | null;
+    };
+  };
   readonly Topic: {
     readonly topic: string;
     readonly isRetained: boolean;
+    readonly tenant?: string;
   };
   readonly Question: {
     readonly action?: "receive" | "connect" | "publish" | "subscribe";
@@ -282,10 +309,12 @@ export interface ApiSchemas {
     readonly clients: readonly {
       readonly name: string;
       readonly count: number;
+      readonly tenant?: string;
     }[];
     readonly topics: readonly {
       readonly name: string;
       readonly count: number;
+      readonly tenant?: string;
     }[];
     readonly error: number;
   };
@@ -298,6 +327,7 @@ export interface ApiSchemas {
     readonly bytesOut?: number;
     readonly isSet: boolean;
     readonly heldBackMilliseconds: number;
+    readonly tenant?: string;
   };
   readonly Rule: {
     readonly name: string;

@@ -44,6 +44,8 @@ import { addSessionRoutes } from "./routes/session-routes.ts";
 import { addTalkerRoutes } from "./routes/top-routes.ts";
 import { addTopicRoutes } from "./routes/topic-routes.ts";
 import { addUserRoutes } from "./routes/user-routes.ts";
+import { addTenantParameter } from "./auth/tenant-scope.ts";
+import { addTenantRoutes } from "./routes/tenant-routes.ts";
 
 /** Dependencies of the API under /api/v1. */
 export interface ApiDependencies extends Omit<AccessDependencies, "audit"> {
@@ -124,12 +126,18 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       );
       api.addHook("onRoute", documentRole);
       api.addHook("onRoute", (route) => methods.add(route));
+      api.addHook("onRoute", addTenantParameter);
       offerListFiles(api);
       api.addSchema(ProblemSchema);
-      api.get("/openapi.json", { config: { role: "viewer" }, schema: { hide: true } }, async () => app.swagger());
+      api.get("/openapi.json", { config: { role: "viewer", tenants: "shared" }, schema: { hide: true } }, async () =>
+        app.swagger(),
+      );
       api.get(
         "/problems",
-        { config: { role: "viewer" }, schema: { summary: "List the problem types of error responses" } },
+        {
+          config: { role: "viewer", tenants: "shared" },
+          schema: { summary: "List the problem types of error responses" },
+        },
         async () => ({ items: Object.entries(problemKinds).map(([kind, about]) => ({ kind, ...about })) }),
       );
       addSessionRoutes(api, access);
@@ -145,6 +153,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addOneRetainedRoutes(api, broker);
       addRetainedRoutes(api, broker);
       addSubscriptionRoutes(api, broker);
+      addTenantRoutes(api, broker);
       addTopicRoutes(api, broker);
       addExplainRoutes(api, broker, new PasswordTests({ clock, logger, audit }));
       const thread = new FileThread(clock);

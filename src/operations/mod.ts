@@ -20,7 +20,7 @@ export {
   type WatchArgs,
 } from "./watch-args.ts";
 export { type CallOperation, operationOf, type OperationName, type ResultOf, type OperationArgs } from "./table.ts";
-export { checkedTenant, routedTopicOf, sessionKeyOf, type TenantReport } from "./tenants.ts";
 export type { FilePlan } from "./file-plan.ts";
 export type { ChangeFlowArgs } from "./flows.ts";
 export type { ChangeRuleArgs } from "./rules.ts";
+export { checkedTenant, joinTenants, listTenants, routedTopicOf, sessionKeyOf, type TenantReport } from "./tenants.ts";

@@ -11,10 +11,10 @@ export class Talkers implements Omit<MessageTap, "routed"> {
   readonly #clients = new HeavyHitters();
   readonly #topics = new HeavyHitters();
   readonly #by: TalkerSum;
-  readonly #tenant: TenantChoice;
+  readonly tenant: TenantChoice;
 
   constructor(by: TalkerSum, tenant?: TenantChoice) {
-    this.#tenant = tenant;
+    this.tenant = tenant;
     this.#by = by;
   }
 
@@ -30,7 +30,7 @@ export class Talkers implements Omit<MessageTap, "routed"> {
 
   /** Takes qualified names. */
   add(clientId: string | null, topic: string | null, amount: number): void {
-    if (!isSelected(this.#tenant, topic ?? clientId ?? "")) return;
+    if (!isSelected(this.tenant, topic ?? clientId ?? "")) return;
     if (clientId !== null && clientId !== "") this.#clients.add(clientId, amount);
     // On a quiet broker, $SYS topics would crowd out the application's topics.
     if (topic !== null && !topic.startsWith("$SYS/", localNameStart(topic))) this.#topics.add(topic, amount);

@@ -72,13 +72,13 @@ export interface TenantReport extends Readonly<Record<(typeof tenantSums)[number
 }
 
 /** Reports the selected tenant, or all tenants that are configured or that this shard has seen. */
-export function listTenants({ context }: OperationShard, args: TenantArgs): readonly TenantReport[] {
+export function listTenants({ context }: Pick<OperationShard, "context">, args: TenantArgs): readonly TenantReport[] {
   const { sessions, retained, statistics } = context.dependencies;
   const { all } = statistics.tenants;
   const listed = sessions.settings.tenants?.listed ?? new Map<string, unknown>();
   const only = checkedTenant(args.tenant);
   const names = only === undefined ? new Set([...listed.keys(), ...all.keys(), ...retained.tenants.keys()]) : [only];
-  return Array.from(names, (tenant) => {
+  return [...names].toSorted().map((tenant) => {
     const { connectionsMax, sessionsMax, queuedBytesMax, retainedBytesMax } = quotasOf(sessions.settings, tenant);
     const usage = retained.tenants.get(tenant);
     return {

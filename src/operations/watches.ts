@@ -31,7 +31,7 @@ import {
 const watchExpiryMilliseconds = 10_000;
 /** The expiry of `top` counters, whose callers wait up to a minute between polls. */
 const talkersExpiryMilliseconds = 70_000;
-/** Maximum concurrent watches per shard. The least recently polled watch is evicted first. */
+/** Maximum concurrent watches per shard and tenant. The least recently polled watch is evicted first. */
 const watchesMax = 64;
 /** Maximum number of buffered events per watch. */
 const eventsMax = 250;
@@ -88,7 +88,8 @@ export class Watches implements MessageTap {
     const { hooks } = this.#context.dependencies;
     let known = this.#talkers.get(watch);
     if (known === undefined) {
-      if (this.#talkers.size >= watchesMax) return noTalkers;
+      if ([...this.#talkers.values()].filter(({ talkers }) => talkers.tenant === tenant).length >= watchesMax)
+        return noTalkers;
       const talkers = new Talkers(by, tenant);
       const end = hooks.listen("dropped", ({ clientId, tenant: own, message, count }) => {
         if (by !== "dropped") return;
@@ -144,8 +145,9 @@ export class Watches implements MessageTap {
   }
 
   #begin(args: WatchArgs): Watch {
-    const [oldest] = this.#watches.keys();
-    if (this.#watches.size >= watchesMax && oldest !== undefined) this.#end(oldest);
+    const ofTenant = [...this.#watches].filter(([, { tenant }]) => tenant === args.tenant);
+    const [oldest] = ofTenant[0] ?? [];
+    if (ofTenant.length >= watchesMax && oldest !== undefined) this.#end(oldest);
     const { hooks, loop } = this.#context.dependencies;
     const watch = new Watch(args, loop.wallTime);
     for (const [point, handler] of listenersOf(watch)) watch.ends.push(hooks.listen(point, handler));
@@ -225,7 +227,7 @@ class Watch implements WatchTap {
   /** Monotonic milliseconds. */
   polledAt = 0;
   readonly #clientId: string | null;
-  readonly #tenant: TenantChoice;
+  readonly tenant: TenantChoice;
   readonly #filter: TopicFilter | null;
   readonly #wallTime: () => number;
   #events: WatchedEvent[] = [];
@@ -239,14 +241,14 @@ class Watch implements WatchTap {
     if (topic !== undefined && target === null) throw new TypeError(`not a topic filter: ${topic}`.slice(0, 200));
     this.kind = kind;
     this.#clientId = clientId ?? null;
-    this.#tenant = tenant;
+    this.tenant = tenant;
     this.#filter = target?.filter ?? null;
     this.#wallTime = wallTime;
   }
 
   /** Returns true if the watch's filters match the tenant, and the local names of the client and topic. */
   wants(tenant: string | undefined, clientId: string | null, topic: string | null): boolean {
-    if (this.#tenant !== undefined && (this.#tenant ?? undefined) !== tenant) return false;
+    if (this.tenant !== undefined && (this.tenant ?? undefined) !== tenant) return false;
     if (this.#clientId !== null && this.#clientId !== clientId) return false;
     if (this.#filter === null) return true;
     if (topic === null) return false;

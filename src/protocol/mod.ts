@@ -42,7 +42,7 @@ export {
   clientEventNames,
   eventRouteOf,
   eventTopicOf,
-  flowSubscriptionOf,
+  flowSubscriptionsOf,
   isEventRoute,
   isTopicFilter,
   isStoredTopicName,

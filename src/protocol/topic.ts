@@ -1,6 +1,6 @@
 import { ProtocolError } from "./protocol-error.ts";
 import { ReasonCode } from "./reason-code.ts";
-import { isQualified, localName } from "./qualified-name.ts";
+import { inAllTenants, isQualified, localName } from "./qualified-name.ts";
 
 declare const topicNameBrand: unique symbol;
 declare const topicFilterBrand: unique symbol;
@@ -70,10 +70,13 @@ export function eventTopicOf(route: TopicName): TopicName {
   return `${eventTopics}${route.slice(eventRoutes.length)}` as TopicName;
 }
 
-/** The subscription for a filter in a flow's `from`. A filter that matches a client event receives only events. */
-export function flowSubscriptionOf(filter: TopicFilter): TopicFilter {
+/**
+ * The subscriptions for a filter in a flow's `from`, which applies in all tenants. A filter that matches a client event
+ * receives only events.
+ */
+export function flowSubscriptionsOf(filter: TopicFilter): TopicFilter[] {
   const wantsEvents = clientEventNames.some((event) => topicMatches(filter, eventTopicOf(eventRouteOf(event))));
-  return wantsEvents ? (`${eventRoutes}${filter.slice(eventTopics.length)}` as TopicFilter) : filter;
+  return wantsEvents ? [`${eventRoutes}${filter.slice(eventTopics.length)}` as TopicFilter] : inAllTenants(filter);
 }
 
 /** The prefix under which clients, such as Mosquitto bridges, publish their connection status. */

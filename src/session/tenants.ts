@@ -14,6 +14,8 @@ export interface TenantSettings {
   readonly listed: ReadonlyMap<string, TenantQuotas>;
   /** The quotas of each tenant that is not listed. */
   readonly defaults: TenantQuotas;
+  /** Number of unlisted tenants that get their own metrics. */
+  readonly metricsMax: number;
 }
 
 /** The gauges that shards exchange, because quotas apply to the whole broker. */

@@ -1,7 +1,7 @@
 import type { AuthenticationCounters } from "../auth/mod.ts";
 import type { FlowStatus } from "../flow/mod.ts";
 import type { HookStatistics } from "../hooks/mod.ts";
-import type { StepStatsByName } from "../operations/mod.ts";
+import type { StepStatsByName, TenantReport } from "../operations/mod.ts";
 import type { Statistics } from "../session/mod.ts";
 import type { JournalStatistics } from "../store/mod.ts";
 import type { ListenerStats } from "./listener-reading.ts";
@@ -64,6 +64,12 @@ export interface ShardStats {
 
 /** A snapshot of a running broker's statistics, summed over its shards. */
 export interface BrokerStats {
+  /** Absent while the broker has no tenants. In a cluster, the counts cover this node. */
+  readonly tenants?: {
+    readonly reports: readonly TenantReport[];
+    /** The value of `max_tenant_metrics`. */
+    readonly metricsMax: number;
+  };
   readonly statistics: BrokerStatistics;
   readonly gauges: BrokerGauges;
   readonly authentication: BrokerAuthentication;

@@ -75,7 +75,11 @@ function tenantRatesOf({ tenant_defaults: defaults }: Config, own: TenantQuotasC
 }
 
 /** Returns the quotas of all tenants, except their rates. */
-export function tenantSettingsOf({ tenants, tenant_defaults: defaults }: Config): TenantSettings {
+export function tenantSettingsOf({
+  tenants,
+  tenant_defaults: defaults,
+  max_tenant_metrics: metricsMax,
+}: Config): TenantSettings {
   const quotasOf = (own: TenantQuotasConfig): TenantQuotas => {
     const max = (key: keyof TenantQuotasConfig): number => {
       const value = own[key] ?? defaults[key] ?? 0;
@@ -91,6 +95,7 @@ export function tenantSettingsOf({ tenants, tenant_defaults: defaults }: Config)
   return {
     listed: new Map(Object.entries(tenants).map(([name, own]) => [name, quotasOf(own)])),
     defaults: quotasOf({}),
+    metricsMax,
   };
 }
 

@@ -51,6 +51,7 @@ const otherKeys: readonly (keyof Config)[] = [
   "group_limits",
   "tenants",
   "tenant_defaults",
+  "max_tenant_metrics",
   "max_retained_messages",
   "max_retained_bytes",
   "max_memory_bytes",

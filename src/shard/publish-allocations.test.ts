@@ -41,9 +41,11 @@ const flows: readonly (readonly [flow: Flow, limit: number])[] = [
   [{ workload: "fan-in", qos: 0, publishers: 17 }, 14],
   [{ workload: "pair-properties", qos: 0, properties: true }, 14],
   [{ workload: "pair-properties", qos: 0, properties: true, tracing: true }, 14],
+  [{ workload: "window", qos: 1, tenant: true }, 14],
+  [{ workload: "pair-properties", qos: 0, properties: true, tenant: true }, 14],
 ];
 for (const [flow, limit] of flows) {
-  const beside = flow.tracing === true ? ", while others are traced," : "";
+  const beside = flow.tracing === true ? ", while others are traced," : flow.tenant === true ? " in a tenant" : "";
   test(`a QoS ${flow.qos} message of the workload ${flow.workload}${beside} allocates at most ${limit} bytes`, async () => {
     const bytes = await bytesPerDelivery(flow, limit);
     assert.ok(bytes <= limit, `${bytes.toFixed(1)} bytes`);

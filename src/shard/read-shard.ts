@@ -5,6 +5,7 @@ import type { Flows } from "../flow/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import type { Journal } from "../store/mod.ts";
 import type { Transport } from "../transport/mod.ts";
+import { listTenants } from "../operations/mod.ts";
 import type { BrokerGauges, BrokerStats } from "./broker-reading.ts";
 import { readListener } from "./listener-reading.ts";
 import type { OpenListener } from "./open-listeners.ts";
@@ -35,7 +36,10 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
   const number = shard.mesh?.shard ?? 0;
   const { sessions } = gauges;
   const { heapUsed: heapBytes } = process.memoryUsage();
+  const reports = listTenants(shard, {});
+  const metricsMax = shard.sessions.settings.tenants?.metricsMax ?? 0;
   return {
+    ...(reports.length === 0 ? {} : { tenants: { reports, metricsMax } }),
     statistics,
     gauges,
     authentication: structuredClone(counters),

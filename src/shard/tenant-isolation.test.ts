@@ -110,8 +110,8 @@ async function transcripts(
   return new Map(Array.from(states, ([tenant, { lines }]) => [tenant, lines]));
 }
 
-const firstSeed = Number(process.env["SEED"] ?? 1);
-for (let seed = firstSeed; seed < firstSeed + Number(process.env["SEEDS"] ?? 2); seed++) {
+const firstSeed = Number(process.env["TEST_SEED"] ?? 1);
+for (let seed = firstSeed; seed < firstSeed + Number(process.env["TEST_RUNS"] ?? 2); seed++) {
   const shards = 1 + (seed % 2);
   test(`tenants and clients without a tenant cannot observe each other (seed ${seed}, shards: ${shards})`, async () => {
     const random = new SeededRandom(seed);

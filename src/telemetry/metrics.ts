@@ -11,6 +11,7 @@ import { readMetrics } from "./metric-values.ts";
 import { collectionDuration, eventLoopDelay, processMetrics } from "./metrics/process-metrics.ts";
 import { shardMetrics } from "./metrics/shard-metrics.ts";
 import type { Reading } from "./snapshot.ts";
+import { tenantMetrics } from "./metrics/tenant-metrics.ts";
 
 /** All metrics in output order. This table defines both /metrics and docs/reference/metrics.md. */
 export const metricChapters: readonly { readonly title: string; readonly metrics: readonly Metric[] }[] = [
@@ -19,6 +20,7 @@ export const metricChapters: readonly { readonly title: string; readonly metrics
   { title: "Durable store", metrics: storeMetrics },
   { title: "Cluster", metrics: clusterMetrics },
   { title: "Flows", metrics: flowMetrics },
+  { title: "Tenants", metrics: tenantMetrics },
   { title: "Process", metrics: [...processMetrics, eventLoopDelay, collectionDuration] },
 ];
 

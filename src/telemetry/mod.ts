@@ -6,3 +6,4 @@ export { Metrics } from "./metrics.ts";
 export { type Build, read, type Reading } from "./snapshot.ts";
 export { Telemetry } from "./telemetry.ts";
 export { TraceExport } from "./trace-export.ts";
+export { tenantMetricValues } from "./metrics/tenant-metrics.ts";

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { HookStatistics, noRuleCounts, type RuleCounts } from "../hooks/mod.ts";
-import type { StepStats, StepStatsByName } from "../operations/mod.ts";
+import { joinTenants, type StepStats, type StepStatsByName } from "../operations/mod.ts";
 import { Statistics } from "../session/mod.ts";
 import { type BrokerGauges, type BrokerStats, type ListenerStats, noneQueued } from "../shard/mod.ts";
 
@@ -52,7 +52,10 @@ const noGauges: BrokerGauges = {
 };
 
 function plus(left: BrokerStats, right: BrokerStats): BrokerStats {
+  const tenants = left.tenants ?? right.tenants;
+  const reports = joinTenants([left.tenants?.reports ?? [], right.tenants?.reports ?? []]);
   return {
+    ...(tenants === undefined ? {} : { tenants: { ...tenants, reports } }),
     statistics: sum(left.statistics, right.statistics),
     gauges: sumOfGauges(left.gauges, right.gauges),
     authentication: sum(left.authentication, right.authentication),

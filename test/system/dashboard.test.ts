@@ -14,6 +14,7 @@ import { oneMachine, TestCluster } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
 import { RawClient } from "../kit/raw-client.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
+import { browseTenants } from "./dashboard-tenants.ts";
 
 // The HTTP listener serves the files that are there when it opens.
 before(buildDashboard);
@@ -781,3 +782,5 @@ scenario(
   },
   { within: 180_000 },
 );
+
+scenario("a user of a tenant sees only that tenant, and an administrator selects one", () => browseTenants(browser));

@@ -9,6 +9,7 @@ import { CommandError } from "../report-error.ts";
 interface KeyOptions {
   readonly path: string;
   readonly role: Role;
+  readonly tenant?: string;
 }
 
 const more = `
@@ -34,16 +35,17 @@ export function addApiKey(program: Command): void {
         .choices(["viewer", "operator", "admin"])
         .default("viewer"),
     )
+    .option("--tenant <name>", "limit the key to the clients and messages of one tenant")
     .addHelpText("after", `${more}\n${clusterHelp}`)
     .action((action: "create" | "remove", name: string, options: KeyOptions) =>
       action === "create" ? create(name, options) : remove(name, options),
     );
 }
 
-async function create(name: string, { path, role }: KeyOptions): Promise<void> {
+async function create(name: string, { path, role, tenant }: KeyOptions): Promise<void> {
   // Loaded on demand, so that other commands do not load the HTTP server.
   const { makeApiKey, readApiKeys } = await import("../../http/mod.ts");
-  const { key, line } = makeApiKey(name, role);
+  const { key, line } = makeApiKey(name, role, tenant);
   // Validate first: the broker would reject an invalid file, including the new key.
   if (existsSync(path)) await readApiKeys(path);
   await changeCredentials(path, (file) =>

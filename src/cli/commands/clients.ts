@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
-import { addApiOptions, type ApiOptions, callApi, listItems, printCsv } from "../api-connection.ts";
+import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { printItems } from "../output/print-items.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -15,7 +15,7 @@ interface ClientsOptions extends ApiOptions {
 
 type ClientItem = ApiSchemas["Client"];
 
-/** `akasa clients` and `akasa disconnect` */
+/** `akasa clients`, `akasa disconnect` and `akasa tenants` */
 export function addClients(program: Command): void {
   const list = program
     .command("clients")
@@ -25,13 +25,14 @@ export function addClients(program: Command): void {
     .option("--contains <text>", "filter by client identifier substring")
     .option("--text <text>", "search client identifier, user name and address, ignoring case")
     .option("--csv", "print CSV, for spreadsheets");
-  addApiOptions(list).action(listClients);
+  addTenantOptions(list).action(listClients);
   const disconnect = program
     .command("disconnect")
     .description("Disconnect a client from a running broker.")
     .argument("<client>", "client identifier")
     .option("--reason <text>", "reason string sent to MQTT 5.0 clients");
-  addApiOptions(disconnect).action(disconnectClient);
+  addTenantOptions(disconnect).action(disconnectClient);
+  addTenantOptions(program.command("tenants").description("List the tenants of a running broker.")).action(listTenants);
 }
 
 async function listClients(options: ClientsOptions): Promise<void> {
@@ -44,9 +45,9 @@ async function listClients(options: ClientsOptions): Promise<void> {
   await printItems(listItems<ClientItem>(options, "/clients", query), {
     json: options.json,
     head: ["CLIENT", "STATE", "USER", "ADDRESS", "SUBSCRIPTIONS", "QUEUED"],
-    rowOf({ clientId, connected, userName, address, subscriptions, queuedMessages, heldBackIn, heldBackOut }) {
+    rowOf({ clientId, tenant, connected, userName, address, subscriptions, queuedMessages, heldBackIn, heldBackOut }) {
       const status = connected ? (heldBackIn || heldBackOut ? "throttled" : "connected") : "offline";
-      const cells = [safeText(clientId), status, safeText(userName ?? "-"), address ?? "-"];
+      const cells = [nameWithTenant(clientId, tenant), status, safeText(userName ?? "-"), address ?? "-"];
       return [...cells, String(subscriptions), String(queuedMessages)];
     },
   });
@@ -56,4 +57,15 @@ async function disconnectClient(clientId: string, options: ApiOptions & { readon
   const query = options.reason === undefined ? "" : `?reason=${encodeURIComponent(options.reason)}`;
   await callApi(options, `/clients/${nameInPath(clientId)}${query}`, { method: "DELETE" });
   if (options.json !== true) process.stdout.write(`${safeText(clientId)} is disconnected\n`);
+}
+
+async function listTenants(options: ApiOptions): Promise<void> {
+  const response = await callApi(options, "/tenants");
+  const { items } = (await response.json()) as { readonly items: readonly ApiSchemas["Tenant"][] };
+  await printItems(items, {
+    json: options.json,
+    head: ["TENANT", "CLIENTS", "SESSIONS", "QUEUED BYTES", "RETAINED BYTES", "RECEIVED", "SENT"],
+    rowOf: ({ tenant, clients, sessions, queuedBytes, retainedBytes, messagesReceived, messagesSent }) =>
+      [tenant, clients, sessions, queuedBytes, retainedBytes, messagesReceived, messagesSent].map(String),
+  });
 }

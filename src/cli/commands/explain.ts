@@ -8,7 +8,7 @@ import type { AccessQuestion } from "../../auth/mod.ts";
 import { AkasaError } from "../../base/mod.ts";
 import { clientListeners, type Config } from "../../config/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../../protocol/mod.ts";
-import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
+import { addTenantOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { asConfigError } from "../config-error.ts";
 import { predictConfiguredTopic } from "../explain-target.ts";
 import { loadConfigFile } from "../load-config-file.ts";
@@ -73,7 +73,7 @@ export function addExplain(program: Command): void {
     .addOption(new Option("--qos <level>", "for publish and receive, without --config").choices(["0", "1", "2"]))
     .option("--publisher <id>", "for receive, without --config: client identifier of the publisher")
     .addHelpText("after", more);
-  addApiOptions(command).action(async (action: AccessQuestion["action"], options: ExplainOptions) => {
+  addTenantOptions(command).action(async (action: AccessQuestion["action"], options: ExplainOptions) => {
     const { config } = options;
     const result =
       config === undefined ? await explainOnBroker(action, options) : await explainFromConfig(config, action, options);

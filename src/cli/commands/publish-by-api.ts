@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { type Command, InvalidArgumentError } from "commander";
-import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
+import { addTenantOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
@@ -35,7 +35,7 @@ export function addPublishByApi(program: Command): void {
     .option("-r, --retain", "retain the message for later subscribers")
     .option("-q, --qos <qos>", "0: at most once, 1: at least once, 2: exactly once", qosNumber, 0)
     .addHelpText("after", more);
-  addApiOptions(command).action(publish);
+  addTenantOptions(command).action(publish);
 }
 
 function qosNumber(text: string): number {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { ApiSchemas } from "../../http/mod.ts";
-import { addApiOptions, type ApiOptions, callApi, listItems, printCsv } from "../api-connection.ts";
+import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { Progress } from "../output/progress.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -21,7 +21,7 @@ export function addRetained(program: Command): void {
     .option("--payloads", "show the payloads")
     .option("--csv", "print CSV, for spreadsheets")
     .option("--delete", "delete them; current subscribers receive an empty message");
-  addApiOptions(command).action(retained);
+  addTenantOptions(command).action(retained);
 }
 
 async function retained(filter: string, options: RetainedOptions): Promise<void> {
@@ -35,9 +35,11 @@ async function retained(filter: string, options: RetainedOptions): Promise<void>
     return;
   }
   for await (const item of listItems<RetainedItem>(options, "/retained", { filter, payloads })) {
-    const { topic, payloadBytes, payload } = item;
+    const { topic, tenant, payloadBytes, payload } = item;
     const shown = payload === null ? `${payloadBytes} bytes` : safeText(payload);
-    process.stdout.write(options.json === true ? `${JSON.stringify(item)}\n` : `${safeText(topic)}  ${shown}\n`);
+    process.stdout.write(
+      options.json === true ? `${JSON.stringify(item)}\n` : `${nameWithTenant(topic, tenant)}  ${shown}\n`,
+    );
   }
 }
 

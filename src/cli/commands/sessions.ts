@@ -1,7 +1,7 @@
 import { type Command, Option } from "commander";
 import { nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
-import { addApiOptions, type ApiOptions, callApi, listItems } from "../api-connection.ts";
+import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
 import { printItems } from "../output/print-items.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 
@@ -29,18 +29,18 @@ export function addSessions(program: Command): void {
     .description("List the sessions and their queue sizes.")
     .addOption(new Option("--state <state>", "filter by client state").choices(["connected", "offline"]))
     .option("--search <text>", "filter by client identifier prefix");
-  addApiOptions(list).action(listSessions);
+  addTenantOptions(list).action(listSessions);
   const show = sessions
     .command("show")
     .description("Show the subscriptions and next queued messages of a session.")
     .argument("<client>", "client identifier")
     .option("--payloads", "include payloads");
-  addApiOptions(show).action(showSession);
+  addTenantOptions(show).action(showSession);
   const end = sessions
     .command("end")
     .description("Delete a session with its subscriptions and queued messages.")
     .argument("<client>", "client identifier");
-  addApiOptions(end).action(async (clientId: string, options: ApiOptions) => {
+  addTenantOptions(end).action(async (clientId: string, options: ApiOptions) => {
     await callApi(options, `/clients/${nameInPath(clientId)}?session=true`, { method: "DELETE" });
     if (options.json !== true) process.stdout.write(`the session of ${safeText(clientId)} has ended\n`);
   });
@@ -55,7 +55,7 @@ function listSessions({ state, search, ...options }: ListOptions): Promise<void>
     rowOf(item) {
       const { clientId, connected, subscriptions, queuedMessages, queuedBytes, inflightMessages } = item;
       const numbers = [subscriptions, queuedMessages, queuedBytes, inflightMessages].map(String);
-      return [safeText(clientId), connected ? "connected" : "offline", ...numbers, endOf(item)];
+      return [nameWithTenant(clientId, item.tenant), connected ? "connected" : "offline", ...numbers, endOf(item)];
     },
   });
 }

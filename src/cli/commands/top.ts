@@ -1,7 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { ApiSchemas } from "../../http/mod.ts";
-import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
-import { safeText, tableLines } from "../safe-text.ts";
+import { addTenantOptions, type ApiOptions, callApi, nameWithTenant } from "../api-connection.ts";
+import { tableLines } from "../safe-text.ts";
 
 interface TopOptions extends ApiOptions {
   readonly by: string;
@@ -21,7 +21,7 @@ export function addTop(program: Command): void {
         .default("messagesIn"),
     )
     .option("--seconds <number>", "sampling duration", seconds, 5);
-  addApiOptions(command).action(showTop);
+  addTenantOptions(command).action(showTop);
 }
 
 function seconds(text: string): number {
@@ -41,7 +41,7 @@ async function showTop(options: TopOptions): Promise<void> {
     ["CLIENT", clients],
     ["TOPIC", topics],
   ] as const) {
-    const rows = hitters.map(({ name, count }) => [safeText(name), String(count)]);
+    const rows = hitters.map(({ name, tenant, count }) => [nameWithTenant(name, tenant), String(count)]);
     process.stdout.write(`${tableLines([[title, options.by.toUpperCase()], ...rows]).join("\n")}\n`);
   }
 }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { addApiOptions, type ApiOptions, callApi, readChunks } from "../api-connection.ts";
+import { addApiOptions, addTenantOptions, type ApiOptions, callApi, readChunks } from "../api-connection.ts";
 import { safeText } from "../safe-text.ts";
 
 const examples = `
@@ -26,7 +26,7 @@ export function addWatch(program: Command): void {
     .option("--client <id>", "trace this client, including its messages")
     .option("--topic <filter>", "trace the messages that match this filter")
     .addHelpText("after", examples);
-  addApiOptions(watch).action(watchEvents);
+  addTenantOptions(watch).action(watchEvents);
 }
 
 async function showStatus(options: ApiOptions): Promise<void> {

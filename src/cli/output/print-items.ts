@@ -13,7 +13,7 @@ export interface ItemTable<Item> {
 
 /** Streams a list of any length. */
 export async function printItems<Item>(
-  items: AsyncIterable<Item>,
+  items: AsyncIterable<Item> | Iterable<Item>,
   { json, head, rowOf }: ItemTable<Item>,
 ): Promise<void> {
   let rows: (readonly string[])[] = [head];

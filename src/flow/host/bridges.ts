@@ -1,6 +1,6 @@
 // The shard side of bridges. It knows all flows at all times, so it decides which bridges run, what they subscribe to,
 // and which queues get a message. A bridge therefore never depends on the order in which its flows open or restart.
-import type { TopicFilter } from "../../protocol/mod.ts";
+import { inAllTenants, type TopicFilter } from "../../protocol/mod.ts";
 import type { RetainedStore } from "../../store/mod.ts";
 import { readBatch } from "../batch.ts";
 import type { BridgeEvent } from "../bridge/bridge.ts";
@@ -297,7 +297,7 @@ export class Bridges {
     const shared = { ...storage, clock, publisherId: publisherIdOf(connection.name) };
     for (const [key, { name, from }] of wanted) {
       if (replays.has(key)) continue;
-      const filters = from as readonly TopicFilter[];
+      const filters = (from as readonly TopicFilter[]).flatMap(inAllTenants);
       replays.set(key, new RetainedReplay({ ...shared, filters, queue: () => sessions.get(`$flow/${name}`) }));
     }
   }

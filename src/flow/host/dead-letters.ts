@@ -1,7 +1,7 @@
 import { makeSubscription } from "../../router/mod.ts";
 import { DropReason, type LocalClient, type LocalClientOptions, type LocalSession } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
-import type { TopicFilter } from "../../protocol/mod.ts";
+import { localName, tenantField, type TopicFilter } from "../../protocol/mod.ts";
 import { contentOf, withUserProperties } from "../retry-envelope.ts";
 import { propertiesOf } from "../steps/step-message.ts";
 
@@ -11,6 +11,8 @@ const reasonProperty = "akasa-dead-letter";
 /** A message that a step or the sink rejected. */
 export interface DeadLetter {
   readonly topic: string;
+  /** Absent if the message has no tenant. */
+  readonly tenant?: string;
   readonly publisherId: string;
   /** The first 4 KiB of the payload. */
   readonly payload: Buffer;
@@ -150,5 +152,12 @@ function letterOf(publication: Publication): DeadLetter {
   const { topic, payload, publisherId } = contentOf(withoutReason(publication));
   const reason = propertiesOf(publication).userProperties?.findLast(([name]) => name === reasonProperty)?.[1] ?? "";
   const shown = Buffer.from(payload.subarray(0, shownBytes));
-  return { topic: topic.name, publisherId, payload: shown, payloadBytes: payload.length, reason };
+  return {
+    topic: localName(topic.name),
+    ...tenantField(topic.name),
+    publisherId: localName(publisherId),
+    payload: shown,
+    payloadBytes: payload.length,
+    reason,
+  };
 }

@@ -1,7 +1,7 @@
 import type { Clock, Logger, Timer } from "../../base/mod.ts";
 import {
   filterCovers,
-  flowSubscriptionOf,
+  flowSubscriptionsOf,
   type Properties,
   type TopicFilter,
   type TopicName,
@@ -177,7 +177,7 @@ export class Flow implements WaitingFlow {
       receive: (publication, number) => this.#receive(publication, number),
     });
     this.#births = this.#openBirths();
-    this.#client.subscribe((definition.from as readonly TopicFilter[]).map(flowSubscriptionOf));
+    this.#client.subscribe((definition.from as readonly TopicFilter[]).flatMap(flowSubscriptionsOf));
   }
 
   #openBirths(): StoredBirths | null {

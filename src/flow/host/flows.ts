@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 import { type Clock, type Logger, pollFiles, systemReason, type Timer, AkasaError } from "../../base/mod.ts";
 import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
 import { decodeForwardedProperties } from "../../codec/mod.ts";
-import type { Properties, Qos } from "../../protocol/mod.ts";
+import { localName, type Properties, type Qos, tenantField } from "../../protocol/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
@@ -62,6 +62,7 @@ export interface ConnectionStatus {
 /** A message that a flow publishes on this broker. */
 export interface PublishedMessage {
   readonly topic: string;
+  readonly tenant?: string;
   readonly payload: Uint8Array;
   readonly qos: Qos;
   readonly retain: boolean;
@@ -673,12 +674,13 @@ function publishedMessageOf(publication: Publication): PublishedMessage {
   const forwarded = decodeForwardedProperties(bytes, propertiesStart, propertiesEnd);
   const properties = expiry < 0 ? forwarded : { ...forwarded, messageExpiryInterval: expiry };
   return {
-    topic: topic.name,
+    topic: localName(topic.name),
+    ...tenantField(topic.name),
     payload,
     qos,
     retain,
     properties,
-    publisherId,
+    publisherId: localName(publisherId),
     ...(userName === null ? {} : { userName }),
   };
 }

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../../base/mod.ts";
-import { filterCovers, type TopicFilter } from "../../protocol/mod.ts";
+import { filterCovers, localName, type TopicFilter } from "../../protocol/mod.ts";
 import type { LocalSession } from "../../session/mod.ts";
 import type { RetainedCursor, RetainedStore } from "../../store/mod.ts";
 import { syntheticSubscription } from "./dead-letters.ts";
@@ -61,7 +61,7 @@ export class RetainedReplay {
       const cursor = (this.#cursor ??= retained.match(filter));
       const message = cursor.next(1);
       // A newer message has reached the queue by itself.
-      if (message !== null && !cursor.isNewer && message.publisherId !== publisherId) {
+      if (message !== null && !cursor.isNewer && localName(message.publisherId) !== publisherId) {
         const isFirstMatch = filters.findIndex((one) => filterCovers(one, message.topic.name)) === this.#index;
         if (isFirstMatch) session.takeOver(message, subscription);
       }

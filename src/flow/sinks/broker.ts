@@ -1,17 +1,20 @@
-import { systemClock, withSummary } from "../../base/mod.ts";
+import { isTenantName, systemClock, withSummary } from "../../base/mod.ts";
 import { decodeForwardedProperties, encodeForwardedProperties } from "../../codec/mod.ts";
-import { isTopicName, type Qos, topicName } from "../../protocol/mod.ts";
+import { isTopicName, localName, type Qos, tenantOf } from "../../protocol/mod.ts";
 import { payloadOf } from "../../rules/mod.ts";
-import { Publication } from "../../store/mod.ts";
+import { Publication, type PublicationTopic } from "../../store/mod.ts";
 import { BatchWriter } from "../batch.ts";
 import { type Driver, type DriverSettings, PartlyWritten, type Refusal, type Row } from "../driver.ts";
 import { expressionKey } from "../definition/flow-keys.ts";
+import { topicIn } from "../steps/step-message.ts";
+import { isReservedClientId } from "../../session/mod.ts";
 import { countHop, hopKeys, loopRefusal, passFlow } from "./hops.ts";
 import type { Sink } from "./sink.ts";
 
 interface BrokerTarget {
   readonly topic: string;
   readonly payload: string | null;
+  readonly tenant?: string | null;
   readonly qos: Qos | null;
   readonly max_hops: number;
 }
@@ -35,10 +38,20 @@ export const broker: Sink<BrokerSettings, BrokerTarget> = {
       default: null,
       description: "Payload. null: the output of the last step.",
     },
+    tenant: {
+      type: ["string", "null"],
+      expects: "an expression, or null",
+      default: null,
+      description: "Tenant to publish in; an empty string is no tenant. null: the tenant of the message.",
+    },
     qos: { enum: [0, 1, 2, null], default: null, description: "QoS of the messages. null: unchanged." },
     ...hopKeys,
   },
-  expressions: ({ topic, payload }) => (payload === null ? { topic } : { topic, payload }),
+  expressions: ({ topic, payload, tenant = null }) => ({
+    topic,
+    ...(payload === null ? {} : { payload }),
+    ...(tenant === null ? {} : { tenant }),
+  }),
   open: (settings) => Promise.resolve(new BrokerDriver(settings)),
   test: () => Promise.resolve(),
 };
@@ -60,9 +73,21 @@ class BrokerDriver implements Driver {
     /** Indexes of the rows in the batch. */
     const indexes: number[] = [];
     for (const [index, row] of rows.entries()) {
-      const { topic } = row.values;
-      if (typeof topic !== "string" || !isTopicName(topic)) {
-        refusals.push({ row, reason: `not a topic name: ${String(topic).slice(0, 200)}`, summary: "not a topic name" });
+      const { topic: name } = row.values;
+      const tenant =
+        (this.#target.tenant ?? null) === null ? (tenantOf(row.message.topic.name) ?? "") : row.values["tenant"];
+      if (tenant !== "" && !isTenantName(tenant)) {
+        refusals.push({
+          row,
+          reason: `not a tenant name: ${String(tenant).slice(0, 200)}`,
+          summary: "not a tenant name",
+        });
+        continue;
+      }
+      const topic =
+        typeof name === "string" && isTopicName(name) ? topicIn(tenant === "" ? undefined : tenant, name) : null;
+      if (topic === null) {
+        refusals.push({ row, reason: `not a topic name: ${String(name).slice(0, 200)}`, summary: "not a topic name" });
         continue;
       }
       const publication = this.#changed(row, topic);
@@ -88,21 +113,23 @@ class BrokerDriver implements Driver {
   }
 
   /** Returns null for a message that has reached the hop limit, or that this flow has already published. */
-  #changed({ message, values }: Row, topic: string): Publication | null {
+  #changed({ message, values }: Row, topic: PublicationTopic): Publication | null {
     const { qos, max_hops: maxHops } = this.#target;
     const { bytes, propertiesStart, propertiesEnd, retain, receivedAt, publisherId, userName } = message;
     const given = decodeForwardedProperties(bytes, propertiesStart, propertiesEnd);
     const properties = this.#settings.isBridge ? countHop(given, maxHops) : passFlow(given, this.#flow);
     if (properties === null) return null;
+    // In another tenant, the publisher's identifier would mean a different client.
+    const isSameClient = tenantOf(publisherId) === tenantOf(topic.name) || isReservedClientId(localName(publisherId));
     return new Publication({
-      topic: { name: topicName(topic), bytes: Buffer.from(topic) },
+      topic,
       payload: values["payload"] === undefined ? message.payload : Buffer.from(payloadOf(values["payload"])),
       properties: encodeForwardedProperties(properties),
       qos: qos ?? message.qos,
       retain,
       messageExpiryInterval: message.secondsLeft(systemClock.wallTime()),
       receivedAt,
-      publisherId,
+      publisherId: isSameClient ? publisherId : "",
       userName,
     });
   }

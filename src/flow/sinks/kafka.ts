@@ -6,6 +6,7 @@ import { payloadOf, plainValue } from "../../rules/mod.ts";
 import { AmbiguousRejection, type Driver, PartlyWritten, type Refusal, type Row, SetupError } from "../driver.ts";
 import type { ExpressionText } from "../definition/flow-definition.ts";
 import { expressionKey } from "../definition/flow-keys.ts";
+import { localNameStart, tenantOf } from "../../protocol/mod.ts";
 import { oauthKeys, oauthOptions, oauthProblem, type OauthSettings, tokenSourceOf } from "./kafka-oauth.ts";
 import { RecordSender, type TopicRecord } from "./kafka-sender.ts";
 import { rememberedTopicsMax } from "./kafka-topics.ts";
@@ -135,6 +136,7 @@ export async function clientOptions(
 }
 
 const [idHeader, topicHeader] = [Buffer.from("akasa-id"), Buffer.from("mqtt-topic")] as const;
+const tenantHeader = Buffer.from("akasa-tenant");
 
 /** How long a topic may be unavailable before it is reported. Kafka may still be creating the topic or its ACLs. */
 const topicGraceMilliseconds = 5000;
@@ -248,6 +250,7 @@ export class KafkaDriver implements Driver {
       const reason = "a string contains an unpaired surrogate, which UTF-8 cannot encode";
       return { reason, summary: reason };
     }
+    const tenant = tenantOf(message.topic.name);
     return {
       topic,
       key,
@@ -255,7 +258,11 @@ export class KafkaDriver implements Driver {
       value: typeof value === "string" ? Buffer.from(value) : value,
       headers: [
         [idHeader, Buffer.from(String(id))],
-        [topicHeader, message.topic.bytes],
+        [
+          topicHeader,
+          tenant === undefined ? message.topic.bytes : message.topic.bytes.subarray(localNameStart(message.topic.name)),
+        ],
+        ...(tenant === undefined ? [] : [[tenantHeader, Buffer.from(tenant)] as const]),
       ],
       timestamp: Math.floor(message.receivedAt),
     };

@@ -2,7 +2,7 @@
 import type { IClientPublishOptions } from "mqtt";
 import { systemClock, withSummary } from "../../base/mod.ts";
 import { decodeForwardedProperties, encodeForwardedProperties } from "../../codec/mod.ts";
-import { isTopicName, type Properties, type Qos, ReasonCode } from "../../protocol/mod.ts";
+import { isTopicName, localName, type Properties, type Qos, ReasonCode } from "../../protocol/mod.ts";
 import { payloadOf } from "../../rules/mod.ts";
 import { ConnectionLost, type MqttLink } from "../bridge/mqtt-link.ts";
 import { inflightMaxOf, type Outgoing, type Outlet, type RunProbe } from "../bridge/outlet.ts";
@@ -191,7 +191,7 @@ export class MqttDriver implements Driver {
     const { bytes, propertiesStart, propertiesEnd } = message;
     const { target, skippedPublisher } = this.#options;
     const properties = countHop(decodeForwardedProperties(bytes, propertiesStart, propertiesEnd), target.max_hops);
-    if (properties === null || message.publisherId === skippedPublisher) return { kind: "skipped" };
+    if (properties === null || localName(message.publisherId) === skippedPublisher) return { kind: "skipped" };
     const { topic } = values;
     if (typeof topic !== "string" || !isTopicName(topic)) {
       return { kind: "rejected", reason: `not a topic name: ${String(topic).slice(0, 200)}` };

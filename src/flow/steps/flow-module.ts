@@ -11,6 +11,8 @@ export interface FlowMessage {
   readonly qos: Qos;
   readonly retain: boolean;
   readonly properties: Readonly<Properties>;
+  /** The tenant of the message; absent if it has none. */
+  readonly tenant?: string;
   /** Client identifier of the publisher; empty for the broker. */
   readonly publisherId: string;
   /** User name of the publisher; empty if it has none. Reading it throws if it was not recorded with the message. */
@@ -21,6 +23,8 @@ export interface FlowMessage {
 export interface FlowOutput {
   readonly id?: number | bigint;
   readonly topic?: string;
+  /** The tenant of a new message; default: none. Ignored for an output that derives from an input of the same call. */
+  readonly tenant?: string;
   /** Strings and bytes are used unchanged; other values are serialized as JSON. */
   readonly payload?: unknown;
   readonly qos?: Qos;

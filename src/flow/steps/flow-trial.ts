@@ -3,8 +3,11 @@ import { dirname } from "node:path";
 import { type Logger, parseJson, silentLogger, systemClock } from "../../base/mod.ts";
 import { encodeForwardedProperties } from "../../codec/mod.ts";
 import {
+  localName,
   type Properties,
   type Qos,
+  qualified,
+  tenantField,
   type TopicFilter,
   topicMatches,
   type TopicName,
@@ -27,6 +30,8 @@ export interface FlowTrialMessage {
   readonly retain: boolean;
   readonly properties: Readonly<Properties>;
   readonly clientId: string;
+  /** Default: no tenant. */
+  readonly tenant?: string | undefined;
   /** Null or absent if the publisher has no user name. */
   readonly userName?: NamesOrigin["userName"];
   /** Arrival time, in milliseconds since 1970. */
@@ -95,7 +100,7 @@ export class FlowTrial {
 
   /** @throws Error if a module cannot be loaded */
   async run(input: FlowTrialMessage): Promise<FlowTrialResult> {
-    const { topic, payload, qos, retain, properties, clientId, userName, at } = input;
+    const { topic, payload, qos, retain, properties, clientId, userName, tenant, at } = input;
     [this.#stepOutputs, this.#log] = [[], []];
     const { from, source } = this.#definition;
     const filters = source?.topics ?? from;
@@ -103,8 +108,9 @@ export class FlowTrial {
     if (filters.length > 0 && !filters.some((filter) => topicMatches(filter as TopicFilter, topic as TopicName))) {
       return { steps: [{ name: "from", payloads: [] }], rows: [], problem: null, log: [] };
     }
+    const name = qualified(tenant, topicName(topic));
     const publication = new Publication({
-      topic: { name: topicName(topic), bytes: Buffer.from(topic) },
+      topic: { name, bytes: Buffer.from(name) },
       payload,
       properties: encodeForwardedProperties(properties),
       qos,
@@ -167,11 +173,20 @@ export async function tryFlow(
   try {
     for (const publication of messages) {
       const { topic, payload, qos, retain, publisherId: clientId, receivedAt: at } = publication;
-      const message = { topic: topic.name, payload, qos, retain, properties: propertiesOf(publication), clientId, at };
+      const message = {
+        topic: localName(topic.name),
+        ...tenantField(topic.name),
+        payload,
+        qos,
+        retain,
+        properties: propertiesOf(publication),
+        clientId: localName(clientId),
+        at,
+      };
       const result = await trial.run({ ...message, userName: publication.userName ?? unknownUserName });
       const rowsJson = JSON.stringify(end < 0 ? result.rows : []);
       tried.push({
-        topic: topic.name,
+        topic: message.topic,
         payload: Uint8Array.from(payload),
         ...result,
         rows: JSON.parse(rowsJson) as TriedMessage["rows"],

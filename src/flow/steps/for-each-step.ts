@@ -15,7 +15,7 @@ export class ElementNames {
 
   /** @throws TypeError if `as` cannot be the name of a variable */
   constructor(as: string | undefined) {
-    if (as !== undefined && (!/^[A-Za-z]\w*$/.test(as) || reserved.has(as) || Object.hasOwn(namesOfMessage, as))) {
+    if (as !== undefined && (!/^[A-Za-z]\w*$/.test(as) || reserved.has(as) || isBuiltIn(as))) {
       throw new TypeError("expected a name that is not built in or reserved, such as sample");
     }
     this.#item = as ?? "item";
@@ -107,4 +107,9 @@ function typeOf(value: unknown): string {
   if (typeof value === "string" || typeof value === "boolean") return `a ${typeof value}`;
   if (value instanceof Uint8Array) return "bytes";
   return value instanceof Date ? "a timestamp" : "a number";
+}
+
+/** Flows that are older than the variable `tenant` may use that name. The built-in value is then `_tenant`. */
+function isBuiltIn(name: string): boolean {
+  return name !== "tenant" && Object.hasOwn(namesOfMessage, name);
 }

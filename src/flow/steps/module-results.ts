@@ -1,7 +1,7 @@
-import { topicName } from "../../protocol/mod.ts";
 import type { Publication } from "../../store/mod.ts";
+import { isStoredTopicName, localName, qualified, tenantOf } from "../../protocol/mod.ts";
 import { derivedMessagesMax, type ModuleResult, type StepModule } from "./step-module.ts";
-import { StepMessage, type StepSource, withParts } from "./step-message.ts";
+import { StepMessage, type StepSource, topicIn, withParts } from "./step-message.ts";
 
 /** A message that a step could not process. */
 export interface StepFailure {
@@ -82,6 +82,8 @@ export function addResults(
     const { place, number } = from.source;
     if (result.kind === "refused") {
       (failed ??= new Map()).set(from, `a module refused the message with 0x${result.reasonCode.toString(16)}`);
+    } else if (result.topic !== null && !isStoredTopicName(qualified(tenantAfter(from, result), result.topic))) {
+      (failed ??= new Map()).set(from, "a module produced a topic that is too long for its tenant");
     } else if (seen[result.source] === 0) {
       seen[result.source] = 1;
       results.push(changed(from, from.id, result, position));
@@ -124,14 +126,23 @@ function changed(from: StepMessage, id: number | bigint, result: ModuleResult, p
   return new StepMessage(sourceAfter(from, id, publication, position), id, publication);
 }
 
+/** A new message may summarize earlier inputs of any tenant, so it does not inherit the preceding input's tenant. */
+function tenantAfter(from: StepMessage, { source, tenant }: ModuleResult): string | undefined {
+  return source < 0 ? tenant : tenantOf(from.publication.topic.name);
+}
+
 function publicationOf(from: StepMessage, result: ModuleResult): Publication {
-  const { source, topic, payload, properties, qos, retain } = result;
+  const { source, payload, properties, qos, retain } = result;
+  const isUnchanged = result.topic === null && source >= 0;
+  const topic = isUnchanged
+    ? null
+    : topicIn(tenantAfter(from, result), result.topic ?? localName(from.publication.topic.name));
   const given = source < 0 ? { payload: nothing, properties: nothing } : {};
   return withParts(from.publication, {
     ...given,
     qos,
     retain,
-    ...(topic === null ? {} : { topic: { name: topicName(topic), bytes: Buffer.from(topic) } }),
+    ...(topic === null ? {} : { topic }),
     ...(payload === null ? {} : { payload }),
     ...(properties === null ? {} : { properties: Buffer.from(properties) }),
   });

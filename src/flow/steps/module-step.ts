@@ -1,16 +1,17 @@
 import { resolve } from "node:path";
 
 import {
+  AkasaError,
   errorDetail,
   errorSummaryWithStack,
   importUncached,
+  isTenantName,
   randomToken,
   WatchedFile,
-  AkasaError,
 } from "../../base/mod.ts";
 import { missingPackage, missingPackageText } from "../../outbound/mod.ts";
 import { encodeForwardedProperties } from "../../codec/mod.ts";
-import { isTopicName } from "../../protocol/mod.ts";
+import { isTopicName, localName, tenantField } from "../../protocol/mod.ts";
 import { UnknownUserName } from "../../rules/mod.ts";
 import type { FlowMessage, FlowModule, FlowOutput } from "./flow-module.ts";
 import { ModulePayloads } from "./module-payload.ts";
@@ -177,7 +178,18 @@ async function moduleFrom(
 function messageFor({ id, publication }: StepMessage): FlowMessage {
   const { receivedAt: at, topic, payload, qos, retain, publisherId, userName } = publication;
   const properties = propertiesOf(publication);
-  return { id, at, topic: topic.name, payload, qos, retain, properties, publisherId, userName: userName ?? "" };
+  return {
+    id,
+    at,
+    topic: localName(topic.name),
+    ...tenantField(topic.name),
+    payload,
+    qos,
+    retain,
+    properties,
+    publisherId: localName(publisherId),
+    userName: userName ?? "",
+  };
 }
 
 /** The getter is not enumerable, so that `{ ...message }` works in a module that does not need the name. */
@@ -207,17 +219,19 @@ function resultOf(
 ): ModuleResult {
   if (typeof output !== "object" || output === null)
     throw new TypeError("run() returned an element that is not a message");
-  const { id, topic, payload, qos, retain, properties }: FlowOutput = output;
+  const { id, topic, tenant, payload, qos, retain, properties }: FlowOutput = output;
   // An id from an earlier batch counts as a new message.
   const source = indexes.get(id) ?? -1;
   const from = given[source];
   if (topic === undefined ? from === undefined : typeof topic !== "string" || !isTopicName(topic)) {
     throw new TypeError(`not a topic name: ${String(topic).slice(0, 200)}`);
   }
+  if (tenant !== undefined && !isTenantName(tenant)) throw new TypeError("tenant: not a tenant name");
   const newQos = qos ?? from?.qos ?? 0;
   if (![0, 1, 2].includes(newQos)) throw new TypeError(`not a QoS: ${String(newQos)}`);
   return {
     source,
+    tenant,
     kind: "changed",
     qos: newQos,
     retain: (retain ?? from?.retain) === true,

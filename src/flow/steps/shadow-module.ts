@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../../base/mod.ts";
 import { ShadowComparison, type ShadowStats, shownCharacters } from "../../rules/mod.ts";
+import { localName } from "../../protocol/mod.ts";
 import { addResults, partOf, problemsOf, type ModuleOutput } from "./module-results.ts";
 import { type StepModule, TimeSlice } from "./step-module.ts";
 import { propertiesOf, StepMessage, withParts } from "./step-message.ts";
@@ -236,7 +237,7 @@ function shownOf({ publication: { topic, payload } }: StepMessage): {
   readonly topic: string;
   readonly payload: string;
 } {
-  return { topic: topic.name, payload: payload.toString("utf8", 0, shownCharacters + 1) };
+  return { topic: localName(topic.name), payload: payload.toString("utf8", 0, shownCharacters + 1) };
 }
 
 /** One line per message. */

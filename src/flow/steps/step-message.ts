@@ -1,6 +1,14 @@
 import { ExactNumber } from "../../base/mod.ts";
 import { decodeForwardedProperties } from "../../codec/mod.ts";
-import type { Properties, Qos } from "../../protocol/mod.ts";
+import {
+  isStoredTopicName,
+  localName,
+  type Properties,
+  type Qos,
+  qualified,
+  tenantOf,
+  topicName,
+} from "../../protocol/mod.ts";
 import {
   aliasOf,
   type Decoded,
@@ -14,7 +22,7 @@ import {
   unknownUserName,
   variableOf,
 } from "../../rules/mod.ts";
-import { Publication } from "../../store/mod.ts";
+import { Publication, type PublicationTopic } from "../../store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import type { Row } from "../driver.ts";
 import type { PartAddress } from "../retry-envelope.ts";
@@ -30,7 +38,11 @@ class PublicationNames implements NamedMessage {
   }
 
   get topic(): string {
-    return this.#publication.topic.name;
+    return localName(this.#publication.topic.name);
+  }
+
+  get tenant(): string | undefined {
+    return tenantOf(this.#publication.topic.name);
   }
 
   get payload(): Buffer {
@@ -69,7 +81,7 @@ class PublicationNames implements NamedMessage {
   }
 
   get publisherId(): string {
-    return this.#publication.publisherId;
+    return localName(this.#publication.publisherId);
   }
 }
 
@@ -382,6 +394,15 @@ export class StepRow implements Row {
 
 export function propertiesOf({ bytes, propertiesStart, propertiesEnd }: Publication): Readonly<Properties> {
   return decodeForwardedProperties(bytes, propertiesStart, propertiesEnd);
+}
+
+/**
+ * The topic with this local name in a tenant, or null if the name is too long together with the tenant's prefix.
+ * @throws ProtocolError if the local name is invalid
+ */
+export function topicIn(tenant: string | undefined, local: string): PublicationTopic | null {
+  const name = qualified(tenant, topicName(local));
+  return isStoredTopicName(name) ? { name, bytes: Buffer.from(name) } : null;
 }
 
 /** Parts of a publication that a step replaces. */

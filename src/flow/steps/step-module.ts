@@ -7,6 +7,8 @@ import type { ModuleRunner } from "../worker/unhandled-errors.ts";
 /** One output of a module. A null field keeps the input's value. Inputs without an output are filtered out. */
 export type ModuleResult = Omit<GuestResult, "payload" | "payloadStart" | "payloadEnd"> & {
   readonly payload: Uint8Array | null;
+  /** The tenant of a new message. Default: none. */
+  readonly tenant?: string | undefined;
 };
 
 /** The results of one call. Null passes all messages on unchanged. */

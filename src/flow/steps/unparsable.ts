@@ -1,5 +1,6 @@
 // Messages that a `where` step cannot evaluate. They are counted and sampled separately from filtered messages.
 import { attachedSummary, errorSummary, isError } from "../../base/mod.ts";
+import { localName } from "../../protocol/mod.ts";
 import type { StepMessage } from "./step-message.ts";
 
 /** A message or part for which a condition failed. */
@@ -56,7 +57,7 @@ export function samplesOf(all: readonly Unparsable[]): UnparsableSample[] {
     const summary = isError(error) ? attachedSummary(error) : null;
     return {
       at,
-      topic: topic.name.slice(0, shownMax).toWellFormed(),
+      topic: localName(topic.name).slice(0, shownMax).toWellFormed(),
       step,
       reason: summary ?? `a value has an unexpected type or format: ${errorSummary(error)}`,
       reasonDetail: problemIn(error).slice(0, shownMax).toWellFormed(),

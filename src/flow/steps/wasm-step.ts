@@ -2,6 +2,7 @@ import { resolve } from "node:path";
 
 import { decodeForwardedProperties } from "../../codec/mod.ts";
 import { fuelPerByteDefault, type GuestMessage, LiveGuest, type LiveGuestOptions } from "../../rules/mod.ts";
+import { localName } from "../../protocol/mod.ts";
 import type { ModuleCallResult, StepModule, ModuleDependencies } from "./step-module.ts";
 import type { StepMessage } from "./step-message.ts";
 
@@ -83,7 +84,17 @@ export class WasmStep implements StepModule {
       const { topic, bytes: payload, payloadStart, payloadEnd, publisherId, qos, retain } = publication;
       const properties = payload.subarray(publication.propertiesStart, publication.propertiesEnd);
       const head = { id: Number(id), at: publication.receivedAt, expirySeconds: publication.messageExpiryInterval };
-      return { ...head, topic: topic.name, payload, payloadStart, payloadEnd, properties, publisherId, qos, retain };
+      return {
+        ...head,
+        topic: localName(topic.name),
+        payload,
+        payloadStart,
+        payloadEnd,
+        properties,
+        publisherId: localName(publisherId),
+        qos,
+        retain,
+      };
     });
     const results = this.#runGuest(inputs);
     for (const { properties } of results ?? []) {

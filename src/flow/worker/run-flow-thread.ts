@@ -7,6 +7,7 @@ import { isBridge, sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { emptyRecord, type SessionRecord } from "../bridge/remote-subscriptions.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
 import { type TriedMessage, tryFlow } from "../steps/flow-trial.ts";
+import { localName } from "../../protocol/mod.ts";
 import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
 import { openSource } from "../sources/source-types.ts";
 import { problemOf } from "../problem.ts";
@@ -229,7 +230,7 @@ class FlowThread {
       const problem = error instanceof Error ? error.message : String(error);
       return publications.map(({ topic, payload }) => {
         return {
-          topic: topic.name,
+          topic: localName(topic.name),
           payload: Uint8Array.from(payload),
           steps: [],
           rows: [],

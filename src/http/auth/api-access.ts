@@ -10,11 +10,17 @@ import type { DashboardUsers } from "./dashboard-users.ts";
 import { Problem } from "../problem.ts";
 import type { ProxyLogin } from "./proxy-login.ts";
 import { covers, type Role } from "./role.ts";
+import { tenantProblem } from "./tenant-scope.ts";
 
 declare module "fastify" {
   interface FastifyContextConfig {
     /** The role that the route requires. */
     readonly role?: Role;
+    /**
+     * Opens the route to accounts that are limited to a tenant. `scoped`: the route takes the query parameter `tenant`
+     * and must call the broker through `inTenant`. `shared`: the response contains nothing of any other tenant.
+     */
+    readonly tenants?: "scoped" | "shared";
     /** The route performs its own authentication. */
     readonly isLogIn?: boolean;
     /** The route is read-only regardless of its method, and is not logged as a change. */
@@ -83,6 +89,17 @@ export class ApiAccess {
       this.#dependencies.audit.failure("API request denied", fields);
       throw new Problem("not-allowed", `the ${role} role is required, but ${owner.name} has the ${owner.role} role`);
     }
+    const problem = tenantProblem(request, owner);
+    if (problem !== null) {
+      const fields = {
+        user: owner.name,
+        tenant: owner.tenant,
+        address: request.clientAddress,
+        route: routeOf(request),
+      };
+      this.#dependencies.audit.failure("API request denied", fields);
+      throw new Problem("not-allowed", problem);
+    }
     request.owner = owner;
   }
 
@@ -134,10 +151,11 @@ export class ApiAccess {
     throw new Problem("not-allowed", `${user.name} has no role; see listeners.http.proxy_roles`);
   }
 
-  /** Returns true if the key or password that started a session is still valid, with the same role. */
-  #isKnown(credential: string, { role }: KeyOwner): boolean {
+  /** Returns true if the key or password that started a session is still valid, with the same role and tenant. */
+  #isKnown(credential: string, { role, tenant }: KeyOwner): boolean {
     const { keys, users } = this.#dependencies;
-    return keys().get(credential)?.role === role || users?.knows(credential) === true;
+    const current = keys().get(credential);
+    return (current?.role === role && current.tenant === tenant) || users?.knows(credential) === true;
   }
 
   #ownerByCookie(headers: FastifyRequest["headers"]): KeyOwner | null {

@@ -1,11 +1,13 @@
 import { createHash, randomBytes } from "node:crypto";
-import { loadTextFile, AkasaError } from "../../base/mod.ts";
+import { AkasaError, isTenantName, loadTextFile, tenantNameRule } from "../../base/mod.ts";
 import { isRole, type Role, roles } from "./role.ts";
 
 /** The owner of a key. */
 export interface KeyOwner {
   readonly name: string;
   readonly role: Role;
+  /** The only tenant that the account can access. Absent: the whole broker. */
+  readonly tenant?: string;
   /** True if an authenticating proxy has logged the user in. */
   readonly viaProxy?: boolean;
 }
@@ -17,16 +19,19 @@ export type ApiKeys = ReadonlyMap<string, KeyOwner>;
 const namePattern = /^[A-Za-z0-9._@-]{1,64}$/;
 
 /** Generates a key and its line for the key file. The key itself is never stored. */
-export function makeApiKey(name: string, role: Role): { readonly key: string; readonly line: string } {
+export function makeApiKey(name: string, role: Role, tenant?: string): { readonly key: string; readonly line: string } {
   if (!namePattern.test(name)) {
     throw new AkasaError(
       "config_invalid",
       `"${name}": expected 1 to 64 letters, digits, dots, hyphens, @ or underscores`,
     );
   }
+  if (tenant !== undefined && !isTenantName(tenant)) {
+    throw new AkasaError("config_invalid", `a tenant name has ${tenantNameRule}`);
+  }
   // 256 random bits cannot be brute-forced, so a fast hash is sufficient.
   const key = randomBytes(32).toString("base64url");
-  return { key, line: `${name}:${role}:${hashOfKey(key)}` };
+  return { key, line: `${name}:${role}:${hashOfKey(key)}${tenant === undefined ? "" : `:${tenant}`}` };
 }
 
 export function hashOfKey(key: string): string {
@@ -34,7 +39,8 @@ export function hashOfKey(key: string): string {
 }
 
 /**
- * Parses a key file with one `NAME:ROLE:SHA-256` entry per line. Empty lines and lines starting with # are ignored.
+ * Parses a key file with one `NAME:ROLE:SHA-256` or `NAME:ROLE:SHA-256:TENANT` entry per line.
+ * Empty lines and lines starting with # are ignored.
  * @throws AkasaError `config_invalid` with the line number
  */
 export function parseApiKeys(text: string, path: string): ApiKeys {
@@ -43,13 +49,18 @@ export function parseApiKeys(text: string, path: string): ApiKeys {
   for (const [index, line] of lines.entries()) {
     const entry = line.trim();
     if (entry === "" || entry.startsWith("#")) continue;
-    const [name = "", role = "", hash = "", ...rest] = entry.split(":");
+    const [name = "", role = "", hash = "", tenant, ...rest] = entry.split(":");
     const where = `${path}, line ${index + 1}`;
-    if (!namePattern.test(name) || !/^[0-9a-f]{64}$/i.test(hash) || rest.length > 0) {
+    if (
+      !namePattern.test(name) ||
+      !/^[0-9a-f]{64}$/i.test(hash) ||
+      rest.length > 0 ||
+      (tenant !== undefined && !isTenantName(tenant))
+    ) {
       throw new AkasaError("config_invalid", `${where}: expected NAME:ROLE:HASH, as akasa api-key create writes it`);
     }
     if (!isRole(role)) throw new AkasaError("config_invalid", `${where}: the role is one of ${roles.join(", ")}`);
-    keys.set(hash.toLowerCase(), { name, role });
+    keys.set(hash.toLowerCase(), { name, role, ...(tenant === undefined ? {} : { tenant }) });
   }
   return keys;
 }

@@ -139,7 +139,8 @@ export class DashboardUsers {
       const verdict = await this.#file.authenticate({ ...request, userName });
       if (verdict.kind === "accepted") {
         const fingerprint = this.#file.markOf(userName) ?? "";
-        return { owner: { name, role }, proof: `${userName}\n${fingerprint}`, token: browserToken(fingerprint) };
+        const owner = { name, role, ...(verdict.tenant === undefined ? {} : { tenant: verdict.tenant }) };
+        return { owner, proof: `${userName}\n${fingerprint}`, token: browserToken(fingerprint) };
       }
       if (verdict.kind === "refused") return refused(verdict);
       decoy = verdict.decoy;

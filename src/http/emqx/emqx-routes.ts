@@ -182,7 +182,7 @@ function addClientRoutes(api: FastifyInstance, broker: Broker, node: string): vo
         ...(conn_state === undefined ? {} : { state: conn_state === "connected" ? "connected" : "offline" }),
       };
       const { items, hasNext } = await numberedPage(page, (after, limit) =>
-        broker.call("clients", { ...args, after, limit }),
+        broker.call("clients", { ...args, tenant: null, after, limit }),
       );
       return pageOf(items.map(shown), page, hasNext);
     },
@@ -258,7 +258,7 @@ function addRetainerRoutes(api: FastifyInstance, broker: Broker): void {
     async ({ query: { topic: filter = "#", ...page } }) => {
       checkFilter(filter, "topic");
       const { items, hasNext } = await numberedPage(page, (after, limit) =>
-        broker.call("retained", { filter, after, limit }),
+        broker.call("retained", { tenant: null, filter, after, limit }),
       );
       return pageOf(items.map(shownRetained), page, hasNext);
     },
@@ -269,7 +269,7 @@ function addRetainerRoutes(api: FastifyInstance, broker: Broker): void {
   });
   api.get<OfTopic>("/mqtt/retainer/message/:topic", { config: { role: "operator" } }, async ({ params }) => {
     checkFilter(params.topic, "topic");
-    const { items } = await broker.call("retained", { filter: params.topic, limit: 1, payloads: true });
+    const { items } = await broker.call("retained", { tenant: null, filter: params.topic, limit: 1, payloads: true });
     const [found] = items;
     if (found === undefined) throw nothingFor(params.topic);
     return { ...shownRetained(found), payload: Buffer.from(found.payload ?? []).toString("base64") };

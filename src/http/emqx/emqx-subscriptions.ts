@@ -72,7 +72,7 @@ async function* subscriptionsTo(broker: Broker, topic: string): AsyncGenerator<C
 async function* subscriptionsOfAll(broker: Broker): AsyncGenerator<ClientSubscription> {
   let after: string | null = null;
   do {
-    const page: ResultOf<"clients"> = await broker.call("clients", { after, limit: batchSize });
+    const page: ResultOf<"clients"> = await broker.call("clients", { tenant: null, after, limit: batchSize });
     for (const { clientId, subscriptions } of page.items)
       if (subscriptions > 0) yield* subscriptionsOf(broker, clientId);
     after = page.next;

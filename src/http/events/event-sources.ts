@@ -3,7 +3,7 @@ import { type Clock, type LogFeed, type LogLine, type Timer, randomToken } from 
 import type { Broker } from "../../broker/mod.ts";
 import type { WatchedEvent, WatchArgs } from "../../operations/mod.ts";
 import type { EventSource } from "./event-streams.ts";
-import { metricValues, type Reading } from "../../telemetry/mod.ts";
+import { metricValues, type Reading, tenantMetricValues } from "../../telemetry/mod.ts";
 
 /** Dependencies of the event sources. */
 export interface EventDependencies {
@@ -38,6 +38,26 @@ export function eventSources(dependencies: EventDependencies): Readonly<Record<E
     },
     log: (emit) => log?.listen((line) => emit(shownLine(line))) ?? { [Symbol.dispose]: () => {} },
   };
+}
+
+/** Returns the sources of the events of one tenant, or of the clients without a tenant. */
+export function tenantEventSources(
+  dependencies: EventDependencies,
+  tenant: string | null,
+): Readonly<Record<string, EventSource>> {
+  const { broker, clock } = dependencies;
+  const watches = (["clients", "dropped", "denied"] as const).map(
+    (kind) => [kind, watched(dependencies, { kind, tenant })] as const,
+  );
+  const metrics: EventSource = (emit) =>
+    repeatedly(clock, metricsMilliseconds, async () => {
+      const [report] = await broker.call("tenants", { tenant });
+      const time = new Date(clock.wallTime()).toISOString();
+      return () => {
+        if (report !== undefined) emit({ time, values: tenantMetricValues(report) });
+      };
+    });
+  return { ...Object.fromEntries(watches), ...(tenant === null ? {} : { metrics }) };
 }
 
 /** The kinds of events. */

@@ -95,6 +95,11 @@ export class EventStreams {
     this.#keepAlive ??= this.#scheduleKeepAlive();
   }
 
+  /** True while no stream is open. */
+  get isIdle(): boolean {
+    return this.#streams.size === 0;
+  }
+
   /** Ends all streams with a `stopping` event. */
   stop(): void {
     for (const stream of this.#streams) this.#end(stream, "event: stopping\ndata: {}\n\n");

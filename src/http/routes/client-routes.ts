@@ -4,7 +4,8 @@ import type { Broker } from "../../broker/mod.ts";
 import type { ResultOf } from "../../operations/mod.ts";
 import { pageOf, pageQuery, readPage } from "../schemas/page-schema.ts";
 import { Problem } from "../problem.ts";
-import { orNull } from "../schemas/schema-types.ts";
+import { orNull, tenantField } from "../schemas/schema-types.ts";
+import { inTenant } from "../auth/tenant-scope.ts";
 
 type Report = NonNullable<ResultOf<"client">>;
 
@@ -30,6 +31,7 @@ const Client = Type.Object(
     inflightMessages: Type.Integer({ description: "Sent and not acknowledged." }),
     heldBackIn: Type.Boolean({ description: "True while rate limits throttle the client's inbound traffic." }),
     heldBackOut: Type.Boolean({ description: "True while rate limits throttle the client's outbound traffic." }),
+    tenant: tenantField,
   },
   { $id: "Client" },
 );
@@ -68,26 +70,30 @@ export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
   api.get<{ Querystring: Static<typeof clientsQuery> }>(
     "/clients",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List connected and offline clients",
         querystring: clientsQuery,
         response: { 200: pageOf(Type.Ref("Client")) },
       },
     },
-    async ({ query }) => {
-      const page = await broker.call("clients", { ...query, ...readPage(query) });
+    async (incoming) => {
+      const { query } = incoming;
+      const page = await inTenant(broker, incoming).call("clients", { ...query, ...readPage(query) });
       return { ...page, items: page.items.map(shown) };
     },
   );
   api.get<{ Params: Static<typeof clientIdParameter> }>(
     "/clients/:clientId",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: { summary: "Get a client", params: clientIdParameter, response: { 200: Type.Ref("Client") } },
     },
-    async ({ params: { clientId } }) => {
-      const report = await broker.call("client", { clientId });
+    async (incoming) => {
+      const {
+        params: { clientId },
+      } = incoming;
+      const report = await inTenant(broker, incoming).call("client", { clientId });
       if (report === null) throw new Problem("client-not-found", `no session has the identifier ${clientId}`);
       return shown(report);
     },
@@ -95,7 +101,7 @@ export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
   api.delete<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof disconnectQuery> }>(
     "/clients/:clientId",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       schema: {
         summary: "Disconnect a client",
         description: "The client's will is published, and its session is kept for the Session Expiry Interval.",
@@ -104,13 +110,17 @@ export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
         response: { 204: Type.Null({ description: "Disconnected." }) },
       },
     },
-    async ({ params: { clientId }, query: { session, ...options } }, reply) => {
+    async (request, reply) => {
+      const {
+        params: { clientId },
+        query: { session, ...options },
+      } = request;
       if (session === true) {
-        const ended = await broker.call("endSession", { clientId });
+        const ended = await inTenant(broker, request).call("endSession", { clientId });
         if (ended === null) throw new Problem("client-not-found", `no session has the identifier ${clientId}`);
         return reply.code(204).send();
       }
-      const done = await broker.call("disconnectClient", { ...options, clientId });
+      const done = await inTenant(broker, request).call("disconnectClient", { ...options, clientId });
       if (done === null) throw new Problem("client-not-connected", `no client is connected as ${clientId}`);
       return reply.code(204).send();
     },

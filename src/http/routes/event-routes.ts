@@ -3,10 +3,18 @@ import { type Static, Type } from "typebox";
 import type { ApiAccess } from "../auth/api-access.ts";
 import type { WatchArgs } from "../../operations/mod.ts";
 import { parseFilter } from "../../protocol/mod.ts";
-import { type EventDependencies, eventKinds, eventSources, watchedFromNow } from "../events/event-sources.ts";
+import {
+  type EventDependencies,
+  eventKinds,
+  eventSources,
+  tenantEventSources,
+  watchedFromNow,
+} from "../events/event-sources.ts";
 import { EventStreams } from "../events/event-streams.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
+import { tenantOfRequest } from "../auth/tenant-scope.ts";
+import type { TenantChoice } from "../../hooks/mod.ts";
 
 const eventsQuery = Type.Object(
   {
@@ -28,12 +36,23 @@ const eventsQuery = Type.Object(
 /** Registers the /events route. */
 export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependencies: EventDependencies): void {
   const streams = new EventStreams(dependencies.clock, eventSources(dependencies), ["flows"]);
+  // Each tenant has its own sources and limits, so that a tenant can neither read nor displace the events of another.
+  const byTenant = new Map<string | null, EventStreams>();
+  const streamsOf = (tenant: TenantChoice): EventStreams => {
+    if (tenant === undefined) return streams;
+    for (const [name, { isIdle }] of byTenant) if (isIdle) byTenant.delete(name);
+    const own = byTenant.get(tenant) ?? new EventStreams(dependencies.clock, tenantEventSources(dependencies, tenant));
+    byTenant.set(tenant, own);
+    return own;
+  };
   // Closing the listener waits for open responses, and event streams never end on their own.
-  api.addHook("preClose", async () => streams.stop());
+  api.addHook("preClose", async () => {
+    for (const each of [streams, ...byTenant.values()]) each.stop();
+  });
   api.get<{ Querystring: Static<typeof eventsQuery> }>(
     "/events",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "Stream server-sent events",
         description: [
@@ -48,6 +67,7 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
           "Payloads are truncated to 1024 bytes.",
           "`gap`: `{ events }`, the number of events dropped because the reader was too slow or a kind exceeded 1000",
           "events per second. `stopping`: the broker is shutting down.",
+          "With a tenant, `metrics` has the tenant's values, and there are no `flows` and `log` events.",
         ].join("\n"),
         querystring: eventsQuery,
         produces: ["text/event-stream"],
@@ -55,6 +75,7 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
     },
     async (request, reply) => {
       const { query, owner } = request;
+      const tenant = tenantOfRequest(request);
       const trace = traceOf(query);
       if (trace !== null && !mayReadPayloads(owner))
         throw new Problem("not-allowed", "tracing requires the operator role");
@@ -63,8 +84,9 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
       if (unknown !== undefined) {
         throw wrongField("query.kinds", `a list of ${eventKinds.join(", ")}`);
       }
-      const own = trace === null ? null : { kind: "trace", source: await watchedFromNow(dependencies, trace) };
-      streams.open(
+      const own =
+        trace === null ? null : { kind: "trace", source: await watchedFromNow(dependencies, { ...trace, tenant }) };
+      streamsOf(tenant).open(
         reply.raw,
         new Set(kinds),
         { group: owner?.role ?? "", isAuthorized: () => access.stillKnows(request) },

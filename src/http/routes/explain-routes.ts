@@ -8,6 +8,7 @@ import type { PasswordTests } from "../auth/password-tests.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { deprecatedField } from "../schemas/schema-types.ts";
 import { covers } from "../auth/role.ts";
+import { inTenant, type ScopedBroker } from "../auth/tenant-scope.ts";
 
 /** Client IDs and topics can each be 64 KiB long. */
 const questionBytesMax = 256 * 1024;
@@ -84,7 +85,7 @@ export function addExplainRoutes(api: FastifyInstance, broker: Broker, passwordT
   api.post<{ Body: Static<typeof Question> }>(
     "/explain",
     {
-      config: { role: "viewer", isReadOnly: true },
+      config: { role: "viewer", tenants: "scoped", isReadOnly: true },
       bodyLimit: questionBytesMax,
       schema: {
         summary: "Explain why a request is denied or a message is not delivered",
@@ -94,8 +95,14 @@ export function addExplainRoutes(api: FastifyInstance, broker: Broker, passwordT
         response: { 200: Type.Ref("Explanation") },
       },
     },
-    async ({ body, owner, clientAddress }): Promise<Static<typeof Explanation>> => {
-      const result = await explain({ body, owner, clientAddress }, broker, passwordTests);
+    async (incoming): Promise<Static<typeof Explanation>> => {
+      const { body, owner, clientAddress } = incoming;
+      // The other actions reveal users, listeners and the load of the whole broker.
+      if (owner?.tenant !== undefined && ((body.action ?? "receive") !== "receive" || body.listener !== undefined)) {
+        throw new Problem("not-allowed", "an account that is limited to a tenant can only explain the action receive");
+      }
+      check(body.action ?? "receive", body, broker);
+      const result = await explain({ body, owner, clientAddress }, inTenant(broker, incoming), passwordTests);
       const { about, remarks } = result;
       return { ...result, ...(about && { params: about }), ...(remarks && { notes: remarks }) };
     },
@@ -106,14 +113,13 @@ type ExplainRequest = Pick<FastifyRequest, "owner" | "clientAddress"> & { readon
 
 async function explain(
   { body, owner, clientAddress }: ExplainRequest,
-  broker: Broker,
+  broker: ScopedBroker,
   passwordTests: PasswordTests,
 ): Promise<Static<typeof Explanation>> {
   const isOperator = owner !== null && covers(owner.role, "operator");
-  const hidesRuleText = !isOperator;
+  const hidesRuleText = !isOperator || owner.tenant !== undefined;
   const { action = "receive", publisherId = "", qos: wanted = 0, retain = false, ...args } = body;
   const qos = wanted as Qos;
-  check(action, body, broker);
   if (action === "receive") {
     const { clientId, topic = "" } = args;
     const refusal = await publisherProblem(broker, { publisherId, topic, qos, hidesRuleText });
@@ -169,7 +175,7 @@ async function explain(
  * @param from the client ID of the publisher, or "" for any publisher
  */
 async function lastRejection(
-  broker: Broker,
+  broker: ScopedBroker,
   topic: string,
   from: string,
 ): Promise<{ readonly text: string; readonly answer: Pick<Static<typeof Explanation>, "cause" | "about"> } | null> {
@@ -182,7 +188,7 @@ async function lastRejection(
 
 /** Explains why an allowed message might still not be delivered. Returns null if it would reach a subscriber. */
 async function deliveryCaveat(
-  broker: Broker,
+  broker: ScopedBroker,
   topic: string,
   publisherId: string,
 ): Promise<{
@@ -198,7 +204,7 @@ async function deliveryCaveat(
 
 /** Explains why the publisher may not publish the message. Returns null if it may, or if it is not connected. */
 async function publisherProblem(
-  broker: Broker,
+  broker: ScopedBroker,
   {
     publisherId,
     ...message

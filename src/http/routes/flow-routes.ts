@@ -4,7 +4,7 @@ import type { Broker, QueueChange } from "../../broker/mod.ts";
 import { Problem } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
 import { shadowSchema, withoutDifferences } from "../schemas/shadow-schema.ts";
-import { deprecatedField, oneOf } from "../schemas/schema-types.ts";
+import { deprecatedField, oneOf, tenantField } from "../schemas/schema-types.ts";
 
 const Flow = Type.Object(
   {
@@ -57,6 +57,7 @@ const DeadLetter = Type.Object(
     payload: Type.String({ description: "The first 4 KiB, in base64." }),
     payloadBytes: Type.Integer(),
     reason: Type.String(),
+    tenant: tenantField,
   },
   { $id: "DeadLetter" },
 );

@@ -1,12 +1,20 @@
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import { nextTurn } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../../hooks/mod.ts";
-import { isReservedTopic, isTopicName, type Properties, type Qos } from "../../protocol/mod.ts";
+import {
+  isReservedTopic,
+  isStoredTopicName,
+  isTopicName,
+  type Properties,
+  type Qos,
+  qualified,
+} from "../../protocol/mod.ts";
 import { shownMessage } from "../schemas/message-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { oneOf } from "../schemas/schema-types.ts";
+import { inTenant, type ScopedBroker, tenantOfRequest } from "../auth/tenant-scope.ts";
 
 /** Maximum number of messages and bytes per request. */
 const messagesMax = 1000;
@@ -87,7 +95,7 @@ export function addMessageRoutes(api: FastifyInstance, broker: Broker): void {
   api.post<{ Body: readonly Static<typeof Message>[] }>(
     "/messages",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       bodyLimit: messageBytesMax,
       preValidation: async (request) => {
         if (!Array.isArray(request.body)) (request as { body: unknown }).body = [request.body];
@@ -99,16 +107,18 @@ export function addMessageRoutes(api: FastifyInstance, broker: Broker): void {
         response: { 200: outcomes },
       },
     },
-    async ({ body }) => {
+    async (incoming) => {
+      const { body } = incoming;
       // Validate all messages first, so that an invalid request publishes nothing.
       const messages = body.map((message, index) => messageOf(message, (field) => `body[${index}].${field}`));
-      return { items: await publishAll(broker, messages) };
+      for (const [index, { topic }] of messages.entries()) checkLength(incoming, topic, `body[${index}].topic`);
+      return { items: await publishAll(inTenant(broker, incoming), messages) };
     },
   );
 }
 
 /** Publishes messages in order, in batches. */
-export async function publishAll(broker: Broker, messages: readonly OutgoingMessage[]): Promise<PublishReport[]> {
+export async function publishAll(broker: ScopedBroker, messages: readonly OutgoingMessage[]): Promise<PublishReport[]> {
   const reports: PublishReport[] = [];
   for (let at = 0; at < messages.length; at += batchSize) {
     // Yield explicitly: without durable writes, all promises resolve in the same turn.
@@ -122,24 +132,33 @@ export async function publishAll(broker: Broker, messages: readonly OutgoingMess
 /** Registers the /retained/TOPIC routes. */
 export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void {
   type OfTopic = { Params: Static<typeof topicParameter> };
-  const set = async (message: OutgoingMessage): Promise<void> => {
-    const { outcome } = await broker.publish(message);
+  const set = async (request: FastifyRequest, message: OutgoingMessage): Promise<void> => {
+    checkLength(request, message.topic, "path.topic");
+    const { outcome } = await inTenant(broker, request).publish(message);
     if (outcome === "refused")
       throw new Problem("store-refuses", "the retained message was not changed: a limit was reached");
   };
   api.get<OfTopic>(
     "/retained/:topic",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       schema: {
         summary: "Get a topic's retained message and its payload",
         params: topicParameter,
         response: { 200: Type.Ref("WaitingMessage") },
       },
     },
-    async ({ params: { topic } }) => {
+    async (incoming) => {
+      const {
+        params: { topic },
+      } = incoming;
       if (!isTopicName(topic)) throw wrongField("path.topic", "a topic name, without + and #");
-      const { items } = await broker.call("retained", { filter: topic, limit: 1, payloads: true });
+      const { items } = await inTenant(broker, incoming).call("retained", {
+        tenant: null,
+        filter: topic,
+        limit: 1,
+        payloads: true,
+      });
       const [found] = items;
       if (found === undefined) throw new Problem("retained-not-found", `nothing is retained for ${topic}`);
       return shownMessage(found);
@@ -148,7 +167,7 @@ export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void
   api.put<OfTopic & { Body: Static<typeof MessageContent> }>(
     "/retained/:topic",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       bodyLimit: messageBytesMax,
       schema: {
         summary: "Set a topic's retained message",
@@ -158,30 +177,44 @@ export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void
         response: { 204: Type.Null({ description: "Retained." }) },
       },
     },
-    async ({ params: { topic }, body }, reply) => {
+    async (request, reply) => {
+      const {
+        params: { topic },
+        body,
+      } = request;
       checkTopic(topic);
       if ((body.payload ?? "") === "")
         throw wrongField("body.payload", "a non-empty string; DELETE removes the message");
-      await set(messageOf({ ...body, topic, retain: true }, (field) => `body.${field}`));
+      await set(
+        request,
+        messageOf({ ...body, topic, retain: true }, (field) => `body.${field}`),
+      );
       return reply.code(204).send();
     },
   );
   api.delete<OfTopic>(
     "/retained/:topic",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       schema: {
         summary: "Delete the retained message of a topic",
         params: topicParameter,
         response: { 204: Type.Null({ description: "Deleted." }) },
       },
     },
-    async ({ params: { topic } }, reply) => {
+    async (request, reply) => {
+      const {
+        params: { topic },
+      } = request;
       checkTopic(topic);
-      await set({ topic, retain: true });
+      await set(request, { topic, retain: true });
       return reply.code(204).send();
     },
   );
+}
+
+function checkLength(request: FastifyRequest, topic: string, field: string): void {
+  if (!isStoredTopicName(qualified(tenantOfRequest(request), topic))) throw wrongField(field, "a shorter topic name");
 }
 
 function checkTopic(topic: string): void {

@@ -34,9 +34,14 @@ export function addNodeRoutes(
   api.addSchema(Node);
   api.get(
     "/node",
-    { config: { role: "viewer" }, schema: { summary: "Get this node's status", response: { 200: Type.Ref("Node") } } },
-    async (): Promise<Static<typeof Node>> => {
+    {
+      config: { role: "viewer", tenants: "shared" },
+      schema: { summary: "Get this node's status", response: { 200: Type.Ref("Node") } },
+    },
+    async ({ owner }): Promise<Static<typeof Node>> => {
       const { shards } = await broker.read();
+      // Listeners may be named after tenants.
+      const isLimited = owner?.tenant !== undefined;
       return {
         nodeId: node.build.nodeId,
         version: node.build.version,
@@ -46,8 +51,8 @@ export function addNodeRoutes(
         uptimeSeconds: Math.round(node.uptime()),
         shards: shards.length,
         transport: broker.transport.name,
-        features: featuresOf(broker, node.control?.current ?? null),
-        listeners: broker.listeners.map(({ name, address, port }) => ({ name, address, port })),
+        features: isLimited ? [] : featuresOf(broker, node.control?.current ?? null),
+        listeners: isLimited ? [] : broker.listeners.map(({ name, address, port }) => ({ name, address, port })),
       };
     },
   );

@@ -3,6 +3,8 @@ import { type Static, Type } from "typebox";
 import { noRates, rateScopes } from "../../admission/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { Problem, wrongField } from "../problem.ts";
+import { tenantField } from "../schemas/schema-types.ts";
+import { tenantNamePattern } from "../../base/mod.ts";
 
 const scope = Type.Enum(rateScopes);
 const perSecond = (what: string) =>
@@ -24,11 +26,17 @@ const RateLimits = Type.Object(
     ...rates,
     isSet: Type.Boolean({ description: "True if the limits were set through the API, not in the configuration." }),
     heldBackMilliseconds: Type.Integer({ description: "Current throttling delay of the affected clients." }),
+    tenant: tenantField,
   },
   { $id: "RateLimits" },
 );
 
 const newRates = Type.Object(rates, { additionalProperties: false });
+const targetQuery = Type.Object({
+  tenant: Type.Optional(
+    Type.String({ pattern: tenantNamePattern.source, description: "The tenant of the client, user or group." }),
+  ),
+});
 const targetParameters = Type.Object({ scope, name: Type.String({ description: "URL-encoded." }) });
 
 /** Registers the /rates routes. */
@@ -51,42 +59,48 @@ export function addRateRoutes(api: FastifyInstance, broker: Broker): void {
       return { items: items.map(({ rates: values, ...report }) => ({ ...report, ...values })) };
     },
   );
-  api.put<{ Params: Static<typeof targetParameters>; Body: Static<typeof newRates> }>(
+  api.put<{
+    Params: Static<typeof targetParameters>;
+    Querystring: Static<typeof targetQuery>;
+    Body: Static<typeof newRates>;
+  }>(
     "/rates/:scope/:name",
     {
       config: { role: "operator" },
       schema: {
-        summary: "Set the rate limits of a client, user, group or listener",
+        summary: "Set the rate limits of a client, user, group, listener or tenant",
         description:
           "Overrides the configured limits until restart. All clients of a user, group or listener share the limit.",
         params: targetParameters,
+        querystring: targetQuery,
         body: newRates,
         response: { 204: Type.Null({ description: "The limits are in effect." }) },
       },
     },
-    async ({ params, body }, reply) => {
+    async ({ params, query, body }, reply) => {
       const listeners = broker.listeners.map(({ name }) => name);
       if (params.scope === "listener" && !listeners.includes(params.name)) {
         throw wrongField("path.name", `one of ${listeners.join(", ")}`);
       }
-      if (!(await broker.call("setRates", { ...params, rates: { ...noRates, ...body } }))) {
+      if (!(await broker.call("setRates", { ...params, tenant: query.tenant, rates: { ...noRates, ...body } }))) {
         throw new Problem("busy", "the maximum number of rate limit overrides is reached");
       }
       return reply.code(204).send();
     },
   );
-  api.delete<{ Params: Static<typeof targetParameters> }>(
+  api.delete<{ Params: Static<typeof targetParameters>; Querystring: Static<typeof targetQuery> }>(
     "/rates/:scope/:name",
     {
       config: { role: "operator" },
       schema: {
         summary: "Restore the configured rate limits",
         params: targetParameters,
+        querystring: targetQuery,
         response: { 204: Type.Null({ description: "Done." }) },
       },
     },
-    async ({ params }, reply) => {
-      await broker.call("setRates", { ...params, rates: null });
+    async ({ params, query }, reply) => {
+      await broker.call("setRates", { ...params, tenant: query.tenant, rates: null });
       return reply.code(204).send();
     },
   );

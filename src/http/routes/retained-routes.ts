@@ -8,6 +8,7 @@ import { shownMessage } from "../schemas/message-schema.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
+import { inTenant, type ScopedBroker } from "../auth/tenant-scope.ts";
 
 const filterQuery = {
   filter: Type.Optional(Type.String({ description: "Topic filter. Default: #, everything but $ topics." })),
@@ -51,19 +52,23 @@ export function addRetainedRoutes(api: FastifyInstance, broker: Broker): void {
   api.get<{ Querystring: Static<typeof listQuery> }>(
     "/retained",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List retained messages",
         querystring: listQuery,
         response: { 200: pageOf(Type.Ref("WaitingMessage")) },
       },
     },
-    async ({ query: { after, limit, filter, payloads }, owner }) => {
+    async (incoming) => {
+      const {
+        query: { after, limit, filter, payloads },
+        owner,
+      } = incoming;
       checkFilter(filter ?? "#");
       if (payloads === true && !mayReadPayloads(owner)) {
         throw new Problem("not-allowed", "payloads require the operator role");
       }
-      const page = await broker.call("retained", {
+      const page = await inTenant(broker, incoming).call("retained", {
         after: after ?? null,
         limit: limit ?? 100,
         ...(filter === undefined ? {} : { filter }),
@@ -75,7 +80,7 @@ export function addRetainedRoutes(api: FastifyInstance, broker: Broker): void {
   api.delete<{ Querystring: Static<typeof deleteQuery> }>(
     "/retained",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       schema: {
         summary: "Delete retained messages",
         description:
@@ -85,19 +90,23 @@ export function addRetainedRoutes(api: FastifyInstance, broker: Broker): void {
         response: { 200: deleted },
       },
     },
-    async ({ query: { filter, limit = deletedMax } }) => {
+    async (incoming) => {
+      const {
+        query: { filter, limit = deletedMax },
+      } = incoming;
       checkFilter(filter);
-      return deleteRetained(broker, filter, limit);
+      return deleteRetained(inTenant(broker, incoming), filter, limit);
     },
   );
 }
 
 /**
  * Deletes retained messages in batches by publishing empty messages, as a client would. Skips reserved $SYS topics.
+ * Deletes nothing in a tenant unless the broker is scoped to that tenant.
  * @throws Problem if some messages may not have been deleted
  */
 export async function deleteRetained(
-  broker: Broker,
+  broker: ScopedBroker,
   filter: string,
   limit: number,
 ): Promise<{ readonly deleted: number; readonly complete: boolean }> {
@@ -105,6 +114,7 @@ export async function deleteRetained(
   let after: string | null = null;
   do {
     const page: ResultOf<"retained"> = await broker.call("retained", {
+      tenant: null,
       filter,
       after,
       limit: Math.min(batchSize, limit - count),

@@ -8,6 +8,7 @@ const Account = Type.Object(
   {
     name: Type.String(),
     role: oneOf(roles),
+    tenant: Type.Optional(Type.String({ description: "The only tenant that the account can access." })),
     viaProxy: Type.Optional(Type.Boolean({ description: "True if an authenticating proxy has logged the user in." })),
   },
   { $id: "Account" },
@@ -49,7 +50,7 @@ export function addSessionRoutes(api: FastifyInstance, access: ApiAccess): void 
   api.get(
     "/session",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "shared" },
       schema: { summary: "Get the current account", response: { 200: Type.Ref("Account") } },
     },
     async ({ owner }) => owner,
@@ -69,7 +70,7 @@ export function addSessionRoutes(api: FastifyInstance, access: ApiAccess): void 
   );
   api.delete(
     "/session",
-    { config: { role: "viewer" }, schema: { summary: "Log out", response: { 204: Type.Null() } } },
+    { config: { role: "viewer", tenants: "shared" }, schema: { summary: "Log out", response: { 204: Type.Null() } } },
     async (request, reply) => reply.header("set-cookie", access.logOut(request)).code(204).send(),
   );
 }

@@ -6,7 +6,8 @@ import { shownMessage } from "../schemas/message-schema.ts";
 import { pageOf, pageQuery, readPage } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
-import { orNull } from "../schemas/schema-types.ts";
+import { orNull, tenantField } from "../schemas/schema-types.ts";
+import { inTenant } from "../auth/tenant-scope.ts";
 
 const clientIdParameter = Type.Object({ clientId: Type.String({ description: "Client identifier, URL-encoded." }) });
 
@@ -33,6 +34,7 @@ const Subscriber = Type.Object(
     clientId: Type.String(),
     connected: Type.Boolean(),
     subscriptions: Type.Array(Type.Ref("Subscription"), { description: "The subscriptions that match the topic." }),
+    tenant: tenantField,
   },
   { $id: "Subscriber" },
 );
@@ -60,7 +62,7 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
   api.get<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof listQuery> }>(
     "/clients/:clientId/subscriptions",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List a client's subscriptions",
         params: clientIdParameter,
@@ -68,15 +70,19 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
         response: { 200: pageOf(Type.Ref("Subscription")) },
       },
     },
-    async ({ params: { clientId }, query: { after = null, limit = 100 } }) => {
-      const page = await broker.call("clientSubscriptions", { clientId, after, limit });
+    async (incoming) => {
+      const {
+        params: { clientId },
+        query: { after = null, limit = 100 },
+      } = incoming;
+      const page = await inTenant(broker, incoming).call("clientSubscriptions", { clientId, after, limit });
       return { ...(page ?? noClient(clientId)), incomplete: false };
     },
   );
   api.get<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof queueQuery> }>(
     "/clients/:clientId/queue",
     {
-      config: { role: "operator" },
+      config: { role: "operator", tenants: "scoped" },
       schema: {
         summary: "Peek at a client's message queue",
         params: clientIdParameter,
@@ -84,9 +90,18 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
         response: { 200: Type.Ref("ClientQueue") },
       },
     },
-    async ({ params: { clientId }, query, owner }) => {
+    async (incoming) => {
+      const {
+        params: { clientId },
+        query,
+        owner,
+      } = incoming;
       const payloads = query.payloads === true && mayReadPayloads(owner);
-      const report = await broker.call("clientQueue", { clientId, limit: query.limit ?? 100, payloads });
+      const report = await inTenant(broker, incoming).call("clientQueue", {
+        clientId,
+        limit: query.limit ?? 100,
+        payloads,
+      });
       if (report === null) return noClient(clientId);
       return { ...report, items: report.items.map(shownMessage) };
     },
@@ -94,16 +109,17 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
   api.get<{ Querystring: Static<typeof topicQuery> }>(
     "/subscriptions",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List a topic's subscribers and their matching filters",
         querystring: topicQuery,
         response: { 200: pageOf(Type.Ref("Subscriber")) },
       },
     },
-    async ({ query }) => {
+    async (incoming) => {
+      const { query } = incoming;
       if (!isTopicName(query.topic)) throw wrongField("query.topic", "a topic name, without + and #");
-      return broker.call("subscribers", { topic: query.topic, ...readPage(query) });
+      return inTenant(broker, incoming).call("subscribers", { topic: query.topic, ...readPage(query) });
     },
   );
 }

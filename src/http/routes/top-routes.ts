@@ -3,6 +3,8 @@ import { type Static, Type } from "typebox";
 import { type Clock, pause, randomToken } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { type TalkerSum, talkerSums } from "../../operations/mod.ts";
+import { inTenant } from "../auth/tenant-scope.ts";
+import { tenantField } from "../schemas/schema-types.ts";
 
 const query = Type.Object(
   {
@@ -15,7 +17,7 @@ const query = Type.Object(
   { additionalProperties: false },
 );
 
-const hitters = Type.Array(Type.Object({ name: Type.String(), count: Type.Integer() }));
+const hitters = Type.Array(Type.Object({ name: Type.String(), count: Type.Integer(), tenant: tenantField }));
 const TopTalkers = Type.Object(
   {
     clients: hitters,
@@ -31,7 +33,7 @@ export function addTalkerRoutes(api: FastifyInstance, { broker, clock }: { broke
   api.get<{ Querystring: Static<typeof query> }>(
     "/top",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List the busiest clients and topics",
         description: "Samples traffic for the given duration, then responds. Nothing is counted between requests.",
@@ -39,12 +41,15 @@ export function addTalkerRoutes(api: FastifyInstance, { broker, clock }: { broke
         response: { 200: Type.Ref("TopTalkers") },
       },
     },
-    async ({ query: { by: wanted, seconds = 5, limit = 10 } }) => {
+    async (incoming) => {
+      const {
+        query: { by: wanted, seconds = 5, limit = 10 },
+      } = incoming;
       const by: TalkerSum = wanted ?? "messagesIn";
       const args = { watch: randomToken(), by, limit };
-      await broker.call("top", args);
+      await inTenant(broker, incoming).call("top", args);
       await pause(clock, seconds * 1000);
-      return broker.call("top", args);
+      return inTenant(broker, incoming).call("top", args);
     },
   );
 }

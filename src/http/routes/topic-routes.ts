@@ -2,8 +2,10 @@ import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import type { Broker } from "../../broker/mod.ts";
 import { pageOf, pageQuery, readPage } from "../schemas/page-schema.ts";
+import { inTenant } from "../auth/tenant-scope.ts";
+import { tenantField } from "../schemas/schema-types.ts";
 
-const Topic = Type.Object({ topic: Type.String(), isRetained: Type.Boolean() }, { $id: "Topic" });
+const Topic = Type.Object({ topic: Type.String(), isRetained: Type.Boolean(), tenant: tenantField }, { $id: "Topic" });
 
 const listQuery = Type.Object(
   {
@@ -19,7 +21,7 @@ export function addTopicRoutes(api: FastifyInstance, broker: Broker): void {
   api.get<{ Querystring: Static<typeof listQuery> }>(
     "/topics",
     {
-      config: { role: "viewer" },
+      config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List recently active topics",
         description:
@@ -29,6 +31,6 @@ export function addTopicRoutes(api: FastifyInstance, broker: Broker): void {
         response: { 200: pageOf(Type.Ref("Topic")) },
       },
     },
-    async ({ query }) => broker.call("topics", { ...query, ...readPage(query) }),
+    async (incoming) => inTenant(broker, incoming).call("topics", { ...incoming.query, ...readPage(incoming.query) }),
   );
 }

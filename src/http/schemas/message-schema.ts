@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { Type } from "typebox";
 import type { ResultOf } from "../../operations/mod.ts";
-import { oneOf, orNull } from "./schema-types.ts";
+import { oneOf, orNull, tenantField } from "./schema-types.ts";
 
 type Report = ResultOf<"retained">["items"][number];
 
@@ -28,6 +28,7 @@ export const waitingMessage: object = Type.Object(
     expiresInSeconds: orNull(Type.Integer(), { description: "Null if the message does not expire." }),
     publisherId: Type.String({ description: "Client ID of the publisher. Empty if the broker published the message." }),
     state: Type.Optional(Type.String({ description: "For queued messages: waiting, or sent (not yet acknowledged)." })),
+    tenant: tenantField,
   },
   { $id: "WaitingMessage" },
 );

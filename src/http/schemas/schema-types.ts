@@ -1,4 +1,4 @@
-import { type Static, type TSchema, Type, type TUnsafe } from "typebox";
+import { type TOptional, type TString, type Static, type TSchema, Type, type TUnsafe } from "typebox";
 
 /**
  * Makes a response schema nullable. It avoids a union, because the first response with a union compiles a validator,
@@ -19,3 +19,6 @@ export function oneOf<const T extends string>(names: readonly T[], options: obje
 export function deprecatedField<T extends TSchema>(schema: T, replacement: string): T {
   return { ...schema, deprecated: true, description: `Deprecated: use \`${replacement}\`.` };
 }
+
+/** The `tenant` field of a client or message in a response. */
+export const tenantField: TOptional<TString> = Type.Optional(Type.String({ description: "Absent if there is none." }));

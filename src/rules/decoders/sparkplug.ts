@@ -1,4 +1,5 @@
 /** Decodes Sparkplug B messages, and resolves their aliases and data types from the preceding births. */
+import { localName, qualified, tenantOf } from "../../protocol/mod.ts";
 import type { BirthMetric, BirthScope, BirthTable, MessageOrder } from "./birth-table.ts";
 import { bufferOf, integerValue, mapValue, undecodable, valuesMaxOf } from "./decoded-value.ts";
 import { decompress } from "./decompress.ts";
@@ -29,9 +30,9 @@ const topicPattern = new RegExp(
 
 /** Returns null unless the topic belongs to an edge node or a device. */
 export function sparkplugTopicOf(topic: string): SparkplugTopic | null {
-  const [, copy, prefix, group, type, node, device = ""] = topicPattern.exec(topic) ?? [];
+  const [, copy, prefix, group, type, node, device = ""] = topicPattern.exec(localName(topic)) ?? [];
   if (type === undefined || type.startsWith("N") !== (device === "")) return null;
-  return { node: `${prefix}${group}/${node}`, device, type, isCopy: copy !== undefined };
+  return { node: qualified(tenantOf(topic), `${prefix}${group}/${node}`), device, type, isCopy: copy !== undefined };
 }
 
 /** The topic of the birth of a scope, given the key of its record. */

@@ -2,6 +2,8 @@
 // usually depend on the message, so the breaker excludes as few messages as it can: first one client's messages, and
 // only then one size class.
 
+import { qualified } from "../../protocol/mod.ts";
+
 /** This many failures within a minute disable the module for a client. */
 const clientFailuresMax = 10;
 
@@ -19,6 +21,7 @@ const minute = 60_000;
 /** The properties of a message that the breaker distinguishes. */
 export interface BreakerMessage {
   readonly publisherId: string;
+  readonly tenant?: string | undefined;
   readonly payloadBytes: number;
 }
 
@@ -44,19 +47,19 @@ export class FailureBreaker {
   }
 
   /** Returns why the module is disabled for this message, or null if it may run. */
-  disabledFor({ publisherId, payloadBytes }: BreakerMessage, now: number): "client" | "size" | null {
+  disabledFor({ publisherId, tenant, payloadBytes }: BreakerMessage, now: number): "client" | "size" | null {
     if (now >= this.#disabledUntil) this.#disabledUntil = 0;
-    if (isDisabled(this.#clients.get(publisherId), now)) return "client";
+    if (isDisabled(this.#clients.get(qualified(tenant, publisherId)), now)) return "client";
     return isDisabled(this.#classes.get(sizeClassOf(payloadBytes)), now) ? "size" : null;
   }
 
   /** Counts a failed call that took `milliseconds`. */
-  count({ publisherId, payloadBytes }: BreakerMessage, now: number, milliseconds: number): void {
-    const client = currentOf(this.#clients, publisherId, now);
+  count({ publisherId, tenant, payloadBytes }: BreakerMessage, now: number, milliseconds: number): void {
+    const client = currentOf(this.#clients, qualified(tenant, publisherId), now);
     if (++client.count >= clientFailuresMax) this.#disable(client, now);
     const sizeClass = currentOf(this.#classes, sizeClassOf(payloadBytes), now);
     sizeClass.milliseconds += Math.max(failureMillisecondsMin, milliseconds);
-    sizeClass.clients.add(publisherId);
+    sizeClass.clients.add(qualified(tenant, publisherId));
     if (sizeClass.milliseconds >= classMillisecondsMax && sizeClass.clients.size >= classClientsMin) {
       this.#disable(sizeClass, now);
     }

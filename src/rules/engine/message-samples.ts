@@ -26,9 +26,19 @@ export class MessageSamples {
   note(message: Message, at: number): void {
     if (message.payloadBytes > payloadBytesMax) return;
     this.#wanted--;
-    const { topic, qos, retain, properties, publisherId: clientId, client } = message;
+    const { topic, qos, retain, properties, publisherId: clientId, client, tenant } = message;
     const payload = Uint8Array.from(message.payload);
-    const sample = { topic, payload, qos, retain, properties, clientId, userName: client?.userName ?? null, at };
+    const sample = {
+      topic,
+      payload,
+      qos,
+      retain,
+      properties,
+      clientId,
+      userName: client?.userName ?? null,
+      at,
+      ...(tenant === undefined ? {} : { tenant }),
+    };
     this.#messages = [...this.#messages.slice(1 - samplesMax), sample];
   }
 }

@@ -3,6 +3,7 @@ import { BirthTable } from "../decoders/birth-table.ts";
 import type { Decoded, Decoder } from "../decoders/decoder.ts";
 import type { NamedMessage } from "../expressions/message-names.ts";
 import { payloadOf } from "../expressions/plain-value.ts";
+import { qualified } from "../../protocol/mod.ts";
 
 /** The variables that a rule cannot evaluate for a message that it cannot decode. */
 export const contentVariables: ReadonlySet<string> = new Set(["payload", "text", "raw", "size", "isText"]);
@@ -20,7 +21,9 @@ export class RuleDecoding {
   decode(decoder: Decoder, message: Message, { hasShards = false }: { readonly hasShards?: boolean }): Decoded {
     // `client` is a new object for each message, and `peer` is one object for each connection.
     const owner = hasShards ? (message.client?.peer ?? null) : undefined;
-    const context = { topic: message.topic, births: this.births, number: ++this.#count, at: 0, isRetry: false, owner };
+    // Each tenant has its own births.
+    const topic = qualified(message.tenant, message.topic);
+    const context = { topic, births: this.births, number: ++this.#count, at: 0, isRetry: false, owner };
     return decoder.decode(message.payload, context);
   }
 }
@@ -28,9 +31,10 @@ export class RuleDecoding {
 /** The message as expressions see it after decoding. The new payload is serialized on first use. */
 export function decodedMessage(message: Message, { value }: Decoded): NamedMessage {
   let bytes: Buffer | null = null;
-  const { topic, qos, retain, publisherId } = message;
+  const { topic, tenant, qos, retain, publisherId } = message;
   return {
     topic,
+    tenant,
     qos,
     retain,
     publisherId,

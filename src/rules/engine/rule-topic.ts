@@ -5,10 +5,10 @@ import type { TopicPrediction, TopicPublisher } from "../../hooks/mod.ts";
 import type { CompiledRule } from "./compile-rule.ts";
 
 /** Variables that the broker sets. A client influences all others. */
-const brokerVariables: ReadonlySet<string> = new Set(["at", "id"]);
+const brokerVariables: ReadonlySet<string> = new Set(["at", "id", "tenant"]);
 
 /** Variables that are known without a message. */
-const predictableVariables: ReadonlySet<string> = new Set(["topic", "levels", "clientId", "userName"]);
+const predictableVariables: ReadonlySet<string> = new Set(["topic", "levels", "clientId", "userName", "tenant"]);
 
 /** Describes how a client influences the topic that the rule sets; empty if it cannot. */
 export function clientControlOf({ guest, topic, name }: CompiledRule): readonly string[] {
@@ -33,7 +33,10 @@ export function predictRuleTopic(rule: CompiledRule, topic: string, client: Topi
     retain: false,
     properties: noProperties,
   } as const;
-  const names = new MessageNames({ ...unused, topic, publisherId: client.id }, { at: 0, userName: client.userName });
+  const names = new MessageNames(
+    { ...unused, topic, tenant: client.tenant, publisherId: client.id },
+    { at: 0, userName: client.userName },
+  );
   if (rule.where !== null && rule.where.evaluate(names) !== true) return { kind: "known", topic };
   const target = rule.topic.evaluate(names);
   return typeof target === "string" ? { kind: "known", topic: target } : { kind: "unknown" };

@@ -19,6 +19,7 @@ export const namesOfMessage = {
   retain: "bool",
   clientId: "string",
   userName: "string",
+  tenant: "string",
   properties: "map",
   at: "google.protobuf.Timestamp",
   id: "int",
@@ -39,6 +40,8 @@ export interface NamedMessage {
   readonly properties: Readonly<Properties>;
   /** Client identifier of the publisher; empty for the server. */
   readonly publisherId: string;
+  /** Undefined if the message has no tenant. */
+  readonly tenant?: string | undefined;
 }
 
 /** Stands for a user name that was not recorded with its message. */
@@ -168,6 +171,10 @@ export class MessageNames {
 
   get clientId(): string {
     return this.#message.publisherId;
+  }
+
+  get tenant(): string {
+    return this.#message.tenant ?? "";
   }
 
   /** @throws UnknownUserName */

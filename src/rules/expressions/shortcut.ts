@@ -93,7 +93,7 @@ function constantOf(node: ASTNode): number | string | null {
 }
 
 /** String variables that every message has. */
-const texts = ["topic", "text", "clientId", "userName"] as const;
+const texts = ["topic", "text", "clientId", "userName", "tenant"] as const;
 
 function valueOf(node: ASTNode): Shortcut | null {
   if (node.op === "id") {

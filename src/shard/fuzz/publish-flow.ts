@@ -3,6 +3,7 @@ import * as packets from "../../../test/kit/packet-writer.ts";
 import { prop } from "../../../test/kit/property-table.ts";
 import { nextTurn, type Peer } from "../../base/mod.ts";
 import { Channel, type ChannelOwner } from "../../transport/mod.ts";
+import type { ListenerContext } from "../../connection/mod.ts";
 import { MemoryBroker } from "./memory-broker.ts";
 
 /** A channel that discards its output, so that only the broker is measured. */
@@ -41,6 +42,8 @@ export interface Flow {
   readonly properties?: boolean;
   /** Enables tracing. The messages have no trace context, so none is traced. */
   readonly tracing?: boolean;
+  /** All clients belong to one tenant. */
+  readonly tenant?: boolean;
 }
 
 /** A PUBACK for every packet identifier, in order. */
@@ -60,6 +63,7 @@ export class PublishFlow implements AsyncDisposable {
   readonly deliveries: number;
   readonly #broker = new MemoryBroker({ max_inflight_client: 65_535, max_inflight_server: 65_535 });
   readonly #flow: Flow;
+  readonly #listener: ListenerContext;
   readonly #readers: Client[] = [];
   readonly #writers: ChannelOwner[] = [];
   readonly #reads: readonly Buffer[];
@@ -70,6 +74,7 @@ export class PublishFlow implements AsyncDisposable {
 
   private constructor(flow: Flow) {
     this.#flow = flow;
+    this.#listener = { ...this.#broker.context, ...(flow.tenant === true ? { tenant: "customer-1" } : {}) };
     const { publishers = 1, subscribers = 1, pairs = false } = flow;
     this.#readEach = messagesPerTurn / (pairs ? publishers : 1);
     this.deliveries = this.#readEach * subscribers;
@@ -102,7 +107,7 @@ export class PublishFlow implements AsyncDisposable {
 
   async #connect(clientId: string, version: 4 | 5): Promise<Client> {
     const sink = new Sink();
-    const owner = this.#broker.shard.accept(sink, this.#broker.context) ?? assert.fail("refused");
+    const owner = this.#broker.shard.accept(sink, this.#listener) ?? assert.fail("refused");
     sink.owner = owner;
     parseFrames(owner, packets.connect({ version, clientId, keepAlive: 0 }));
     await nextTurn();

@@ -26,6 +26,7 @@ async function nanosecondsOf(flow: Flow): Promise<number> {
   return least;
 }
 
+const tenant = process.argv.includes("--tenant");
 const found: Record<string, number> = {};
-for (const flow of flows) found[`${flow.workload}-qos${flow.qos}`] = await nanosecondsOf(flow);
+for (const flow of flows) found[`${flow.workload}-qos${flow.qos}`] = await nanosecondsOf({ ...flow, tenant });
 process.stdout.write(JSON.stringify(found));

@@ -1,0 +1,57 @@
+// Limits API requests to one tenant. An account with a tenant is denied every route that does not opt in.
+import type { FastifyRequest, RouteOptions } from "fastify";
+import { Type } from "typebox";
+import { tenantNamePattern } from "../../base/mod.ts";
+import type { Broker } from "../../broker/mod.ts";
+import type { TenantChoice } from "../../hooks/mod.ts";
+import type { KeyOwner } from "./api-keys.ts";
+
+type TenantRequest = Pick<FastifyRequest, "owner" | "query">;
+
+/** Returns why an account may not make this request, or null. */
+export function tenantProblem(
+  { routeOptions, query, is404 }: FastifyRequest,
+  { name, tenant }: KeyOwner,
+): string | null {
+  if (tenant === undefined || is404) return null;
+  const { tenant: wanted = tenant } = query as { readonly tenant?: unknown };
+  const isAllowed = routeOptions.config.tenants !== undefined && wanted === tenant;
+  return isAllowed ? null : `${name} is limited to the tenant ${tenant}`;
+}
+
+const tenantParameter = Type.Optional(
+  Type.String({
+    pattern: `^$|${tenantNamePattern.source}`,
+    description:
+      "Tenant name; empty for the clients and topics that have no tenant. Default: the account's tenant if it has one. " +
+      "Otherwise lists cover all tenants, and other requests address no tenant.",
+  }),
+);
+
+/** Adds the query parameter `tenant` to the routes that are scoped to a tenant. */
+export function addTenantParameter(route: RouteOptions): void {
+  if (route.config?.tenants !== "scoped") return;
+  const { properties } = (route.schema?.querystring ?? {}) as { properties?: Parameters<typeof Type.Object>[0] };
+  // Routes without query parameters have always ignored unknown parameters.
+  const others = { additionalProperties: properties === undefined };
+  route.schema = { ...route.schema, querystring: Type.Object({ ...properties, tenant: tenantParameter }, others) };
+}
+
+/** The tenant of a request to a scoped route. Undefined if neither the account nor the query specifies one. */
+export function tenantOfRequest({ owner, query }: TenantRequest): TenantChoice {
+  const tenant = owner?.tenant ?? (query as { readonly tenant?: string }).tenant;
+  return tenant === "" ? null : tenant;
+}
+
+/** The methods of a broker that take a tenant. */
+export type ScopedBroker = Pick<Broker, "call" | "publish">;
+
+/** Returns a broker whose calls all have the request's tenant, whatever their arguments say. */
+export function inTenant(broker: ScopedBroker, request: TenantRequest): ScopedBroker {
+  const tenant = tenantOfRequest(request);
+  if (tenant === undefined) return broker;
+  return {
+    call: (name, args) => broker.call(name, Object.assign({}, args, { tenant })),
+    publish: (message) => broker.publish({ ...message, tenant }),
+  };
+}

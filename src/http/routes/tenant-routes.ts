@@ -1,0 +1,45 @@
+import type { FastifyInstance } from "fastify";
+import { Type } from "typebox";
+import type { Broker } from "../../broker/mod.ts";
+import { inTenant } from "../auth/tenant-scope.ts";
+import { orNull } from "../schemas/schema-types.ts";
+
+const quota = orNull(Type.Integer(), { description: "Null: no limit." });
+
+const Tenant = Type.Object(
+  {
+    tenant: Type.String(),
+    clients: Type.Integer({ description: "Connected clients." }),
+    sessions: Type.Integer(),
+    subscriptions: Type.Integer(),
+    queuedBytes: Type.Integer({ description: "Size of the queued and delayed messages." }),
+    retainedMessages: Type.Integer(),
+    retainedBytes: Type.Integer(),
+    messagesReceived: Type.Integer(),
+    payloadBytesReceived: Type.Integer(),
+    messagesSent: Type.Integer(),
+    payloadBytesSent: Type.Integer(),
+    messagesDropped: Type.Integer(),
+    quotaRejections: Type.Integer({ description: "Connections and messages that exceeded a quota other than a rate." }),
+    quotas: Type.Object({ connections: quota, sessions: quota, queuedBytes: quota, retainedBytes: quota }),
+  },
+  { $id: "Tenant" },
+);
+
+/** Registers the /tenants route. */
+export function addTenantRoutes(api: FastifyInstance, broker: Broker): void {
+  api.addSchema(Tenant);
+  api.get(
+    "/tenants",
+    {
+      config: { role: "viewer", tenants: "scoped" },
+      schema: {
+        summary: "List tenants with their usage and quotas",
+        description:
+          "Covers the whole broker or cluster: the configured tenants, and the tenants that have been in use.",
+        response: { 200: Type.Object({ items: Type.Array(Type.Ref("Tenant")) }) },
+      },
+    },
+    async (incoming) => ({ items: await inTenant(broker, incoming).call("tenants", {}) }),
+  );
+}
