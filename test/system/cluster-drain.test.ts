@@ -46,7 +46,7 @@ scenario(
   async () => {
     const site = await oneMachine(3);
     const at: typeof site.at = (node, argv) =>
-      node === null ? argv : ["env", `AKASA_SHARDS=${node === drained ? 1 : 1}`, ...argv];
+      node === null ? argv : ["env", `AKASA_SHARDS=${node === drained ? 2 : 1}`, ...argv];
     await using cluster = await TestCluster.start({ ...site, at }, 10);
     const readiness = async (): Promise<number> => (await fetch(`http://${site.http}/health/ready`)).status;
     await cluster.inTime(async () => {

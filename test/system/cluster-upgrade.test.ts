@@ -6,6 +6,7 @@ import { type ClusterVersions, encodings, supportedBy } from "../../src/cluster/
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { temporaryFolder } from "../kit/mod.ts";
+import { configurationSettings } from "./cluster-history/configuration.ts";
 import { type Fault, faults, startNode, type World } from "./cluster-history/faults.ts";
 import { History } from "./cluster-history/history.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -23,6 +24,7 @@ scenario(
       folder,
       logs,
       leaseSeconds: 10,
+      settingsOf: configurationSettings(logs, 3),
       startSeconds: 120,
       // The upgrade has reached the last node.
       firstStart: (machine) => ({ release: machine === 2 ? "current" : "next" }),
@@ -47,7 +49,6 @@ scenario(
     const upgrade = faults["mixed-versions"] as Fault;
     const history = await History.begin(world);
     await using _ = { [Symbol.asyncDispose]: () => history.end() };
-    await history.round({ what: "two releases run together", strike: () => Promise.resolve(() => {}) }, 0);
 
     const finish: Fault["strike"] = async () => {
       assert.deepEqual(await versions(), [wire.max, log.max]);

@@ -22,8 +22,7 @@ export function configurationSettings(logs: string, count: number): (machine: nu
     writeFileSync(passwordFileOf(logs, machine), "");
   }
   return (machine) => ({
-    auth: { enable: true, password_file: passwordFileOf(logs, machine) },
-    authenticators: [{ anyone: {} }],
+    auth: { enable: true, allow_anonymous: true, password_file: passwordFileOf(logs, machine) },
   });
 }
 
