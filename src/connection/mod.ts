@@ -1,6 +1,6 @@
 /** Client connections: handshake, Keep Alive, topic aliases, limits and protocol error handling. */
 export { closeBannedClients, renewClientLimits } from "./admit.ts";
-export { checkClientId } from "./negotiate.ts";
+export { checkClientId, checkListenerRules } from "./negotiate.ts";
 export {
   connectedClient,
   disconnectClient,

@@ -4,6 +4,7 @@ import { type ConnectPacket, isQualified, isTopicName, ProtocolError, ReasonCode
 import { type ArmedWill, isReservedClientId, neverExpires } from "../session/mod.ts";
 import { Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
+import type { ClientIdRules } from "./listener-context.ts";
 import { SentAliases } from "./sent-aliases.ts";
 import type { ConnectionSettings } from "./settings.ts";
 import { findTopic, refusalOf } from "./handle-publish.ts";
@@ -30,7 +31,7 @@ export function negotiate(connection: Connection, packet: ConnectPacket, assigne
   checkClientId(packet, settings);
   const clientId = packet.clientId === "" ? `auto-${randomToken()}` : packet.clientId;
   connection.clientId = clientId;
-  checkListenerRules(connection, packet, clientId);
+  checkListenerRules(connection.listener.clientIds, packet.clientId, clientId);
   const impliedExpiry = packet.version === 5 || packet.cleanStart ? 0 : neverExpires;
   const wanted = packet.properties.sessionExpiryInterval ?? impliedExpiry;
   return {
@@ -43,11 +44,14 @@ export function negotiate(connection: Connection, packet: ConnectPacket, assigne
   };
 }
 
-/** @param clientId the identifier in CONNECT, or the assigned identifier */
-function checkListenerRules({ listener }: Connection, packet: ConnectPacket, clientId: string): void {
-  const { clientIds } = listener;
+/**
+ * @param sent the client identifier in CONNECT
+ * @param clientId the sent identifier, or the assigned identifier if the sent identifier is empty
+ * @throws ProtocolError if the listener does not accept the identifier
+ */
+export function checkListenerRules(clientIds: ClientIdRules | undefined, sent: string, clientId: string): void {
   if (clientIds === undefined) return;
-  if (clientIds.isRequired && packet.clientId === "") {
+  if (clientIds.isRequired && sent === "") {
     throw new ProtocolError(ReasonCode.clientIdentifierNotValid, "MQTT-3.1.3-8", "an empty client identifier");
   }
   if (clientIds.prefixes.length === 0 || clientIds.prefixes.some((prefix) => clientId.startsWith(prefix))) return;

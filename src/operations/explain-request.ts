@@ -3,6 +3,7 @@ import type { AccessAnswer, AuthenticationResult, Verdict } from "../auth/mod.ts
 import { type Peer, peerText } from "../base/mod.ts";
 import {
   checkClientId,
+  checkListenerRules,
   type ClientStatus,
   clientStatusOf,
   type ConnectionContext,
@@ -205,14 +206,24 @@ async function explainConnect(
     const reason = verdict.kind === "refused" ? verdict.reason : "no authenticator recognizes the client";
     return denied("authentication", `authentication: ${reason}`, { reason });
   }
-  const { principal } = assumed(args, listener, { ...identityOf(args), ...verdict });
+  const identity = { ...identityOf(args), ...verdict };
+  const source = listener.clientIds?.source ?? "client";
+  const ownId =
+    source === "client"
+      ? args.clientId
+      : (identity.userName ?? (source === "any user name" ? args.userName : null) ?? "");
+  if (source !== "client" && ownId === "") {
+    const reason = "the listener requires a user name (use_user_name_as_client_id)";
+    return denied("clientId", reason, { reason });
+  }
+  const { principal } = assumed({ ...args, clientId: ownId }, listener, identity);
   // The arguments cannot describe a certificate, so a listener that requires a certificate is assumed to get one.
   const joined = resolveTenant(
     { listener: listener.tenant === undefined ? {} : { tenant: listener.tenant }, channel: principal },
     principal.identity,
   );
   if (!joined.ok) return denied("authentication", `authentication: ${joined.error}`, { reason: joined.error });
-  const clientId = qualified(joined.tenant, args.clientId);
+  const clientId = qualified(joined.tenant, ownId);
   const access = explainAccess(authorizer, principal, { action: "connect" }, args);
   if (!access.allowed) return byRules(access);
   const { userName } = principal.identity;
@@ -249,7 +260,7 @@ async function explainConnect(
 function checkAdmission(
   { dependencies, settings, statistics, connections, turn }: ConnectionContext,
   args: RequestArgs,
-  { limiter, name }: ListenerContext,
+  { limiter, name, clientIds }: ListenerContext,
 ): RequestExplanation | null {
   const { admission } = dependencies;
   const { address } = peerOf(args);
@@ -272,6 +283,7 @@ function checkAdmission(
   }
   try {
     checkClientId({ version: 5, clientId: args.clientId, cleanStart: true }, settings);
+    checkListenerRules(clientIds, args.clientId, args.clientId === "" ? "auto-" : args.clientId);
   } catch (error) {
     if (error instanceof ProtocolError) return denied("clientId", error.message, { reason: error.message });
     throw error;

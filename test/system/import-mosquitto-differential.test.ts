@@ -12,7 +12,7 @@ import type { ConnectionOptions } from "node:tls";
 import { freePort, SkipTest, temporaryFolder, TestAuthority, type TestCertificate } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { compare, importConf, inputFile, type Setup } from "./mosquitto-comparison.ts";
-import { bridgeProbe, type Entrance, everyPair, extremes, tryConnect } from "./mosquitto-probes.ts";
+import { bridgeProbe, type Entrance, everyPair, extremes, tryConnect, willsAndRetained } from "./mosquitto-probes.ts";
 import { scenario } from "./scenario.ts";
 
 const dynamicSecurityPlugin = "/usr/lib/x86_64-linux-gnu/mosquitto_dynamic_security.so";
@@ -207,6 +207,17 @@ const setups: Readonly<Record<string, Setup>> = {
     works: ["1:ann > $vendor/w/a > 0:ann"],
     lost: [{ outcome: /1:/, printed: /mount_point: a mount point cannot begin with \$/ }],
     isIncomplete: true,
+  },
+  "wills and retained messages below a mount point": {
+    conf: perListener("allow_anonymous true", `mount_point site/\n${users("ann")}`),
+    probe: willsAndRetained(["a", "b"], "site/b"),
+    works: ["live site/a", "retained site/a/kept"],
+  },
+  "a will that the ACL file denies": {
+    conf: perListener("allow_anonymous true", `${users("ann")}\n${household}`),
+    probe: willsAndRetained(["secret/a", "w/a"], "w/a"),
+    works: ["retained w/a/kept"],
+    lost: [{ outcome: /will for secret/, printed: /may not publish its will is refused/ }],
   },
   "TLS with passwords and a list of ciphers": {
     conf: `${listener(0)}\n${serverTls}\ntls_version tlsv1.2\nciphers EECDH+AES256+AESGCM\n${users("ann")}`,

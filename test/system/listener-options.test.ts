@@ -79,6 +79,17 @@ scenario("a listener's acl replaces the top-level acl", async () => {
   assert.deepEqual(reasonCodes, [0, 0x87]);
 });
 
+scenario("explaining a connection applies the listener's rules for client identifiers", async () => {
+  const listeners = { mqtt: { addr, client_id_prefixes: ["a-"], use_user_name_as_client_id: true } };
+  const broker = await startBroker(createConfig({ listeners, durability: "memory" }));
+  await using _stop = { [Symbol.asyncDispose]: () => broker.stop() };
+  const explain = async (client: { clientId: string; userName?: string }): Promise<string> =>
+    JSON.stringify(await broker.call("explainRequest", { action: "connect", isAssumed: true, ...client }));
+  assert.match(await explain({ clientId: "b-1", userName: "ann" }), /without an allowed prefix/);
+  assert.match(await explain({ clientId: "a-1" }), /requires a user name/);
+  assert.match(await explain({ clientId: "a-1", userName: "ann" }), /"allowed":true/);
+});
+
 scenario("interface opens the port on the addresses of that interface only", async () => {
   const listeners = { mqtt: { addr: "[::]:0", interface: loopback } };
   const settings = { listeners, auth: { enable: false }, durability: "memory", shards: shardsUnderTest() } as const;

@@ -3,7 +3,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { connect, type ConnectionOptions } from "node:tls";
+import { connect, type ConnectionOptions, type TLSSocket } from "node:tls";
+
+import { WebSocket } from "ws";
 
 import { mosquittoPub, mosquittoSub, packets, startTestBroker, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
@@ -18,9 +20,8 @@ function file(content: string, name = "input"): string {
   return path;
 }
 
-/** Returns the reason code of CONNACK, or null if the handshake fails. */
-async function connack(port: number, identity: string, key: string, more: ConnectionOptions = {}) {
-  const socket = connect({
+function connectWithKey(port: number, identity: string, key: string, more: ConnectionOptions = {}): TLSSocket {
+  return connect({
     host: "127.0.0.1",
     port,
     ciphers: "PSK",
@@ -28,6 +29,11 @@ async function connack(port: number, identity: string, key: string, more: Connec
     pskCallback: () => ({ identity, psk: Buffer.from(key, "hex") }),
     ...more,
   });
+}
+
+/** Returns the reason code of CONNACK, or null if the handshake fails. */
+async function connack(...login: Parameters<typeof connectWithKey>): Promise<number | null | undefined> {
+  const socket = connectWithKey(...login);
   socket.write(packets.connect({ version: 4, clientId: "probe" }));
   const code = await once(socket, "data").then(
     ([bytes]) => (bytes as Buffer)[3],
@@ -75,6 +81,16 @@ scenario("a pre-shared key does not replace the password unless its identity is 
     auth: { enable: true, password_file: file("") },
   });
   assert.equal(await connack(broker.port, "pump7", keys.pump7), 4);
+});
+
+scenario("a WebSocket listener accepts a pre-shared key", async () => {
+  await using broker = await startTestBroker({ listeners: { wss: { addr: "127.0.0.1:0", psk_file: file(keysText) } } });
+  const createConnection = (): TLSSocket => connectWithKey(broker.port, "pump7", keys.pump7);
+  const webSocket = new WebSocket("ws://127.0.0.1/mqtt", ["mqtt"], { createConnection });
+  await once(webSocket, "open");
+  webSocket.send(packets.connect({ version: 4, clientId: "probe" }));
+  assert.deepEqual((await once(webSocket, "message"))[0], Buffer.from([0x20, 2, 0, 0]));
+  webSocket.terminate();
 });
 
 scenario("ciphers selects the ciphers of a listener", async () => {

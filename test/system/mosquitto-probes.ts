@@ -113,6 +113,34 @@ export function everyPair(...entrances: readonly Entrance[]): Probe {
   };
 }
 
+/**
+ * The user ann connects to the second port with a will for each topic, leaves a retained message, and drops the
+ * connection. An anonymous client on the first port records what arrives.
+ *
+ * @param arriving the topic on which the last will arrives
+ */
+export function willsAndRetained(willTopics: readonly string[], arriving: string): Probe {
+  return async ([first = 0, second = 0]) => {
+    using cleanup = new DisposableStack();
+    const adopt = (client: RawClient): void => cleanup.defer(() => client.close());
+    const watcher = await RawClient.connected({ host: "127.0.0.1", port: first, adopt }, 5);
+    await watcher.subscribe("#");
+    const found: string[] = [];
+    for (const topic of willTopics) {
+      const client = await tryConnect({ port: second }, { ...login("ann"), will: { topic, payload: "will" } });
+      if (client === null) continue;
+      found.push(`connects with a will for ${topic}`);
+      await client.publishAcked(`${topic}/kept`, "retained", { retain: true });
+      await client.cut();
+    }
+    await watcher.takePublication(arriving);
+    await watcher.subscribe("#");
+    await watcher.ping();
+    const messages = watcher.drain().filter((packet) => packet.type === "publish");
+    return [...found, ...messages.map(({ topic, retain }) => `${retain ? "retained" : "live"} ${topic}`)];
+  };
+}
+
 /** Tries large values on the first port. */
 export const extremes: Probe = async ([port = 0]) => {
   const found: string[] = [];
