@@ -174,6 +174,7 @@ function Row({ flow, onToggle, onTest, onShow, onEdit }: RowActions & { readonly
       <td>{connection === "" && isActive(flow) ? labels.thisBroker : connection}</td>
       <td>
         {labels[state]}
+        {flow.node !== undefined && ` (${labels.node} ${flow.node})`}
         {error !== "" && `: ${error}`}
         {state !== "invalid" && flow.fileError !== "" && ` (${labels.previousVersion}: ${flow.fileError})`}
       </td>

@@ -17,6 +17,9 @@ export {
   type QueueChange,
 } from "./host/flows.ts";
 export type { SentMessage, SentReport } from "./host/incoming-flow.ts";
+export { FlowCoordinator } from "./placement/flow-coordinator.ts";
+export { FlowRunner } from "./placement/flow-runner.ts";
+export type { FlowAssignment, PlacementDependencies, SlotReport } from "./placement/flow-share.ts";
 export { checkFlowFolder } from "./definition/check-flow-folder.ts";
 export { flowDocumentsIn, flowPathFor, foreignFlowProblem } from "./definition/flow-documents.ts";
 export { folderSignature, readFlowFolder } from "./definition/flow-files.ts";

@@ -140,6 +140,7 @@ export interface ApiSchemas {
     readonly state: "running" | "retrying" | "paused" | "invalid" | "orphaned" | "moving";
     readonly error: string;
     readonly fileError: string;
+    readonly node?: string;
     readonly orphanedMessages: number;
     readonly written: number;
     readonly filtered: number;

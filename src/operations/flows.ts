@@ -24,7 +24,7 @@ export interface ConnectionArgs {
 
 /** Pauses or resumes a flow. */
 export interface SetFlowPausedArgs extends FlowArgs {
-  /** A pause lasts until the flow is resumed, its file changes or the broker restarts. */
+  /** A pause lasts until the flow is resumed, its file changes or a standalone broker restarts. */
   readonly action: "pause" | "resume";
 }
 
@@ -74,6 +74,14 @@ export function readFlows({ flows }: OperationShard): readonly FlowReport[] {
   return flows?.report() ?? [];
 }
 
+/** Merges the flows of several nodes by name, so that the order does not depend on where they run. */
+export function joinFlows(parts: readonly (readonly FlowReport[])[]): readonly FlowReport[] {
+  const flows = parts.flat();
+  if (flows.every(({ node }) => node === undefined)) return flows;
+  // Shards respond at different times, so a flow that has just moved may be reported twice.
+  return [...new Map(flows.map((flow) => [flow.name, flow])).values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
 /** The connections of this shard's flows. */
 export function readConnections({ flows }: OperationShard): readonly ConnectionStatus[] {
   return flows?.readConnections() ?? [];
@@ -91,8 +99,18 @@ export async function testConnection(
 }
 
 /** Returns null if the flow is not on this shard. */
-export function steerFlow({ flows }: OperationShard, { flow: name, action }: SetFlowPausedArgs): true | null {
-  return flows?.control(name, action) === true ? true : null;
+export async function steerFlow(shard: OperationShard, { flow, action }: SetFlowPausedArgs): Promise<true | null> {
+  const { flows, context } = shard;
+  if (flows?.control(flow, action) !== true) return null;
+  // A cluster stores the pause, so a failover directly after the response must not undo it.
+  if (flows.isShared) await context.dependencies.journal.attempted();
+  return true;
+}
+
+/** Waits for flows that are moving between nodes. Returns false if flows never move. */
+export async function awaitFlows({ flows }: OperationShard): Promise<boolean> {
+  await flows?.settled();
+  return flows?.isShared === true;
 }
 
 /** Returns an error message, "" on success, or null if the flow is not on this shard. */

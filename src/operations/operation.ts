@@ -1,5 +1,5 @@
 import type { ConnectionContext } from "../connection/mod.ts";
-import type { Flows } from "../flow/mod.ts";
+import type { FlowAssignment, Flows, SlotReport } from "../flow/mod.ts";
 import type { Watches } from "./watches.ts";
 
 /** The shard that an operation runs on. */
@@ -8,6 +8,8 @@ export interface OperationShard {
   readonly context: ConnectionContext;
   /** Null if this shard runs no flows. */
   readonly flows: Flows | null;
+  /** Null unless this shard accepts flows from the first slot of a cluster. */
+  readonly onFlowAssignment: ((assignment: FlowAssignment) => Promise<SlotReport>) | null;
   /** Live event watches, loaded on first use. */
   readonly watches: () => Promise<Watches>;
   /**
@@ -29,6 +31,8 @@ export interface Shards<Args, Part> {
   here(args: Args): Part | Promise<Part>;
   /** Runs the operation on another shard. Returns undefined if that shard has crashed or times out. */
   at(index: number, args: Args): Promise<Part | undefined>;
+  /** Waits for flows that are moving between nodes. Resolves with false if flows never move. */
+  flowsSettled(): Promise<boolean>;
 }
 
 /**
@@ -76,7 +80,7 @@ export function onFlowsShard<Args extends { readonly flow: string } | { readonly
   answerMilliseconds?: number,
 ): Single<Args, Result | null> {
   const timeout = answerMilliseconds === undefined ? {} : { answerMilliseconds };
-  return { run, otherwise: null, spread: firstResult, ...timeout };
+  return { run, otherwise: null, spread: followFlow, ...timeout };
 }
 
 /** Runs on all shards and merges their results. `missing` is the number of shards that did not respond. */
@@ -92,6 +96,20 @@ export function onAllShards<Args, Part, Result>(
     return join(parts, results.length - parts.length, args);
   };
   return { run, otherwise, spread };
+}
+
+/** Repeats a call that no shard has handled, because the flow may have been moving between two nodes. */
+async function followFlow<Args, Result>(shards: Shards<Args, Result | null>, args: Args): Promise<Result | null> {
+  let timeouts = 0;
+  const at: typeof shards.at = async (...call) => {
+    const result = await shards.at(...call);
+    if (result === undefined) timeouts++;
+    return result;
+  };
+  const result = await firstResult({ ...shards, at }, args);
+  // A call that has timed out may have taken effect.
+  if (result !== null || shards.count === 1 || timeouts > 0) return result;
+  return (await shards.flowsSettled()) ? firstResult(shards, args) : null;
 }
 
 async function firstResult<Args, Result>(shards: Shards<Args, Result | null>, args: Args): Promise<Result | null> {

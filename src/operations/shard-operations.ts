@@ -47,6 +47,7 @@ export class ShardOperations implements OperationShard {
   readonly steps: StepTimes;
   /** Set once the flows have started. */
   flows: Flows | null = null;
+  onFlowAssignment: OperationShard["onFlowAssignment"] = null;
   readonly watches: () => Promise<Watches> = () => (this.#watches ??= this.#openWatches());
   #watches: Promise<Watches> | null = null;
   readonly #changes: ChangesInOrder;
@@ -114,6 +115,7 @@ export class ShardOperations implements OperationShard {
     return {
       count: indexCount(),
       own,
+      flowsSettled: () => this.call("awaitFlows", null),
       here: (args) => this.steps.time(name, () => operation.run(this, args)),
       at: async (index, args) => {
         if (index === own) return this.#inLaterTurn(() => this.steps.time(name, () => operation.run(this, args)));

@@ -1,4 +1,13 @@
-import type { ConnectionStatus, DeadLetter, FlowDraft, FlowReport, QueueChange, SentReport } from "../flow/mod.ts";
+import type {
+  ConnectionStatus,
+  DeadLetter,
+  FlowDraft,
+  FlowReport,
+  QueueChange,
+  SentReport,
+  FlowAssignment,
+  SlotReport,
+} from "../flow/mod.ts";
 import type { OutgoingMessage, PublishReport, RuleReport } from "../hooks/mod.ts";
 import type { ReasonCode } from "../protocol/mod.ts";
 import { type ClientReport, type ClientsArgs, type ClientArgs, findClient, listClients } from "./clients.ts";
@@ -15,6 +24,8 @@ import {
   moveFlowQueue,
   type MoveFlowQueueArgs,
   readConnections,
+  awaitFlows,
+  joinFlows,
   readFlows,
   removeDeadLetters,
   type RemoveDeadLettersArgs,
@@ -164,6 +175,10 @@ export interface Operations {
   readonly tryRule: Operation<TryRuleArgs, RuleDraft | null, RuleDraft | null>;
   /** Returns the status of all flows. */
   readonly flows: Operation<null, readonly FlowReport[], readonly FlowReport[]>;
+  /** Internal: tells a slot of a cluster which flows to run. Returns null if the slot does not respond. */
+  readonly assignFlows: Single<FlowAssignment, SlotReport | null>;
+  /** Waits until no flow is moving between nodes, for at most four seconds. Returns false outside a cluster. */
+  readonly awaitFlows: Single<null, boolean>;
   /** Lists the connections that flows can use. */
   readonly connections: Operation<null, readonly ConnectionStatus[], readonly ConnectionStatus[]>;
   /**
@@ -231,21 +246,33 @@ const operations: Operations = {
   planRuleChange: onAnyShard(null, planRuleChange),
   planFlowChange: onAnyShard(null, planFlowChange),
   tryRule: onAllShards(null, tryRule, joinDrafts),
-  flows: onAllShards([], readFlows, (parts) => parts.flat()),
+  flows: onAllShards([], readFlows, joinFlows),
+  assignFlows: {
+    otherwise: null,
+    run: ({ onFlowAssignment }, assignment) => onFlowAssignment?.(assignment) ?? null,
+    spread: async (shards, assignment) => (await shards.at(assignment.slot, assignment)) ?? null,
+  },
+  awaitFlows: {
+    otherwise: false,
+    run: awaitFlows,
+    spread: async (shards) => (await shards.at(0, null)) ?? false,
+    answerMilliseconds: 5000,
+  },
   connections: onAllShards([], readConnections, (parts) => parts.flat()),
   // Longer than the test's own timeout.
   testConnection: onFlowsShard(testConnection, 7000),
-  setFlowPaused: onFlowsShard((shard, { flow, paused }) =>
-    steerFlow(shard, { flow, action: paused ? "pause" : "resume" }),
+  setFlowPaused: onFlowsShard(
+    (shard, { flow, paused }) => steerFlow(shard, { flow, action: paused ? "pause" : "resume" }),
+    5000,
   ),
-  steerFlow: onFlowsShard(steerFlow),
+  steerFlow: onFlowsShard(steerFlow, 5000),
   changeFlow: onFlowsShard(changeFlow),
   flowFile: onFlowsShard(flowFile),
   tryFlow: onFlowsShard(tryFlow, 5000),
   sendToFlow: onFlowsShard(sendToFlow, 9000),
   deadLetters: onFlowsShard(listDeadLetters),
   removeDeadLetters: onFlowsShard(removeDeadLetters),
-  moveFlowQueue: onFlowsShard(moveFlowQueue, 9000),
+  moveFlowQueue: onFlowsShard(moveFlowQueue, 15_000),
   deleteFlowQueue: onFlowsShard(deleteFlowQueue, 9000),
 };
 

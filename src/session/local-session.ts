@@ -8,6 +8,9 @@ import { DropReason, dropReasonNames } from "./statistics.ts";
 
 const reservedPrefixes = ["$flow/", "$dead/", "$births/", "$bridge/"] as const;
 
+/** The session that stores which flows run in other slots. No flow can have this name. */
+export const placementsClientId = "$flow/$/placements";
+
 /** For messages that were already accepted, and for sessions whose client has not set its limits yet. */
 const noLimits: QueueLimits = { queuedMessagesMax: Infinity, storedMessagesMax: 0, queuedBytesMax: Infinity };
 
@@ -52,6 +55,13 @@ export class LocalSession extends Session {
     // After a restart, other shards deliver acknowledged messages before the client has set its limits. With the
     // default limits for network clients, a long queue would drop all of them.
     this.queueLimits = noLimits;
+  }
+
+  /** Prepares a handoff. The queue accepts all messages until its client sets the limits on the new shard. */
+  liftLimits(): void {
+    this.queueLimits = noLimits;
+    this.refusesWhenFull = false;
+    this.noteRoom();
   }
 
   /** Notifies the dispatcher when the queue becomes full or has space again. */

@@ -6,7 +6,7 @@ export { dropMessage, type DropReports } from "./drop-message.ts";
 export { FullQueues } from "./full-queues.ts";
 export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 export { LocalClient, type LocalClientDependencies, type LocalClientOptions } from "./local-client.ts";
-export { isReservedClientId, LocalSession } from "./local-session.ts";
+export { isReservedClientId, LocalSession, placementsClientId } from "./local-session.ts";
 export { LocalSubscriber, type LocalSubscriberDependencies } from "./local-subscriber.ts";
 export { saveSession, saveSubscription } from "./move-session.ts";
 export type { MessageTap } from "./message-tap.ts";

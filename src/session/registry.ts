@@ -302,6 +302,8 @@ export class SessionRegistry {
     const wasOnline = this.get(clientId)?.online === true;
     const session = this.#takeOver(clientId, cleanStart);
     if (session === null) return null;
+    if (session instanceof LocalSession) session.liftLimits();
+    this.#local.delete(clientId);
     this.#dependencies.onSurrender(session);
     if (wasOnline) this.#startTimers(session, this.#dependencies.loop.now());
     session.rewind();
@@ -318,14 +320,18 @@ export class SessionRegistry {
     recordExpiry(session);
     const offline = endsAt === Infinity ? this.#dependencies.loop.now() : endsAt - expirySeconds * 1000;
     const offlineSince = durable.log.time.storedOf(offline);
-    const { session: number, sentTo, unsureCount: quota } = durable;
+    // Flows need the exact arrival times, which only the stored messages have.
+    if (session instanceof LocalSession) session.evict(0);
+    const { session: number, unsureCount: quota } = durable;
+    // An in-process session never reuses a sequence number, even if its queue is empty.
+    const sentTo = session instanceof LocalSession ? durable.lastSequence : durable.sentTo;
     durable.log.handedOver(number, { offlineSince, sentTo, quota, shardIndex });
     if (session.will === null) recordNoWill(session);
   }
 
   /** Adopts a session handed off by another shard. Its client is not connected yet. */
   adopt(state: SessionState): Session {
-    const session = new Session(state.clientId, this.#context);
+    const session = new (isReservedClientId(state.clientId) ? LocalSession : Session)(state.clientId, this.#context);
     const { log } = this.#dependencies.journal;
     if (state.stored !== null && log !== null) {
       session.durable = DurableQueue.from(state.stored, this.#dependencies.journal, log);
@@ -339,6 +345,7 @@ export class SessionRegistry {
 
   /** Removes a restored session from memory without recording anything. */
   unload(session: Session): void {
+    if (this.#local.get(session.clientId) === session) this.#local.delete(session.clientId);
     if (this.get(session.clientId) === session) this.#remove(session);
     for (const subscription of session.subscriptions) this.#dependencies.router.unsubscribe(subscription);
     session.clear();

@@ -76,8 +76,17 @@ export class BrokerActions extends ClientMethods implements HookBroker {
   }
 
   /** The flows of this shard, once they are open. */
+  get flows(): Flows | null {
+    return this.#operations.flows;
+  }
+
   set flows(flows: Flows | null) {
     this.#operations.flows = flows;
+  }
+
+  /** See `OperationShard.onFlowAssignment`. */
+  set onFlowAssignment(handle: ShardOperations["onFlowAssignment"]) {
+    this.#operations.onFlowAssignment = handle;
   }
 
   publish(message: OutgoingMessage): Promise<PublishReport> {

@@ -43,3 +43,4 @@ export { openSystemTopics } from "./system-topics.ts";
 export type { SystemStats } from "./system-values.ts";
 export type { ClusterFiles, UploadOutcome } from "./cluster-files.ts";
 export type { ConfigurationDrift } from "./cluster-reading.ts";
+export type { ShardNode } from "./cluster-flows.ts";

@@ -1,7 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { AuthenticationCounters } from "../auth/mod.ts";
 import type { Clock } from "../base/mod.ts";
-import type { Flows } from "../flow/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import type { Journal } from "../store/mod.ts";
 import type { Transport } from "../transport/mod.ts";
@@ -21,8 +20,6 @@ export interface ShardDependencies {
   readonly listeners: readonly OpenListener[];
   readonly transport: Pick<Transport, "waited">;
   readonly clock: Clock;
-  /** Null if this shard runs no flows. */
-  readonly flows: Flows | null;
 }
 
 /** Returns a snapshot of one shard's statistics. */
@@ -45,7 +42,7 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
     authentication: structuredClone(counters),
     journal: { ...journal.statistics },
     hooks: structuredClone(hooks.statistics),
-    flows: sources.flows?.read() ?? [],
+    flows: sources.shard.actions.flows?.read() ?? [],
     queued,
     shards: [
       {

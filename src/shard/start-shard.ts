@@ -11,7 +11,7 @@ import {
 import { type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
 import { AuthenticationCounters } from "../auth/mod.ts";
 import type { Carrier } from "../mesh/mod.ts";
-import type { Flows, FlowsDependencies } from "../flow/mod.ts";
+import type { FlowsDependencies } from "../flow/mod.ts";
 import {
   type EventOf,
   type HookBroker,
@@ -25,7 +25,7 @@ import { chooseTransport, preallocateDescriptors, type TransportChoice } from ".
 import { Authenticators } from "./authenticators.ts";
 import type { BanChange } from "./ban-change.ts";
 import type { OperatorBans } from "./kept-bans.ts";
-import type { BrokerActions } from "./broker-actions.ts";
+import type { ShardNode } from "./cluster-flows.ts";
 import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
 import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
 import type { ClusterAddresses, ClusterChange, ClusterStatus, DrainChange, DrainStatus } from "./cluster-reading.ts";
@@ -43,7 +43,7 @@ import { RunningShard } from "./running-shard.ts";
 import { settingsOf } from "./settings.ts";
 import { openSystemTopics } from "./system-topics.ts";
 import type { SystemStats } from "./system-values.ts";
-import type { LocalClient, LocalClientOptions } from "../session/mod.ts";
+import { type LocalClient, type LocalClientOptions, placementsClientId } from "../session/mod.ts";
 import { StoreTime } from "../store/mod.ts";
 import { Shard } from "./shard.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
@@ -75,6 +75,8 @@ export interface OneShardDependencies extends BrokerServices {
   readonly carrier?: Carrier;
   /** Shards in this process. Default: `config.shards`, which is the number of slots. */
   readonly localShards?: number;
+  /** Absent outside a cluster. */
+  readonly node?: ShardNode | undefined;
   /** Shared secret that lets a TLS session resume on another shard. Default: none, for a single shard. */
   readonly ticketSecret?: string;
   /** The cluster's bans, in ban file format. Default: none. */
@@ -211,11 +213,11 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const { ticketSecret = null } = services;
   const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ticketSecret, clock, logger });
   const listeners = listenerSet.open;
-  let flows: Flows | null = null;
+  let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
     await listenerSet.close();
-    await flows?.stop();
+    await stopFlows?.();
     await shard.stop(timeoutMilliseconds);
     actions.stop();
     await hookSet.stop();
@@ -230,8 +232,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await bans?.setOfCluster(services.clusterBans ?? "");
     await shard.mesh?.met();
     await restoreShard(shard, journal, logger);
-    flows = await openFlows(config, shard, actions, { clock, logger });
-    actions.flows = flows;
+    stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
     await hookSet.start(config.hooks);
     if (warns) {
       await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
@@ -252,7 +253,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     systemTopics?.stop();
     return stopAll(config.shutdown_timeout_seconds * 1000);
   });
-  const sources = { shard, journal, hooks, counters, listeners, transport, clock, flows };
+  const sources = { shard, journal, hooks, counters, listeners, transport, clock };
   const read = async (): Promise<SystemStats> => {
     const queued = await countQueued(shard.sessions.clients());
     return { statistics: shard.statistics, ...gaugesOf(sources), queued };
@@ -265,9 +266,9 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await listenerSet.apply(next);
   };
   const reloadFiles = (): Promise<unknown> => {
-    flows?.loadChanges();
+    const flows = actions.flows?.loadChanges();
     const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
-    return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), ...rules]);
+    return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
   const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans };
   return new RunningShard({ ...parts, applyConfig, reloadFiles });
@@ -308,28 +309,40 @@ function openAuthorizer(config: Config, services: { clock: Clock; logger: Logger
   return RuleAuthorizer.open(ruleOptionsOf(config.acl), services);
 }
 
+type StopFlows = () => Promise<void>;
+
 /**
- * Opens the flows, on the first shard only. Their sessions must exist before the first client publishes. Returns null
- * if there are no flows or another shard runs them.
+ * Opens the flows. Their sessions must exist before the first client publishes. All flows start on the first shard, and
+ * a cluster then spreads them over its nodes. Returns null if this shard never runs flows.
  */
 async function openFlows(
   { flows_dir: directory, shards }: Config,
   shard: Shard,
-  actions: BrokerActions,
+  node: ShardNode | null,
   services: { clock: Clock; logger: Logger },
-): Promise<Flows | null> {
-  if (directory === null && shard.sessions.local.size === 0) return null;
-  if (shard.mesh !== null && shard.mesh.shard % Number(shards) !== 0) return null;
-  // Loaded on demand, so that a broker without flows does not load the expression engine.
-  const flow = await import("../flow/mod.ts");
+): Promise<StopFlows | null> {
+  const { actions, mesh } = shard;
+  const { local: sessions } = shard.sessions;
+  const isFirst = mesh === null || mesh.shard % Number(shards) === 0;
+  if (isFirst ? directory === null && sessions.size === 0 : node === null) return null;
   const openClient = (options: LocalClientOptions): LocalClient => shard.openLocalClient(options);
   const publish: FlowsDependencies["publish"] = (...given) => actions.publishInOrder(...given);
   const time = shard.journal.log?.time ?? new StoreTime(services.clock);
   const wallTimeOf = (timestamp: number): number => time.wallOf(timestamp);
-  const { local: sessions } = shard.sessions;
   const storage = { retained: shard.retained, commit: (work: () => void) => actions.commit(work) };
-  const flows = new flow.Flows({ directory, openClient, publish, sessions, storage, wallTimeOf, ...services });
+  const dependencies = { directory, openClient, publish, sessions, storage, wallTimeOf, ...services };
+  if (!isFirst && node !== null) return (await import("./cluster-flows.ts")).acceptFlows(shard, dependencies, node);
+  let stop: StopFlows;
+  // The queues in a former cluster node's data may belong to other shards.
+  if (node !== null || (mesh !== null && sessions.has(placementsClientId))) {
+    stop = await (await import("./cluster-flows.ts")).coordinateFlows(shard, dependencies, node);
+  } else {
+    // Loaded on demand, so that a broker without flows does not load the expression engine.
+    const flows = new (await import("../flow/mod.ts")).Flows(dependencies);
+    actions.flows = flows;
+    stop = () => flows.stop();
+  }
   // Commit the message numbers that the flows reserve. While the disk is full, flows get no messages.
   await settledUnlessFull(shard.journal);
-  return flows;
+  return stop;
 }

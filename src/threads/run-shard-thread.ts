@@ -59,6 +59,7 @@ export async function runShardThread(
         logger,
         carrier,
         localShards,
+        node: prepare.node,
         ticketSecret,
         clusterBans,
         beforeListeners,

@@ -4,7 +4,15 @@ import type { PortEnd } from "../mesh/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
 import type { ObservingPoint, SubscribeOptions } from "../hooks/mod.ts";
 import type { OperationName } from "../operations/mod.ts";
-import type { Broker, BrokerListener, BrokerStats, DrainProgress, DrainStep, StoreConnection } from "../shard/mod.ts";
+import type {
+  Broker,
+  BrokerListener,
+  BrokerStats,
+  DrainProgress,
+  DrainStep,
+  StoreConnection,
+  ShardNode,
+} from "../shard/mod.ts";
 import type { PlainEvent } from "./plain-event.ts";
 import type { PlainMessage } from "./plain-message.ts";
 
@@ -57,6 +65,7 @@ export type ToThread =
       readonly kind: "prepare";
       readonly config: Config;
       readonly localShards: number;
+      readonly node?: ShardNode | undefined;
       readonly ticketSecret: string;
       readonly clusterBans: string;
     }

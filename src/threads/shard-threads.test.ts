@@ -248,6 +248,7 @@ function slowPeers(told: Promise<void>): ClusterPeers {
     homeSlots: [0],
     bans: { text: "" },
     joined() {},
+    cluster: { node: "here" },
     leave: () => Promise.resolve(),
   };
   return { ...parts, nextShard: () => Promise.resolve(round++), left: () => told } as unknown as ClusterPeers;

@@ -157,7 +157,7 @@ export class ShardThreads {
     const { count, peers } = this.#options;
     const slots = peers?.first ?? Array.from({ length: count }, (_, shardIndex) => shardIndex);
     const made = await Promise.all(slots.map((shardIndex) => this.#create(this.#claim(shardIndex))));
-    await Promise.all(made.map(({ thread }) => this.#prepare(thread)));
+    await Promise.all(made.map((one) => this.#prepare(one)));
     // Start in sequence: the first shard picks the ports that are configured as 0.
     for (const prepared of made) await this.#begin(prepared);
   }
@@ -369,13 +369,14 @@ export class ShardThreads {
   }
 
   /** Makes a thread restore its state. */
-  #prepare(thread: ShardThread): Promise<void> {
+  #prepare({ slot, thread }: Prepared): Promise<void> {
     const { count, peers } = this.#options;
     const config = { ...this.#config, shards: count };
     thread.send({
       kind: "prepare",
       config,
       localShards: peers?.homeSlots.length ?? count,
+      node: peers ? { name: peers.cluster.node, isHome: peers.homeSlots.includes(slot.shardIndex) } : undefined,
       ticketSecret: this.#ticketSecret,
       clusterBans: peers?.bans.text ?? "",
     });
@@ -433,7 +434,7 @@ export class ShardThreads {
     let made: Prepared | null = null;
     try {
       made = await this.#create(slot);
-      await this.#prepare(made.thread);
+      await this.#prepare(made);
       await this.#begin(made);
       this.#changed.resolve();
       this.#changed = Promise.withResolvers();

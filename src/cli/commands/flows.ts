@@ -165,6 +165,7 @@ function pathOf(flow: string, route: "file" | "promote" | "back", { step, shadow
 async function listFlows(options: ApiOptions): Promise<void> {
   const items = await itemsOf<FlowItem>(options, "/flows");
   if (options.json === true) return printJson(items);
+  const hasNodes = items.some(({ node }) => node !== undefined);
   const rows = items.map((flow) => {
     const { name, connection, state, written, queuedMessages, deadLetters: dead } = flow;
     // Brokers before 0.2.0 do not count unparsable messages.
@@ -173,12 +174,14 @@ async function listFlows(options: ApiOptions): Promise<void> {
     return [
       safeText(name),
       safeText(connection === "" ? "-" : connection),
+      ...(hasNodes ? [safeText(flow.node ?? "-")] : []),
       state,
       ...numbers,
       safeText(errorsOf(flow)),
     ];
   });
-  const head = ["FLOW", "CONNECTION", "STATE", "WRITTEN", "QUEUED", "DEAD", "UNPARSABLE", "ERROR"];
+  const node = hasNodes ? ["NODE"] : [];
+  const head = ["FLOW", "CONNECTION", ...node, "STATE", "WRITTEN", "QUEUED", "DEAD", "UNPARSABLE", "ERROR"];
   process.stdout.write(`${tableLines([head, ...rows]).join("\n")}\n`);
 }
 

@@ -36,6 +36,8 @@ export type FlowState = "running" | "retrying" | "paused" | "invalid" | "orphane
 export interface FlowStatus {
   readonly name: string;
   readonly connection: string;
+  /** The cluster node that has the flow. Absent for a standalone broker. */
+  readonly node?: string;
   readonly state: FlowState;
   /** The current error; empty if there is none. It never quotes a payload. */
   readonly error: string;
@@ -376,10 +378,10 @@ export class Flow implements WaitingFlow {
   }
 
   /** Closes the flow after its in-flight writes, which would otherwise be repeated. Then calls `then`. */
-  finish(then: () => void): void {
+  finish(then: () => void, milliseconds: number = finishMilliseconds): void {
     const isWriting = this.#sent > 0 && this.#update.state === "running";
     this.#isPaused = true;
-    const timer = this.#dependencies.clock.after(finishMilliseconds, () => this.#onIdle());
+    const timer = this.#dependencies.clock.after(milliseconds, () => this.#onIdle());
     this.#onIdle = () => {
       this.#onIdle = () => {};
       timer.cancel();

@@ -8,6 +8,7 @@ import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import { readBatch } from "../batch.ts";
 import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
+import { hasQueue } from "../definition/has-queue.ts";
 import { Bridges, type BridgeStorage } from "./bridges.ts";
 import { changeFlow, type FlowChange } from "./change-flow.ts";
 import { Flow, type FlowStatus, type FlowTap } from "./flow.ts";
@@ -22,6 +23,7 @@ import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
 import { readDraft } from "./read-draft.ts";
 import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
+import type { FlowShare } from "../placement/flow-share.ts";
 import { isDeadlocked } from "./deadlock.ts";
 import { type ThreadCrash, WriterThread } from "../worker/writer-thread.ts";
 
@@ -44,6 +46,8 @@ export interface FlowsDependencies {
   readonly sessions: ReadonlyMap<string, LocalSession>;
   /** Absent: bridges can only send. */
   readonly storage?: BridgeStorage;
+  /** Absent: this shard runs all flows. */
+  readonly share?: FlowShare;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable for a stored message. */
   readonly wallTimeOf: (timestamp: number) => number;
   readonly clock: Clock;
@@ -130,6 +134,8 @@ export class Flows {
   readonly #dependencies: FlowsDependencies;
   readonly #flows = new Map<string, OpenFlow>();
   readonly #directory: string | null;
+  /** The directory as it was last read. */
+  #folder: FlowFolder = { flows: [], problems: new Map(), connections: new Map() };
   #problems: ReadonlyMap<string, string> = new Map();
   #connections: FlowFolder["connections"] = new Map();
   /** Pending connection tests, by request number. */
@@ -176,10 +182,8 @@ export class Flows {
       },
     });
     this.#inactive.resumeMoves();
-    if (directory === null) {
-      this.#updateInactive();
-      this.#updateBridges();
-    } else {
+    if (directory === null) this.reselect();
+    else {
       this.reload();
       this.#timer = pollFiles(this.#dependencies.clock, () => this.#poll());
     }
@@ -198,7 +202,9 @@ export class Flows {
       statuses.set(name, running === undefined ? inactive : { ...running, ...left });
     }
     const unreadable = this.#unreadable === "" ? undefined : `cannot read the flows directory: ${this.#unreadable}`;
-    return Array.from(statuses.values(), (status) => {
+    const node = this.#dependencies.share?.node ?? "";
+    return Array.from(statuses.values(), (found) => {
+      const status = node === "" ? found : { ...found, node };
       const fileError = unreadable ?? this.#problems.get(status.name);
       return fileError === undefined ? status : { ...status, fileError };
     });
@@ -219,6 +225,15 @@ export class Flows {
 
   /** Moves an orphaned queue and its dead letters to a running flow. Returns null if `from` is unknown. */
   async moveQueue(from: string, to: string): Promise<QueueChange | null> {
+    const { share } = this.#dependencies;
+    if (share === undefined) return this.#moveQueue(from, to);
+    const checked = await this.#checkOrphanWhenSettled(from);
+    if (checked?.ok !== true) return checked;
+    const moved = await share.withFlow(to, () => this.#moveQueue(from, to));
+    return moved ?? { ok: false, error: `${to} is moving between nodes; try again` };
+  }
+
+  async #moveQueue(from: string, to: string): Promise<QueueChange | null> {
     const checked = this.#checkOrphan(from);
     if (checked?.ok !== true) return checked;
     const target = this.get(to);
@@ -247,7 +262,7 @@ export class Flows {
 
   /** Deletes an orphaned queue and its dead letters. Returns null if the name is unknown. */
   async deleteQueue(name: string): Promise<QueueChange | null> {
-    const checked = this.#checkOrphan(name);
+    const checked = this.isShared ? await this.#checkOrphanWhenSettled(name) : this.#checkOrphan(name);
     if (checked?.ok === true) await this.#inactive.delete(name);
     return checked;
   }
@@ -270,10 +285,37 @@ export class Flows {
   control(name: string, action: "pause" | "resume"): boolean {
     const flow = this.#flows.get(name)?.flow;
     flow?.[action]();
+    this.#storePause(flow);
     if (flow !== undefined && action === "resume") this.#bridges.tryNow(flow.definition);
     const suspended = this.#suspended.get(name);
     if (suspended !== undefined) suspended.pauseReason = action === "pause" ? "" : null;
     return flow !== undefined || suspended !== undefined;
+  }
+
+  #storePause(flow: Flow | IncomingFlow | undefined): void {
+    if (flow !== undefined && !this.#stopping)
+      this.#dependencies.share?.pauses.write(flow.definition, flow.pauseReason);
+  }
+
+  /** The names of the flows that are running, closing or about to restart on this shard. */
+  get active(): readonly string[] {
+    const closing = Array.from(this.#closing.values(), ({ definition }) => definition.name);
+    return [...this.#flows.keys(), ...this.#next.keys(), ...closing];
+  }
+
+  /** True while a flow waits for its previous version to close, or for a move into its queue. */
+  isRestarting(name: string): boolean {
+    return this.#next.has(name);
+  }
+
+  /** True if flows are spread over the nodes of a cluster. */
+  get isShared(): boolean {
+    return this.#dependencies.share !== undefined;
+  }
+
+  /** Resolves when no flow is moving between nodes, or after a timeout. */
+  async settled(): Promise<void> {
+    await this.#dependencies.share?.settled();
   }
 
   /** Errors of invalid flow files, by flow name. */
@@ -296,10 +338,11 @@ export class Flows {
   }
 
   /** Loads the flows and modules that have changed, without waiting for the next poll. */
-  loadChanges(): void {
+  async loadChanges(): Promise<void> {
     if (this.#directory === null || this.#stopping) return;
     this.#checkFiles();
     for (const { number } of this.#flows.values()) this.#thread.post({ kind: "reload", flow: number });
+    await this.#dependencies.share?.distributed();
   }
 
   /** Path of a flow's file; null if there is no such flow. */
@@ -332,6 +375,7 @@ export class Flows {
 
   /** The connections that flows can use. */
   readConnections(): readonly ConnectionStatus[] {
+    if (this.#dependencies.share?.isCoordinator === false) return [];
     return Array.from(this.#connections, ([name, connection]) =>
       connection instanceof Error
         ? { name, system: "", problem: connection.message }
@@ -342,6 +386,7 @@ export class Flows {
   /** Connects and authenticates as a flow would. Returns null if the connection does not exist. */
   testConnection(name: string): Promise<Outcome> | Outcome | null {
     this.#checkFiles();
+    if (this.#dependencies.share?.tests(name) === false) return null;
     const connection = this.#connections.get(name);
     if (connection === undefined || this.#directory === null) return null;
     if (connection instanceof Error) return { ok: false, error: connection.message };
@@ -356,8 +401,15 @@ export class Flows {
     const signature = folderSignature(this.#directory);
     if (signature === this.#signature || this.#stopping) return;
     this.#signature = signature;
-    const { flows, problems, connections } = readFlowFolder(this.#directory);
-    const { logger } = this.#dependencies;
+    this.#folder = readFlowFolder(this.#directory);
+    this.reselect();
+  }
+
+  /** Starts and stops flows to match this shard's share of the directory. */
+  reselect(): void {
+    if (this.#stopping) return;
+    const { logger, share } = this.#dependencies;
+    const { flows, problems, connections } = share?.select(this.#folder) ?? this.#folder;
     for (const [connection, error] of connections) {
       const before = this.#connections.get(connection);
       if (!(error instanceof Error) || (before instanceof Error && before.message === error.message)) continue;
@@ -376,6 +428,11 @@ export class Flows {
     );
     for (const definition of flows) this.#open(definition);
     for (const name of removed) {
+      if (share?.isElsewhere(name) === true) {
+        // The next node would repeat a write that is cut off, so wait for the sink's timeout.
+        this.#close(name, ((this.get(name)?.definition.timeout_seconds ?? 0) + 1) * 1000);
+        continue;
+      }
       // In the same turn in which a renamed flow subscribes, so that each message is in exactly one of the two queues.
       this.get(name)?.unsubscribe();
       this.#suspended.delete(name);
@@ -387,6 +444,7 @@ export class Flows {
 
   /** Stops all flows. Unwritten messages stay queued for the next start. */
   async stop(): Promise<void> {
+    for (const { flow } of this.#flows.values()) this.#storePause(flow);
     this.#stopping = true;
     this.#timer?.cancel();
     this.#inactive.stop();
@@ -437,23 +495,25 @@ export class Flows {
       ? new IncomingFlow(definition, { send, control, clock, logger })
       : new Flow(definition, { ...births, openClient, send, tryNow, wallTimeOf, tap: () => this.tap, clock, logger });
     this.#flows.set(name, { number, flow, text: JSON.stringify(definition), shadows: new Map() });
-    if (suspended?.text === JSON.stringify(definition)) {
-      if (suspended.pauseReason === null) flow.resume();
-      else flow.pause(suspended.pauseReason);
-    }
+    const isSuspended = suspended?.text === JSON.stringify(definition);
+    const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);
+    if (pauseReason === null) flow.resume();
+    else if (pauseReason !== undefined) flow.pause(pauseReason);
+    this.#storePause(flow);
     flow.begin();
     const connection = sourceBridgeOf(definition)?.name ?? flow.read().connection;
     logger.info("flow started", { flow: name, ...(connection === "" ? {} : { connection }) });
   }
 
-  #close(name: string): void {
+  #close(name: string, milliseconds?: number): void {
     this.#next.delete(name);
     const open = this.#flows.get(name);
     if (open === undefined) return;
     const { number, flow } = open;
     this.#flows.delete(name);
+    this.#storePause(flow);
     this.#closing.set(number, flow);
-    flow.finish(() => this.#thread.post({ kind: "close", flow: number }));
+    flow.finish(() => this.#thread.post({ kind: "close", flow: number }), milliseconds);
   }
 
   #isClosing(name: string): boolean {
@@ -477,6 +537,7 @@ export class Flows {
     const definition = this.#flows.get(name)?.flow.definition ?? this.#next.get(name);
     if (definition !== undefined && hasQueue(definition)) return { kind: "active" };
     if (definition !== undefined) return { kind: "none", reason: "the flow now has a source and reads no queue" };
+    if (this.#dependencies.share?.isElsewhere(name) === true) return { kind: "active" };
     const problem = this.#problems.get(name);
     if (problem !== undefined) return { kind: "invalid", problem };
     const reason = this.#directory === null ? "flows_dir is not set" : `${name}.yaml is not in the flows directory`;
@@ -496,6 +557,14 @@ export class Flows {
   #updateInactive(): void {
     // During shutdown the flows are closed, but not deleted.
     if (!this.#stopping) this.#inactive.update();
+  }
+
+  /** In a cluster, a removed flow first has to return from its node. */
+  async #checkOrphanWhenSettled(name: string): Promise<QueueChange | null> {
+    if (this.#dependencies.share?.isCoordinator !== true) return null;
+    this.#checkFiles();
+    await this.settled();
+    return this.#checkOrphan(name);
   }
 
   /** Returns the contents of an orphaned queue, why the queue must not be changed, or null if the name is unknown. */
@@ -642,7 +711,11 @@ export class Flows {
 
   #poll(): void {
     this.#checkFiles();
-    for (const { flow } of this.#flows.values()) if (flow instanceof Flow) flow.watchQueue();
+    for (const { flow } of this.#flows.values()) {
+      if (flow instanceof Flow) flow.watchQueue();
+      // A flow can pause itself.
+      this.#storePause(flow);
+    }
     this.#updateInactive();
   }
 
@@ -661,11 +734,6 @@ export class Flows {
       logger.error("cannot read the flows directory; keeping the current flows", { problem });
     }
   }
-}
-
-/** The messages of the other flows wait at their sources. */
-function hasQueue(definition: FlowDefinition): boolean {
-  return definition.source === null || sourceBridgeOf(definition) !== null;
 }
 
 function publishedMessageOf(publication: Publication): PublishedMessage {

@@ -17,6 +17,7 @@ const Flow = Type.Object(
     fileError: Type.String({
       description: "The error in the flow's file or connection file; empty if none. An earlier version may be running.",
     }),
+    node: Type.Optional(Type.String({ description: "The cluster node that has the flow. Absent without a cluster." })),
     orphanedMessages: Type.Integer({ description: "Queued messages and dead letters that no flow will write." }),
     written: Type.Integer({ description: "Messages written since startup. The other counters also start at startup." }),
     filtered: Type.Integer(),

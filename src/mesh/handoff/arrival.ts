@@ -1,5 +1,5 @@
 import type { Subscription } from "../../router/mod.ts";
-import { dropMessage, DropReason, type Receiver, type Session } from "../../session/mod.ts";
+import { dropMessage, DropReason, type Receiver, type Session, isReservedClientId } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import { storeSource } from "../routing/durable-forwarding.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
@@ -68,7 +68,9 @@ export class Arrival implements Receiver {
     if (subscription.group === null && this.#isForOldShard(publication)) return;
     const { queuedMessagesMax, storedMessagesMax } = sessions.settings;
     // QoS 0 messages get the lower limit, which leaves space for QoS 1 and 2.
-    const mayBeStored = this.persistent && publication.qos > 0 && subscription.qos > 0;
+    // A flow's queue stores messages of every QoS.
+    const isQueued = (publication.qos > 0 && subscription.qos > 0) || isReservedClientId(this.clientId);
+    const mayBeStored = this.persistent && isQueued;
     if (this.#held.length >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0)) {
       dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);
       return;
