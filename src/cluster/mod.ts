@@ -27,3 +27,4 @@ export { requestChange } from "./configuration/change-requests.ts";
 export type { DocumentCatalog, DocumentFile, LineFormat } from "./configuration/document.ts";
 export type { ConfigurationHost, NodeConfiguration } from "./configuration/node-configuration.ts";
 export type { ReplicatedConfiguration } from "./configuration/replicated-configuration.ts";
+export { TakeoverWatch } from "./lease/takeover-watch.ts";

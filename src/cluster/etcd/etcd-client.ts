@@ -125,6 +125,15 @@ export class EtcdClient {
     return this.#withFailover((member) => this.#ask(member, path, body, timeoutMilliseconds));
   }
 
+  /** Sends a JSON request to one member, counted from the member that responded last. There is no failover. */
+  async callMember(offset: number, path: string, body: object, timeoutMilliseconds: number): Promise<unknown> {
+    const urls = this.#urls;
+    const member = (this.#member + offset) % urls.length;
+    const response = await this.#ask(member, path, body, timeoutMilliseconds);
+    if (urls === this.#urls) this.#member = member;
+    return response;
+  }
+
   /**
    * Sends a gRPC request, trying each member in turn until one responds.
    * @param method for example `KV/Txn`

@@ -3,6 +3,7 @@ import { parentPort, workerData } from "node:worker_threads";
 import { assert, Lease, pause, systemClock as clock } from "../../base/mod.ts";
 import { callMilliseconds, EtcdClient, isNotFound } from "../etcd/etcd-client.ts";
 import { encoded, Prefix, putOf } from "../etcd/etcd-keys.ts";
+import { hedged } from "./hedged.ts";
 import {
   type FromLeaseThread,
   type LeaseThreadData,
@@ -23,27 +24,44 @@ const leaseMilliseconds = leaseSeconds * 1000;
 const client = new EtcdClient({ ...etcd, clock });
 const lease = new Lease(clock, memory);
 const monitor = new StallMonitor(clock, () => readActivity(statisticsFile, clock), leaseMilliseconds);
+/** When the latest successful renewal was sent. */
+let renewedAt = -Infinity;
 
 function post(message: FromLeaseThread): void {
   port.postMessage(message);
 }
 
-/** Returns false if the lease has expired. */
-async function renew(id: string): Promise<boolean> {
+/** Sends one renewal to a member. Returns false if the lease has expired. */
+async function renewAt(id: string, member: number): Promise<boolean> {
   // etcd restarts the lease after this moment, so the local deadline is conservative.
   const sentAt = clock.now();
-  // Short enough to try another member before the lease expires, if the first member's machine is down.
   const timeout = Math.min(callMilliseconds, leaseMilliseconds / 3);
   try {
-    const response = (await client.call("/v3/lease/keepalive", { ID: id }, timeout)) as LeaseResponse;
+    const response = (await client.callMember(member, "/v3/lease/keepalive", { ID: id }, timeout)) as LeaseResponse;
     // etcd reports errors of streaming methods in the body of a successful response.
     if (response.result === undefined) throw new Error(JSON.stringify(response));
     if (Number(response.result.TTL ?? 0) === 0) return false;
-    lease.extend(sentAt + leaseMilliseconds);
-    post({ kind: "renewed" });
+    // Responses can arrive out of order.
+    renewedAt = Math.max(renewedAt, sentAt);
+    lease.extend(renewedAt + leaseMilliseconds);
+    return true;
   } catch (error) {
     if (isNotFound(error)) return false;
-    post({ kind: "failed", error: String(error) });
+    throw error;
+  }
+}
+
+/**
+ * Returns false if the lease has expired. Members forward renewals to the leader, so a paused leader blocks every
+ * attempt until its timeout. Overlapping attempts reach the next leader soon after its election.
+ */
+async function renew(id: string): Promise<boolean> {
+  const hedging = { clock, attemptsMax: 2 * client.settings.urls.length, delayMilliseconds: leaseMilliseconds / 12 };
+  try {
+    if (!(await hedged((member) => renewAt(id, member), hedging))) return false;
+    post({ kind: "renewed" });
+  } catch (error) {
+    post({ kind: "failed", error: String(error instanceof AggregateError ? error.errors.at(-1) : error) });
   }
   return true;
 }

@@ -6,6 +6,7 @@ import { claimHomeSlots, homeSlots, slotsMax, type WantedShards } from "./slot-h
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
 import { admissionIn, recordSupport } from "../lifecycle/stored-versions.ts";
+import { TakeoverWatch } from "../lease/takeover-watch.ts";
 import { LogRetention } from "../log/log-retention.ts";
 import { waitForSpace } from "./full-etcd.ts";
 import { NodeLog } from "../log/node-log.ts";
@@ -97,6 +98,7 @@ export class Incarnation {
   readonly #options: IncarnationOptions;
   readonly #protocol: Protocol;
   readonly #lease: Lease;
+  readonly #takeover = new TakeoverWatch();
   #leaseTimer: Timer;
   /** The node list as last read. */
   #list: readonly ListedNode[] = [];
@@ -246,15 +248,12 @@ export class Incarnation {
     });
   }
 
-  /**
-   * Checks the lease. A node that considers this node dead closes the link to it before doing anything else. So while
-   * all links are alive, an expired lease means only that etcd is unreachable, and no node has taken over the sessions.
-   */
   #checkLease(): void {
     const { clock, logger, index } = this.#options;
     const isOver = this.#lease.isOver;
     const others = this.#list.filter(({ hasLeft }, other) => !hasLeft && other !== index);
-    this.#lease.isTaken = isOver && this.relay.audible.length < others.length;
+    const contact = { isLeaseOver: isOver, peers: others.length, audible: this.relay.audible.length };
+    this.#lease.isTaken = this.#takeover.mayBeTaken(contact, clock.now());
     if (isOver !== this.isCutOff) {
       this.isCutOff = isOver;
       if (isOver) logger.error("cannot reach etcd to renew the lease; acknowledgements are suspended");

@@ -1,5 +1,12 @@
 import { type Logger, pause, SeededRandom, Lease } from "../../../src/base/mod.ts";
-import { homeSlots, type LogRetention, NodeLog, slotsMax, ReplicatedWriter } from "../../../src/cluster/mod.ts";
+import {
+  homeSlots,
+  type LogRetention,
+  NodeLog,
+  slotsMax,
+  ReplicatedWriter,
+  TakeoverWatch,
+} from "../../../src/cluster/mod.ts";
 import { createConfig } from "../../../src/config/mod.ts";
 import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
@@ -344,9 +351,11 @@ export class NodeRun {
   }
 
   async #watchLease(): Promise<void> {
+    const watch = new TakeoverWatch();
     for (;;) {
       await pause(this.life, 100);
-      this.#lease.isTaken = this.#lease.isOver && this.#relay.audible < nodeIndexes.length - 1;
+      const contact = { isLeaseOver: this.#lease.isOver, peers: nodeIndexes.length - 1, audible: this.#relay.audible };
+      this.#lease.isTaken = watch.mayBeTaken(contact, this.life.now());
     }
   }
 
