@@ -8,6 +8,7 @@ import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
 import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
+import { HeldWills } from "./held-wills.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
 import type { LocalRequest, OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
@@ -67,6 +68,7 @@ export class SessionRegistry {
   readonly #dependencies: RegistryDependencies;
   readonly #context: SessionContext;
   readonly awaited: AwaitedClients;
+  readonly #heldWills: HeldWills;
   /** Sessions that resume sending after the next commit. */
   #held = new Set<Session>();
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
@@ -74,6 +76,7 @@ export class SessionRegistry {
 
   constructor(dependencies: RegistryDependencies) {
     this.#dependencies = dependencies;
+    this.#heldWills = new HeldWills(dependencies.journal, (publication) => this.#dispatchWill(publication));
     this.#context = {
       settings: dependencies.settings,
       statistics: dependencies.statistics,
@@ -252,11 +255,13 @@ export class SessionRegistry {
 
   /** Called several times a second. @param now monotonic milliseconds */
   onTick(now: number): void {
+    if (!this.#stopping) this.#heldWills.release();
     this.#context.readAhead.onTick(now);
   }
 
   /** Resumes the sessions that were waiting for a commit. */
   committed(): void {
+    if (!this.#stopping) this.#heldWills.release();
     if (this.#ending.size > 0) this.#forgetEnded();
     if (this.#held.size === 0) return;
     const held = this.#held;
@@ -503,6 +508,8 @@ export class SessionRegistry {
   #onTimer(session: Session): void {
     const { loop, allShardsReady } = this.#dependencies;
     const now = loop.now();
+    // The journal may be closed. The will stays stored, and the next owner of the session publishes it.
+    if (this.#stopping && session.will !== null && this.#dependencies.journal.isReplicated === true) return;
     if (session.will !== null && !allShardsReady()) {
       // Sessions on shards that have not joined yet would miss the will.
       session.schedule(loop.wheel, now + startupPollMilliseconds);
@@ -567,8 +574,12 @@ export class SessionRegistry {
 
   #sendWill(session: Session, will: ArmedWill): void {
     recordNoWill(session);
+    if (!this.#heldWills.hold(will.publication)) this.#dispatchWill(will.publication);
+  }
+
+  #dispatchWill(publication: ArmedWill["publication"]): void {
+    this.#dependencies.loop.wake();
     this.#dependencies.statistics.willsPublished++;
-    const { publication } = will;
     // Message expiry starts now (section 3.1.3.2.4), not at the CONNECT.
     publication.receivedAt = this.#dependencies.loop.now();
     const topic = this.#dependencies.router.topics.findName(publication.topic.name);

@@ -116,3 +116,32 @@ test("the retained message that is committed last wins, also if the batches betw
   await using again = await DurableCluster.start({ shards: 2, seed: 3, folder: folder.path });
   assert.deepEqual(retainedAt(again), ["second", "second"]);
 });
+
+for (const [who, properties] of [
+  ["without a stored session", {}],
+  ["with a stored session", { sessionExpiryInterval: 1 }],
+] as const) {
+  test(`the QoS 2 will of a client ${who} arrives once if its node loses its lease and then fails`, async () => {
+    using folder = testFolder();
+    await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
+    const watcher = cluster.stream(1);
+    watcher.connect("watcher");
+    watcher.subscribe("will", { qos: 2 });
+    const will = { topic: "will", payload: Buffer.from("gone"), qos: 2, retain: false, properties: {} } as const;
+    const device = cluster.stream(0);
+    device.connect("device", { will, keepAlive: 10, properties });
+    await cluster.settled();
+    await cluster.advance(4);
+    watcher.take();
+    device.peer.destroy();
+    await cluster.advance(2);
+    assert.deepEqual(watcher.words(), []);
+    cluster.crash(0);
+    // The crashed shard keeps running, and its journal would never settle.
+    cluster.journals[0] = cluster.journals[1] ?? assert.fail();
+    cluster.server.lease?.extend(cluster.clock.now() + 100_000);
+    await cluster.replace();
+    for (let second = 0; second < 20; second++) await cluster.advance(1);
+    assert.deepEqual(watcher.words(), ["gone qos2 #1"]);
+  });
+}

@@ -40,6 +40,8 @@ export interface Journal {
    * unless they are allowed to be lost.
    */
   readonly isCutOff: boolean;
+  /** True in a cluster, where another node can take over what this journal has stored. Default: false. */
+  readonly isReplicated?: boolean;
   /** True if other nodes may have taken over the stored sessions, so their clients must reconnect there. */
   readonly isTaken: boolean;
   /** Upper bound of the messages that other shards have forwarded to this shard and that it has not processed. */

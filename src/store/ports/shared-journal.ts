@@ -80,6 +80,10 @@ export class SharedJournal extends EventJournal {
     return this.#lease !== null && this.#lease.isOver;
   }
 
+  get isReplicated(): boolean {
+    return this.#lease !== null;
+  }
+
   override get isTaken(): boolean {
     return this.#lease !== null && this.#lease.isTaken;
   }

@@ -3,6 +3,7 @@ import type { PersistentClient } from "../crash/crash-clients.ts";
 import { differencesOf, movesIn, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
 import { retainedFaults, RetainedRelay } from "./retained-order.ts";
+import { WillClients } from "./wills.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
@@ -46,6 +47,7 @@ class History {
   readonly #wires = new Map<PersistentClient, SimulatedWire[]>();
   readonly #deathsOverlap: boolean;
   readonly #configuration: ConfigurationCheck;
+  readonly #wills: WillClients;
   #isLively = false;
 
   constructor({
@@ -72,6 +74,7 @@ class History {
     machines.push(...nodeIndexes.map((index) => new SimulatedNode(index, surroundings)));
     this.#world = { ...surroundings, nodes: machines };
     this.#timeline = timeline;
+    this.#wills = new WillClients(this.#world);
     this.#configuration = new ConfigurationCheck(this.#world, seed, () => this.#isLively);
     this.#faults = chosen;
     this.#deathsOverlap = deathsOverlap;
@@ -100,6 +103,7 @@ class History {
     this.#isLively = true;
     for (const publisher of this.#publishers) this.#keepPublishing(publisher);
     this.#keepRacing(0);
+    this.#wills.start(() => this.#isLively);
     new RetainedRelay(timeline, this.#publishers, () => this.#isLively).start();
     this.#keepMoving();
     // Its session begins while things go wrong, and so does its subscription, then or later.
@@ -243,6 +247,7 @@ class History {
     const replicas = this.#world.nodes.map(({ disk }) => disk.entries);
     const wrong = [
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
+      ...this.#subscribers.flatMap((each) => (each.filter === "#" ? this.#wills.faultsOf(each) : [])),
       ...differencesOf(replicas),
       ...this.#configuration.violations(),
       ...movesIn(replicas[0] ?? new Map()),

@@ -4,6 +4,7 @@ import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
 import type { Fault, World } from "./faults.ts";
+import { OrderedWrites } from "./retained-order.ts";
 import { Judge } from "./judge.ts";
 import { faultsOnDisks } from "./replicas.ts";
 
@@ -90,6 +91,8 @@ export class History {
     const short = { sessionExpiryInterval: 30 };
     const mourned = await this.#visit({ clientId: `mourned-${round}`, will, properties: short }, [machine]);
     const twin = await this.#visit({ clientId: "twin" }, [machine]);
+    const connect = (options: IClientOptions, at: readonly number[]): Promise<Visit> => this.#visit(options, at);
+    const writes = await OrderedWrites.begin({ round, machine, machines: machines.numbers }, connect, this.#changes);
     const putRight = await fault.strike(this.#world, machine);
     if (fault.goesOn !== false) {
       await this.#goOn();
@@ -97,6 +100,7 @@ export class History {
       const others = machines.numbers.filter((each) => each !== machine);
       await this.#visit({ clientId: "twin" }, others);
     }
+    if (fault.goesOn !== false) await writes.duringFault();
     await putRight();
     await this.#comeBack();
     if (mourned.state !== "closed") mourned.cut();
@@ -106,6 +110,7 @@ export class History {
       () => "the connection of a client that is elsewhere ends",
     );
     await this.#settle();
+    await writes.check();
     await this.#race(round);
     await this.#agree();
     await this.#configuration.converges();
