@@ -35,6 +35,7 @@ export class Namespace {
   /** The prefix of topics that begin with `$`. */
   readonly #dollarPrefix: TopicPrefix;
   readonly #prefixText: string;
+  readonly #isMounted: boolean;
 
   constructor(topics: TopicTable, tenant: string | undefined, mountPoint: string) {
     this.tenant = tenant;
@@ -42,6 +43,7 @@ export class Namespace {
     this.mountLevels = mountPoint.split("/").length - 1;
     this.#topics = topics;
     this.#prefixText = qualified(tenant, mountPoint);
+    this.#isMounted = mountPoint !== "";
     this.#prefix = new TopicPrefix(this.#prefixText);
     this.#dollarPrefix = mountPoint === "" ? new TopicPrefix(qualified(tenant, "$").slice(0, -1)) : this.#prefix;
     this.prefixBytes = this.#prefix.size;
@@ -67,7 +69,7 @@ export class Namespace {
    * subscriptions from a listener with another mount point. A session never changes its tenant.
    */
   contains(name: TopicName): boolean {
-    return this.mountPoint === "" || (name.length > this.#prefixText.length && name.startsWith(this.#prefixText));
+    return !this.#isMounted || (name.length > this.#prefixText.length && name.startsWith(this.#prefixText));
   }
 
   /** Puts the mount point before a filter from the client, after any share name. An invalid filter is unchanged. */

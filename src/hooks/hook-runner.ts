@@ -134,8 +134,8 @@ export class HookRunner {
 
   /** Hooks that know nothing of tenants must not act on the client of the same name in another tenant. */
   #brokerFor(event: object): HookBroker {
-    const { client, message, tenant: own } = event as TenantEvent;
-    const tenant = client ? client.tenant : (own ?? message?.tenant);
+    const fields = event as TenantEvent;
+    const tenant = fields.client ? fields.client.tenant : (fields.tenant ?? fields.message?.tenant);
     if (tenant === undefined) return this.broker;
     const known = this.#tenantBrokers.get(tenant);
     if (known !== undefined) return known;

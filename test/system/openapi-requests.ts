@@ -7,6 +7,7 @@ export interface Schema {
   readonly $ref?: string;
   readonly type?: string;
   readonly format?: string;
+  readonly pattern?: string;
   readonly enum?: readonly unknown[];
   readonly anyOf?: readonly Schema[];
   readonly minimum?: number;
@@ -198,6 +199,7 @@ export class Requests {
     if (schema.anyOf !== undefined) return fc.oneof(...schema.anyOf.map((one) => this.#allowed(one)));
     switch (schema.type) {
       case "string":
+        if (schema.pattern !== undefined) return fc.stringMatching(new RegExp(schema.pattern));
         return text.filter(({ length }) => length >= minLength);
       case "integer":
         return fc.oneof(fc.constantFrom(minimum, maximum), fc.integer({ min: minimum, max: Math.min(maximum, 1000) }));

@@ -246,3 +246,15 @@ test("a token is brought by OAUTHBEARER too, in the form of RFC 7628", async () 
   }
   assert.equal(one.begin("PLAIN", request("")), null);
 });
+
+test("a token has a tenant only if a tenant claim is configured, and then it must have a valid one", async () => {
+  const tenantOf = async (org: unknown, more: Partial<JwtOptions>): Promise<string | undefined> => {
+    const verdict = await judge(await signed({ ...claims, tenant: "ignored", org }), more);
+    return verdict.kind === "accepted" ? verdict.tenant : verdict.kind;
+  };
+  assert.equal(await tenantOf("acme", {}), undefined);
+  assert.equal(await tenantOf("acme", { tenantClaim: "org" }), "acme");
+  for (const org of [undefined, null, "", "a/b", 7, ["acme"]]) {
+    assert.equal(await tenantOf(org, { tenantClaim: "org" }), "refused");
+  }
+});

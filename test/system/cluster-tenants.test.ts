@@ -1,0 +1,44 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { temporaryFolder } from "../kit/mod.ts";
+import { type ClusterSite, oneMachine, TestCluster } from "./cluster-processes.ts";
+import { scenario } from "./scenario.ts";
+
+const login = `export const hooks = {
+  authenticate: ({ userName }) => (userName === null ? null : { kind: "accepted", tenant: userName }),
+};`;
+
+scenario(
+  "tenants keep their own sessions, retained messages and $SYS when their clients move between nodes",
+  async () => {
+    const module = join(temporaryFolder("cluster-tenants"), "login.mjs");
+    writeFileSync(module, login);
+    const env = ["env", `AKASA_HOOKS=${module}`, "AKASA_SYS_INTERVAL_SECONDS=1"];
+    const at: ClusterSite["at"] = (node, argv) => (node === null ? argv : [...env, ...argv]);
+    await using nodes = await TestCluster.start({ ...(await oneMachine(2)), at }, 30);
+    await nodes.inTime(async () => {
+      const tenants = ["acme", "zeta"];
+      for (const username of tenants) {
+        await using away = await nodes.client(0, { clientId: "c", username });
+        await away.client.subscribeAsync("news", { qos: 1 });
+      }
+      for (const username of tenants) {
+        await using publisher = await nodes.client(1, { clientId: "p", username });
+        await publisher.client.publishAsync("news", `queued ${username}`, { qos: 1 });
+        await publisher.client.publishAsync("state", `retained ${username}`, { qos: 1, retain: true });
+      }
+      for (const username of tenants) {
+        await using back = await nodes.client(1, { clientId: "c", username });
+        const texts = async (): Promise<string[]> => (await back.receive(1)).map(({ text }) => text);
+        assert.deepEqual(await texts(), [`queued ${username}`]);
+        await back.client.subscribeAsync("state", { qos: 1 });
+        assert.deepEqual(await texts(), [`retained ${username}`]);
+        await back.client.subscribeAsync("$SYS/broker/publish/messages/received");
+        // An earlier value may still be retained.
+        while (!(await texts()).includes("2"));
+      }
+    });
+  },
+  { within: 180_000 },
+);
