@@ -3,7 +3,7 @@ import { AkasaError, type CheckedFile } from "../base/mod.ts";
 import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
-import type { Broker, ClusterFiles, UploadOutcome } from "../shard/mod.ts";
+import type { Broker, ClusterFiles, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
 import { ConfigurationCatalog } from "./configuration-catalog.ts";
 import { literalSecretIn } from "./literal-secret.ts";
 
@@ -52,8 +52,8 @@ export class ReplicatedFiles implements ClusterFiles {
     return this.#options.configuration.editFile(path, edit);
   }
 
-  takeRemoval(path: string, name: string): boolean {
-    return this.#options.configuration.takeRemoval(path, name);
+  removeElsewhere(path: string, name: string): Promise<RemovalOutcome> {
+    return this.#options.configuration.removeElsewhere(path, name);
   }
 
   async changeRule(args: ChangeRuleArgs): Promise<UploadOutcome> {

@@ -9,7 +9,7 @@ import { safeText } from "./safe-text.ts";
 /** The result of {@link changeCredentials}. */
 export interface CredentialChange<Result> {
   readonly result: Result;
-  /** True if the user or key that was to be removed had just been removed through another node. */
+  /** True if the user or key that was to be removed existed on another node, or was just removed there. */
   readonly wasRemovedElsewhere: boolean;
 }
 

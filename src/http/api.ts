@@ -198,7 +198,7 @@ export async function addJoiningApi(
   await app.register(
     async (api) => {
       api.addHook("onRequest", async (request) => {
-        await awaitCurrentKeys();
+        if (request.headers.authorization !== undefined) await awaitCurrentKeys();
         access.check(request);
       });
       api.setErrorHandler(async (error, _, reply) => sendProblem(problemOf(error, dependencies.logger), reply));

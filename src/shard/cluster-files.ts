@@ -9,6 +9,14 @@ export interface UploadOutcome {
   readonly unapplied: readonly string[];
 }
 
+/** The result of removing a user or key that the local file does not have. */
+export interface RemovalOutcome {
+  /** True if another node had it, or if this is the first repetition of a removal that was sent to another node. */
+  readonly isRemoved: boolean;
+  /** The nodes that have not applied the removal. */
+  readonly unapplied: readonly string[];
+}
+
 /**
  * Changes configuration files on all nodes of a cluster. A change resolves when it is committed and the running nodes
  * have applied it, and throws AkasaError `broker_unreachable` if etcd has no quorum.
@@ -23,8 +31,8 @@ export interface ClusterFiles {
    * @throws AkasaError `file_unwritable`, `usage` if the change is too large, or the error of `edit`
    */
   edit(path: string, edit: (copy: string) => Promise<void>): Promise<readonly string[]>;
-  /** Returns true once after a user was removed through another node, so that a script can repeat the removal here. */
-  takeRemoval(path: string, name: string): boolean;
+  /** Removes a user that the local file does not have from the files of the other nodes. */
+  removeElsewhere(path: string, name: string): Promise<RemovalOutcome>;
   changeRule(args: ChangeRuleArgs): Promise<UploadOutcome>;
   changeFlow(args: ChangeFlowArgs): Promise<UploadOutcome>;
   /** Updates the list of rule files after the hook modules were replaced. */

@@ -721,6 +721,7 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
   const answer = {
     node: "mqtt-1",
     unreadyReason: "cutOff",
+    drift: [{ node: "mqtt-1", document: "access", reason: "the file differs from other nodes" }],
     leader: "http://mqtt-1:2379",
     nodes: [
       { ...common, name: "mqtt-1", state: "running", ownedSlots: ["mqtt-1", "192.0.2.102:7883"], clients: 17 },
@@ -746,6 +747,7 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
   await page.getByRole("cell", { name: "mqtt-1, 192.0.2.102:7883" }).waitFor();
   await page.getByText("akasa cluster leave 192.0.2.102:7883").waitFor();
   await page.getByText("Down, stateless").waitFor();
+  await page.getByText("Configuration drift: mqtt-1, access").waitFor();
   const lines = await page.getByRole("rowheader", { name: "192.0.2.102:7883" }).evaluate((cell) => {
     const range = cell.ownerDocument.createRange();
     range.selectNodeContents(cell);

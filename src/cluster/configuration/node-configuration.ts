@@ -12,7 +12,7 @@ import {
   systemReason,
   unpredictableRandom,
 } from "../../base/mod.ts";
-import type { ConfigurationDrift, NodeStatus } from "../../shard/mod.ts";
+import type { ConfigurationDrift, NodeStatus, RemovalOutcome } from "../../shard/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { readClusterState } from "../node/membership.ts";
@@ -120,9 +120,9 @@ export class NodeConfiguration {
     });
   }
 
-  /** Returns true once after a user or key was removed through another node. */
-  takeRemoval(path: string, name: string): boolean {
-    return this.#replicated.takeRemoval(this.#fileAt(path), name);
+  /** Removes a user or key that the local file does not have from the files of the other nodes. */
+  removeElsewhere(path: string, name: string): Promise<RemovalOutcome> {
+    return this.#replicated.removeElsewhere(this.#fileAt(path), name);
   }
 
   async close(): Promise<void> {
@@ -155,13 +155,13 @@ export class NodeConfiguration {
 
   async #handle(file: DocumentFile, format: LineFormat, request: ChangeRequest): Promise<ChangeResponse> {
     const entries = await finishInSlices(changesOf(request, format));
-    let isChanged = entries.length > 0;
-    const unapplied = await this.#replicated.change(file, (local) => {
-      if (entries.length > 0) return Promise.resolve({ kind: "entries", entries });
-      isChanged = request.removes !== null && local.takeRemoval(request.removes);
-      return Promise.resolve(null);
-    });
-    return { ok: true, isChanged, unapplied };
+    if (entries.length === 0 && request.removes !== null) {
+      const { isRemoved, unapplied } = await this.#replicated.removeElsewhere(file, request.removes);
+      return { ok: true, isChanged: isRemoved, unapplied };
+    }
+    const change: DocumentChange | null = entries.length === 0 ? null : { kind: "entries", entries };
+    const unapplied = await this.#replicated.change(file, () => Promise.resolve(change));
+    return { ok: true, isChanged: change !== null, unapplied };
   }
 }
 

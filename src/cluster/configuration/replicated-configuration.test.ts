@@ -100,6 +100,14 @@ test("nodes that start with different files keep them, and report the drift", as
   assert.equal(cluster.disk("b").files.get("access.kept"), "own");
 });
 
+test("a user that only another node has can be removed", async () => {
+  const cluster = await Cluster.of({ b: { users: "own:1\n" } });
+  const remove = async (name: string): Promise<boolean> =>
+    (await cluster.finish(cluster.on("a").removeElsewhere(usersFile, name))).isRemoved;
+  assert.deepEqual([await remove("unknown"), await remove("own")], [false, true]);
+  assert.equal(cluster.contents("users")[1], "");
+});
+
 test("a BOM, line endings, comments and the order of users are not drift", async () => {
   const cluster = await Cluster.of({ b: { users: "\uFEFF# b\r\nbob:1\r\nann:1", access: "\uFEFFinitial\r\n" } });
   assert.deepEqual(await cluster.drift(), []);

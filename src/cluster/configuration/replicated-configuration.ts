@@ -1,7 +1,7 @@
 // Replicates changes to configuration files; docs/internals/replicated-configuration.md describes the protocol.
 import { AkasaError, type Clock, type Logger, pause, type Random } from "../../base/mod.ts";
 import { backoffMilliseconds } from "../../runtime/mod.ts";
-import type { ConfigurationDrift } from "../../shard/mod.ts";
+import type { ConfigurationDrift, RemovalOutcome } from "../../shard/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { DocumentCatalog, DocumentChange, DocumentFile, Head, Member, NodeReport } from "./document.ts";
 import type { DocumentDisk } from "./document-disk.ts";
@@ -111,9 +111,18 @@ export class ReplicatedConfiguration {
     return version === null ? [] : this.#awaitNodes(file.id, version);
   }
 
-  /** See {@link LocalDocument.takeRemoval}. */
-  takeRemoval(file: DocumentFile, name: string): boolean {
-    return this.#localOf(file).takeRemoval(name);
+  /** Removes a user or key that the local file does not have from the files of the other nodes. */
+  async removeElsewhere(file: DocumentFile, name: string): Promise<RemovalOutcome> {
+    const digests = (): string[] => Array.from(this.#store.reports.values(), (report) => report[file.id]?.digest ?? "");
+    let before: readonly string[] = [];
+    let isRepeated: boolean | null = null;
+    const unapplied = await this.change(file, (local) => {
+      before = digests();
+      isRepeated ??= local.takeRemoval(name);
+      const mayExist = !isRepeated && before.some((digest) => digest !== local.report.digest);
+      return Promise.resolve(mayExist ? { kind: "entries", entries: [{ name, lines: [] }] } : null);
+    });
+    return { isRemoved: Boolean(isRepeated) || digests().join() !== before.join(), unapplied };
   }
 
   #exclusively<Result>(work: () => Promise<Result>): Promise<Result> {

@@ -19,8 +19,9 @@ export function currentKeysGate(
   const until = clock.now() + graceMilliseconds;
   return async () => {
     while (status().hasOldFiles === true && clock.now() < until) await pause(clock, pollMilliseconds);
-    const { hasOldFiles, obstacleCause, obstacle } = status();
-    if (hasOldFiles === true && obstacleCause === "starting") throw new Problem("not-joined", obstacle ?? "");
+    const { hasOldFiles, obstacleCause, obstacle, leader } = status();
+    const isUpdateNear = obstacleCause === "starting" || (leader !== null && obstacleCause !== "noSpace");
+    if (hasOldFiles === true && isUpdateNear) throw new Problem("not-joined", obstacle ?? "");
     await reloadKeys();
   };
 }

@@ -1,7 +1,7 @@
 // Sends changes to configuration files through the cluster, and names the nodes that have not applied them.
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { FastifyInstance, FastifyReply } from "fastify";
-import type { Broker, ClusterFiles } from "../../broker/mod.ts";
+import type { Broker } from "../../broker/mod.ts";
 import type { ChangeName, FileThread } from "./file-thread.ts";
 
 /** The response header that lists the nodes which have not applied a committed change, separated by commas. */
@@ -40,15 +40,13 @@ export function replicating(
         result = await thread.call(name, { ...args, path });
       });
       reportUnapplied(replies.getStore(), unapplied);
+      if (name === "removeUser" && result === false && "userName" in args) {
+        const removal = await cluster.removeElsewhere(args.path, args.userName);
+        reportUnapplied(replies.getStore(), removal.unapplied);
+        result = removal.isRemoved;
+      }
       // The result has the type of the operation.
-      return (result === false ? isRepeatedRemoval(cluster, args) : result) as never;
+      return result as never;
     },
   };
-}
-
-function isRepeatedRemoval(
-  cluster: ClusterFiles,
-  args: { readonly path: string; readonly userName?: string },
-): boolean {
-  return args.userName !== undefined && cluster.takeRemoval(args.path, args.userName);
 }
