@@ -37,6 +37,19 @@ it("shards: auto starts no more shards than fit", (context) => {
   assert.equal(memoryBudget(createConfig({ shards: "auto" })).shards, 1);
 });
 
+it("shards: auto on a cluster node leaves memory for etcd and for a failover", (context) => {
+  limitMemory(context, 1024);
+  const cluster = { nodes: ["127.0.0.1"] };
+  const config = createConfig({
+    shards: "auto",
+    durability: "quorum",
+    cluster,
+    listeners: { mqtt: { addr: "127.0.0.1:0" } },
+  });
+  assert.equal(memoryBudget(config).shards, 1);
+  assert.equal(memoryBudget({ ...config, shards: 3 }).shards, 3);
+});
+
 it("limits that the file or the environment sets keep their values, with a warning if they do not fit", (context) => {
   limitMemory(context, 256);
   const text = "max_packet_size_server: 16777216\nmax_retained_bytes: 500000000\n";

@@ -15,6 +15,9 @@ const threadBytes = 48 * mebibyte;
 /** Added on a cluster node, for replication and the etcd process in the same container. */
 const clusterBytes = 96 * mebibyte;
 
+/** Memory of a cluster node with one shard and its etcd member under load; see docs/guide/cluster-size.md. */
+const loadedNodeBytes = 768 * mebibyte;
+
 /**
  * Data memory that each shard needs to run safely. V8 lets up to 64 MiB of unreachable buffers accumulate before it
  * collects them, whatever the limits are.
@@ -42,7 +45,12 @@ export interface MemoryBudget {
 export function memoryBudget({ shards: wanted, cluster }: Layout): MemoryBudget {
   const availableBytes = memoryAvailable();
   const fixedBytes = processBytes + (cluster === null ? 0 : clusterBytes);
-  const fitting = Math.floor((availableBytes - fixedBytes) / (threadBytes + safeDataBytes));
+  const shardBytes = threadBytes + safeDataBytes;
+  // On a cluster node, each further shard leaves room for a shard that is taken over from a failed node.
+  const fitting =
+    cluster === null
+      ? Math.floor((availableBytes - processBytes) / shardBytes)
+      : 1 + Math.floor((availableBytes - loadedNodeBytes) / (2 * shardBytes));
   const automatic = Math.max(1, Math.min(availableParallelism(), fitting));
   const shards = wanted === "auto" ? automatic : wanted;
   const threads = shards > 1 || cluster !== null ? shards : 0;

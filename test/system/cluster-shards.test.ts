@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
+import { Lease, silentLogger, systemClock } from "../../src/base/mod.ts";
+import { EtcdClient, localNodeInfo, Membership, slotsMax } from "../../src/cluster/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 import type { MqttJs } from "./mqttjs-client.ts";
@@ -17,6 +19,7 @@ describe("two storage nodes and a stateless node with several shards", () => {
   const clientIds = Array.from({ length: 24 }, (_, index) => `away-${index}`);
   let cluster: TestCluster | null = null;
   let http = "";
+  let etcd = "";
   let reason = "";
 
   const at: ClusterSite["at"] = (node, argv) => {
@@ -29,7 +32,7 @@ describe("two storage nodes and a stateless node with several shards", () => {
     try {
       writeFileSync(hook, crashHook);
       const site = await oneMachine(3);
-      ({ http } = site);
+      ({ http, etcd } = site);
       cluster = await TestCluster.start({ ...site, at }, 10);
     } catch (error) {
       if (!(error instanceof SkipTest)) throw error;
@@ -129,4 +132,29 @@ describe("two storage nodes and a stateless node with several shards", () => {
       await nodes.startNode(0);
       return [0];
     }));
+
+  test("assign the maximum number of slots atomically, within etcd's limit of operations per transaction", async (nodes) => {
+    await nodes.kill(0);
+    using resources = new DisposableStack();
+    const client = new EtcdClient({ urls: [`http://${etcd}`], clock: systemClock, tls: null });
+    resources.defer(() => client.close());
+    const services = { clock: systemClock, logger: silentLogger, lease: new Lease(systemClock) };
+    const membership = new Membership({
+      ...services,
+      client,
+      about: localNodeInfo(systemClock),
+      index: 3,
+      leaseSeconds: 10,
+    });
+    resources.defer(() => membership.close());
+    await membership.enter();
+    const all = Array.from({ length: slotsMax }, (_, slot) => slot);
+    const state = await eventually(async () => {
+      const read = await membership.read();
+      assert.notEqual(await membership.assign(all, 3, read), null);
+      return read;
+    });
+    assert.equal([...(await membership.read()).slots.values()].filter(({ node }) => node === 3).length, slotsMax);
+    assert.equal(await membership.assign(all, 3, state), null);
+  });
 });

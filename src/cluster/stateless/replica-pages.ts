@@ -95,8 +95,12 @@ export class ReplicaPages {
 }
 
 function pageOf(message: FromStore): Buffer | null {
-  if (message.kind !== "forwardedMessages" && message.kind !== "retainedChanges") return null;
-  const { buffer, byteOffset, length } = message.kind === "retainedChanges" ? message.events : message.page.values;
+  if (message.kind === "retainedChanges") return viewOf(message.events);
+  if (message.kind === "forwardedMessages") return viewOf(message.page.values);
+  return message.kind === "part" ? viewOf(message.values) : null;
+}
+
+function viewOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, length);
 }
 
@@ -105,5 +109,6 @@ function withPage(message: FromStore, messages: readonly Buffer[]): FromStore {
   let at = 0;
   for (const each of messages) at += each.copy(page, at);
   if (message.kind === "forwardedMessages") return { ...message, page: { ...message.page, values: page } };
+  if (message.kind === "part") return { ...message, values: page };
   return message.kind === "retainedChanges" ? { ...message, events: page } : message;
 }

@@ -68,7 +68,7 @@ export class ReplicaService {
     this.#visits.set(keyOf(from, number), visit);
     // Catch up first. A lagging replica would redeliver messages that the reader already consumed through another node.
     if (!(await this.#catchUp(visit))) return;
-    visit.detach = server.attachReader(slot, port);
+    visit.detach = server.attachReader(slot, port, from.run);
     this.#sendCurrent(visit);
   }
 

@@ -96,6 +96,22 @@ function listing(into: string[]): StoreVisitor {
 }
 
 describe("one store for several shards", () => {
+  it("restores many shards that start later with two scans, each shard with its own sessions", async (context) => {
+    using folder = testFolder();
+    await using shared = await Shared.open(folder.path, 6);
+    for (const [slot, { log }] of shared.journals.entries()) log.session(log.nextSession(), `client-${slot}`, 100);
+    await Promise.all(shared.journals.map((journal) => journal.settled()));
+    await Promise.all(shared.journals.map((journal) => journal.close()));
+    const scan = context.mock.method(StoreWriter.prototype, "scan");
+    const found = shared.journals.map((): string[] => []);
+    await Promise.all(found.map((into, slot) => shared.add(slot, listing(into))));
+    assert.deepEqual(
+      found,
+      found.map((_, slot) => [`client-${slot}`]),
+    );
+    assert.ok(scan.mock.callCount() <= 2, `${scan.mock.callCount()} scans`);
+  });
+
   it("writes what all of them bring at the same time with one flush", async () => {
     using folder = testFolder();
     await using shared = await Shared.open(folder.path, 3);

@@ -16,6 +16,8 @@ type Port = StorePort<FromStore, ToStore>;
 interface Client {
   readonly shardIndex: number;
   readonly port: Port;
+  /** Identifies the shard's process. Empty for the local process. */
+  readonly process: string;
   /** Called when the shard has processed the last part. */
   took: () => void;
   /** True once the shard has exited. */
@@ -59,6 +61,8 @@ export class StoreServer implements SharedStore {
   /** Shards that wait for the initial scan. */
   readonly #asked: Client[] = [];
   #read: Promise<void> | null = null;
+  /** For each process whose later scan is running, the shards that wait for the next scan. */
+  readonly #nextScans = new Map<string, Client[]>();
   /** Callbacks that wait until a batch is durable or the store fails. */
   readonly #afterBatch: (() => void)[] = [];
 
@@ -119,7 +123,7 @@ export class StoreServer implements SharedStore {
 
   /** Attaches a shard. Events from a previous shard with the same index are written first. */
   attach(shardIndex: number, port: Port): void {
-    const client: Client = { shardIndex, port, took: () => {}, isGone: false };
+    const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false };
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
     this.#sendState(client);
@@ -127,10 +131,11 @@ export class StoreServer implements SharedStore {
 
   /**
    * Attaches another node's shard for reads only. The initial scan must be complete.
+   * @param process identifies the other node; the shards of one node share their scans
    * @returns a function that detaches the shard
    */
-  attachReader(shardIndex: number, port: Port): () => void {
-    const client: Client = { shardIndex, port, took: () => {}, isGone: false };
+  attachReader(shardIndex: number, port: Port, process = "remote"): () => void {
+    const client: Client = { shardIndex, port, process, took: () => {}, isGone: false };
     this.#readers.add(client);
     port.onMessage = (message) => this.#receive(client, message);
     this.#sendState(client);
@@ -302,11 +307,11 @@ export class StoreServer implements SharedStore {
     }
   }
 
-  /** The initial shards share one scan. A shard that attaches later gets a scan of its own. */
+  /** The initial shards share one scan. Shards that attach later get another scan. */
   #restore(client: Client): void {
     if (!client.isGone) this.#retained.add(client.port);
     if (this.#read !== null) {
-      void this.#read.then(() => this.#restoreSlot(client));
+      void this.#read.then(() => this.#restoreLater(client));
       return;
     }
     this.#asked.push(client);
@@ -329,17 +334,31 @@ export class StoreServer implements SharedStore {
     }
   }
 
-  async #restoreSlot(client: Client): Promise<void> {
-    const part = new PartWriter(client);
+  /**
+   * A scan reads the whole store, so the shards that start during a scan share the next one. Each process has its own
+   * scans, because a scan waits for its slowest shard and another node may be frozen.
+   */
+  async #restoreLater(client: Client): Promise<void> {
+    const waiting = this.#nextScans.get(client.process);
+    if (waiting !== undefined) return void waiting.push(client);
+    const next = [client];
+    this.#nextScans.set(client.process, next);
+    // A shard that has exited must not take the entries of its successor.
+    while (next.length > 0) await this.#restoreSlots(next.splice(0).filter(({ isGone }) => !isGone));
+    this.#nextScans.delete(client.process);
+  }
+
+  async #restoreSlots(clients: readonly Client[]): Promise<void> {
+    const parts = clients.map((client) => new PartWriter(client));
     try {
-      // Include the previous shard's last events and the messages that other shards forwarded to it.
+      // Include the previous shards' last events and the messages that other shards forwarded to them.
       await this.#settled();
-      this.#sendTime(client);
-      await this.#writer.scan(this.#spread([part]), () => flush([part]));
-      await flush([part]);
-      client.port.send(this.#restored(0));
+      for (const client of clients) this.#sendTime(client);
+      await this.#writer.scan(this.#spread(parts), () => flush(parts));
+      await flush(parts);
+      for (const { port } of clients) port.send(this.#restored(0));
     } catch (error) {
-      client.port.send(failure(0, error));
+      for (const { port } of clients) port.send(failure(0, error));
     }
   }
 
