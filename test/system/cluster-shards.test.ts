@@ -133,7 +133,7 @@ describe("two storage nodes and a stateless node with several shards", () => {
       return [0];
     }));
 
-  test("assign the maximum number of slots atomically, within etcd's limit of operations per transaction", async (nodes) => {
+  test("assign all possible slots atomically, within etcd's limit of operations", async (nodes) => {
     await nodes.kill(0);
     using resources = new DisposableStack();
     const client = new EtcdClient({ urls: [`http://${etcd}`], clock: systemClock, tls: null });

@@ -137,8 +137,8 @@ export class SlotFailover {
 }
 
 /**
- * Spreads the slots of a failed node over the healthy storage nodes. Returns null if any node may take the slot: the only
- * slot of a node goes to the first node that notices the failure.
+ * Spreads the slots of a failed node over the healthy storage nodes. Returns null if any node may take the slot: the
+ * only slot of a node goes to the first node that notices the failure.
  */
 export function preferredTarget(slot: number, state: Pick<ClusterState, "homes" | "nodes" | "list">): number | null {
   const home = state.homes[slot] ?? null;

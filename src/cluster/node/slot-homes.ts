@@ -33,9 +33,9 @@ export function homeSlots(homes: SlotHomes, node: number): number[] {
 }
 
 /**
- * Returns the homes after a node has changed its number of slots. The node keeps its lowest slots, then reuses the slots
- * that have no home or belong to a removed node, and only then extends the range. The range never shrinks, so every
- * stored session stays in an existing slot.
+ * Returns the homes after a node has changed its number of slots. The node keeps its lowest slots, then reuses the
+ * slots that have no home or belong to a removed node, and only then extends the range. The range never shrinks, so
+ * every stored session stays in an existing slot.
  * @throws AkasaError `config_invalid` if the cluster has too few free slots for an explicit count
  */
 export function resizeHomes(list: Pick<NodeList, "nodes" | "homes">, node: number, wanted: WantedShards): SlotHomes {

@@ -6,7 +6,7 @@ import type { Incarnation, IncarnationOptions } from "./incarnation.ts";
 /** Interval between two refreshes while etcd has a leader. */
 const refreshMilliseconds = 5000;
 
-/** Periodically refreshes the facts that are too expensive for each reconcile pass: clients, etcd leader and members. */
+/** Refreshes the facts that are too expensive for each reconcile pass: clients, etcd leader and members. */
 export class StatusRefresh {
   /** Name of etcd's leader; null if it is unknown, which forces a refresh. */
   leader: string | null = null;

@@ -8,7 +8,7 @@ import type { FromReplica } from "./replica-message.ts";
 
 /** A response whose page may have been reduced to the messages that the receiver does not have. */
 export type PackedResponse = FromReplica & {
-  /** For each message of the page: its size if the page has it, or else its negated number. Omitted for a whole page. */
+  /** For each message: its size if the page contains it, or else its negated number. Omitted for a whole page. */
   readonly pieces?: Float64Array;
 };
 

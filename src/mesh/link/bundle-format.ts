@@ -1,5 +1,5 @@
-// A bundle carries the batches of one shard to several shards of another node. Records that occur in several batches are
-// stored once, so a message crosses the network once per node. The receiving node restores the original batches.
+// A bundle carries the batches of one shard to several shards of another node. Records that occur in several batches
+// are stored once, so a message crosses the network once per node. The receiving node restores the original batches.
 //
 //   parts       4 bytes: the offset of the first part
 //   shared      the shared records

@@ -2,11 +2,11 @@ import type { BatchWriter } from "./batch-writer.ts";
 import type { Link } from "./link.ts";
 
 /**
- * Writes one record to several links, and encodes it only once. The links to the shards of one other node share a single
- * copy. Allocates nothing. No batch may be sent between {@link reset} and the record's last link.
+ * Writes one record to several links, and encodes it only once. The links to the shards of one other node share a
+ * single copy. Allocates nothing. No batch may be sent between {@link reset} and the record's last link.
  *
- * For each link, the caller begins a batch and calls {@link repeat}. If that returns false, the caller writes the record
- * between {@link begin} and {@link end}. The record must not refer to an earlier message.
+ * For each link, the caller begins a batch and calls {@link repeat}. If that returns false, the caller writes the
+ * record between {@link begin} and {@link end}. The record must not refer to an earlier message.
  */
 export class FanOut {
   /** The writer that holds the encoded record; null before the first link. */

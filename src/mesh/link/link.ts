@@ -74,7 +74,7 @@ export class Link {
     return writer;
   }
 
-  /** Begins a batch for a {@link Record.forward}, which the caller writes. QoS 0 messages may be delayed for coalescing. */
+  /** Begins a batch for a {@link Record.forward}, which the caller writes. QoS 0 messages may be coalesced. */
   message({ qos }: Publication, now: number): BatchWriter {
     const isUrgent = this.#isUrgent || qos > 0;
     const writer = this.begin(null);

@@ -12,7 +12,7 @@ export interface PortEnd {
   readonly node?: number;
 }
 
-/** A message on a shard's uplink: the one port for all data to other machines, so that bundles and batches stay in order. */
+/** A message on a shard's uplink. All data for other machines uses that one port, which keeps the data in order. */
 export interface Outgoing {
   readonly node: number;
   /** The receiver of a batch; null for a bundle. */
