@@ -28,3 +28,5 @@ export type { DocumentCatalog, DocumentFile, LineFormat } from "./configuration/
 export type { ConfigurationHost, NodeConfiguration } from "./configuration/node-configuration.ts";
 export type { ReplicatedConfiguration } from "./configuration/replicated-configuration.ts";
 export { TakeoverWatch } from "./lease/takeover-watch.ts";
+export { Relay } from "./peer/relay.ts";
+export type { FromReplica } from "./stateless/replica-message.ts";

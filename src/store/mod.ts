@@ -57,3 +57,4 @@ export {
 } from "./retained.ts";
 export { formatVersion, ForwardedContentKind } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
+export { packValues } from "./packed-values.ts";
