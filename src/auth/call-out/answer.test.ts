@@ -7,7 +7,7 @@ function tenantOf(tenant: unknown): string | undefined {
   return verdict.kind === "accepted" ? verdict.tenant : verdict.kind;
 }
 
-test("a response sets the client's tenant, and an invalid tenant is an error", () => {
+test("a response sets the client's tenant, and an invalid tenant refuses the client", () => {
   assert.deepEqual(["acme", null, undefined].map(tenantOf), ["acme", undefined, undefined]);
-  for (const tenant of ["", "a/b", 7, {}]) assert.equal(tenantOf(tenant), "failed");
+  for (const tenant of ["", "a/b", 7, {}]) assert.equal(tenantOf(tenant), "refused");
 });

@@ -9,6 +9,12 @@ const denied: Verdict = {
   reason: "denied by the HTTP authenticator",
 };
 
+const invalidTenant: Verdict = {
+  kind: "refused",
+  reasonCode: ReasonCode.notAuthorized,
+  reason: "the tenant in the HTTP authenticator's response is not a valid name",
+};
+
 /**
  * Parses the response of an HTTP authenticator: `{ "result": "allow" | "deny" | "ignore" }`. An allow response can add
  * `user_name`, `tenant`, `groups`, `acl`, `limits` and `expires_in_seconds`.
@@ -38,7 +44,8 @@ export function readAnswer(
   const grants = readGrants({ groups: response["groups"], acl: response["acl"], limits: response["limits"] });
   if ("wrong" in grants) return failed(`a response with invalid grants: ${grants.wrong}`);
   const tenant = response["tenant"] ?? null;
-  if (tenant !== null && !isTenantName(tenant)) return failed("a response whose tenant is not a valid name");
+  // Not a failure: with `on_failure: allow`, that would accept the client outside its tenant.
+  if (tenant !== null && !isTenantName(tenant)) return invalidTenant;
   const seconds = response["expires_in_seconds"];
   if (seconds !== undefined && !(Number.isSafeInteger(seconds) && (seconds as number) > 0)) {
     return failed("a response whose expires_in_seconds is not an integer");
