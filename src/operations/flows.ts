@@ -78,7 +78,7 @@ export function readFlows({ flows }: OperationShard): readonly FlowReport[] {
 export function joinFlows(parts: readonly (readonly FlowReport[])[]): readonly FlowReport[] {
   const flows = parts.flat();
   if (flows.every(({ node }) => node === undefined)) return flows;
-  // Shards respond at different times, so a flow that has just moved may be reported twice.
+  // The first slot also reports placeholders for the flows of the later slots.
   return [...new Map(flows.map((flow) => [flow.name, flow])).values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 

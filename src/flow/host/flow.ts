@@ -28,7 +28,7 @@ import type { WaitingFlow } from "./deadlock.ts";
 /**
  * `paused`: the flow continues when an operator resumes it, or when its configuration error is fixed. `invalid`: its
  * file has an error and no earlier version is running. `orphaned`: its queue or dead letters remain without a flow
- * file. `moving`: its queue is the source or the target of a move.
+ * file. `moving`: its queue is the source or the target of a move, or is changing nodes.
  */
 export type FlowState = "running" | "retrying" | "paused" | "invalid" | "orphaned" | "moving";
 

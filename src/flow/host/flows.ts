@@ -24,6 +24,7 @@ import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-qu
 import { readDraft } from "./read-draft.ts";
 import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
 import type { FlowShare } from "../placement/flow-share.ts";
+import { movingStatus } from "../placement/moving-status.ts";
 import { isDeadlocked } from "./deadlock.ts";
 import { type ThreadCrash, WriterThread } from "../worker/writer-thread.ts";
 
@@ -210,9 +211,10 @@ export class Flows {
     });
   }
 
-  /** The status of all flows, including their shadow modules. */
+  /** The status of all flows, including their shadow modules. The report of another node replaces a placeholder. */
   report(): readonly FlowReport[] {
-    return this.read().map((status) => ({
+    const placeholders = this.#dependencies.share?.away.map(movingStatus) ?? [];
+    return [...placeholders, ...this.read()].map((status) => ({
       ...status,
       shadows: Array.from(this.#flows.get(status.name)?.shadows ?? [], ([step, stats]) => ({ step, ...stats })),
     }));

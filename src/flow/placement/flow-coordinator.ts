@@ -162,6 +162,10 @@ export class FlowCoordinator implements FlowShare {
     return this.#placements.has(flow) || this.#elsewhere.has(flow);
   }
 
+  get away(): readonly FlowDefinition[] {
+    return this.#applied?.flows.filter(({ name }) => this.isElsewhere(name)) ?? [];
+  }
+
   tests(connection: string): boolean {
     return ![...this.#definitions.values()].some((flow) => bridgeOf(flow)?.name === connection);
   }

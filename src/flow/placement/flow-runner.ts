@@ -14,6 +14,7 @@ const claimRetryMilliseconds = 200;
  */
 export class FlowRunner implements FlowShare {
   readonly isCoordinator = false;
+  readonly away: readonly never[] = [];
   readonly node: string;
   readonly pauses: StoredPauses;
   readonly flows: Flows;

@@ -1,4 +1,5 @@
 // The interfaces between `Flows`, which runs flows on one shard, and the placement of flows in a cluster.
+import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { FlowFolder } from "../definition/flow-files.ts";
 import type { FlowsDependencies } from "../host/flows.ts";
 import type { StoredPauses } from "./stored-pauses.ts";
@@ -14,6 +15,8 @@ export interface FlowShare {
   select(folder: FlowFolder): FlowFolder;
   /** True if the flow's queue must stay untouched while the flow does not run here. */
   isElsewhere(flow: string): boolean;
+  /** The flows that other slots run, or that are moving. */
+  readonly away: readonly FlowDefinition[];
   /** True if this shard tests the connection. A bridge is tested where it is open. */
   tests(connection: string): boolean;
   /** Resolves when no flow is moving between nodes, or after a timeout. */
