@@ -7,7 +7,7 @@ import type { DelayedKey, Journal, Publication } from "../store/mod.ts";
 export class HeldWills {
   readonly #journal: Journal;
   readonly #publish: (publication: Publication) => void;
-  #held: { readonly publication: Publication; readonly key: DelayedKey }[] = [];
+  readonly #held: { readonly publication: Publication; readonly key: DelayedKey }[] = [];
 
   constructor(journal: Journal, publish: (publication: Publication) => void) {
     this.#journal = journal;

@@ -28,6 +28,8 @@ export class OrderedWrites {
   readonly #affected: Visit;
   /** Resolves with true if the affected node has acknowledged the last change. */
   #last: Promise<boolean> = Promise.resolve(false);
+  /** True after a failed write, which may still be committed after the last change. */
+  #hasFailed = false;
 
   private constructor(round: Round, connect: Connect, changes: Changes, affected: Visit) {
     this.#round = round;
@@ -54,7 +56,7 @@ export class OrderedWrites {
     const { machine, machines } = this.#round;
     // The machine may have lost the connection without closing it.
     this.#affected.cut();
-    if (!(await this.#last)) await this.#write("closed", [machine]);
+    if (!(await this.#last) || this.#hasFailed) await this.#write("closed", [machine]);
     for (const other of machines) {
       let texts: readonly string[] = [];
       const read = async (): Promise<true | null> => {
@@ -87,6 +89,7 @@ export class OrderedWrites {
     const attempt = async (): Promise<true | null> => {
       const writer = await this.#connect({ ...clean, keepalive: 2, clientId: `valve-${text}` }, machines);
       const isAcknowledged = await this.#publish(writer, text);
+      this.#hasFailed ||= !isAcknowledged;
       await writer.client.endAsync(true);
       return isAcknowledged || null;
     };
