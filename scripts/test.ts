@@ -61,6 +61,7 @@ const fixedShardTests = [
   "packed-examples",
   "start-cost",
   "tensorflow",
+  "user-databases",
 ];
 const sameWithShards = new RegExp(`/(?:${fixedShardTests.join("|")})\\b`);
 

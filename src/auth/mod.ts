@@ -17,6 +17,7 @@ export type {
   Unknown,
   Verdict,
 } from "./authenticator.ts";
+export type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
 export { CertificateAuthenticator } from "./certificate-authenticator.ts";
 export { AuthenticatorChain } from "./authenticator-chain.ts";
 export {
@@ -32,11 +33,23 @@ export {
 export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export { type Digest, type PasswordEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
-export { countUsers, insertUser, listUsers, type NewUser, removeUser } from "./password-file.ts";
+export {
+  countUsers,
+  type GeneratedUser,
+  generateUsers,
+  type GenerationResult,
+  insertUser,
+  type ListedUser,
+  listUsers,
+  type NewUser,
+  removeUser,
+  type WantedUser,
+  wantedUsersProblem,
+} from "./password-file.ts";
 export { changeUserFile, type FileMode, type UserFile } from "./user-file.ts";
 export { userNameProblem } from "./password-line.ts";
 export { PasswordFileAuthenticator, type PasswordFileDependencies } from "./password-file-authenticator.ts";
-export { defaultHashing, generateSecret, hashPassword } from "./password-hash.ts";
+export { defaultHashing, hashPassword } from "./password-hash.ts";
 export type { ScramSource } from "./scram/authenticator.ts";
 export { credentialOf, iterationsMin, newCredential, type ScramCredential } from "./scram/credential.ts";
 export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";

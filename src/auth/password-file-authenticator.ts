@@ -14,6 +14,7 @@ import type { AuthenticationRequest, Authenticator, Refused, Verdict } from "./a
 import { AuthenticationCounters } from "./authentication-counters.ts";
 import type { WorkLimits } from "./bounded-work.ts";
 import type { PasswordChecks } from "./checks/password-checks.ts";
+import type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
 import { passwordFileOptions } from "./password-file.ts";
 import { PasswordSet } from "./password-set.ts";
 import { parsePasswords, type PasswordFormat } from "./password-text.ts";
@@ -111,6 +112,12 @@ export class PasswordFileAuthenticator implements Authenticator {
       .update(entry.hash)
       .update(entry.tenant ?? "")
       .digest("hex");
+  }
+
+  /** @param concurrency the number of hashes that the whole broker runs in parallel */
+  async estimateReconnect(concurrency: number): Promise<ReconnectEstimate> {
+    const { estimateReconnect } = await import("./checks/reconnect-estimate.ts");
+    return estimateReconnect(this.#file.content.users.hashings, concurrency);
   }
 
   close(): void {

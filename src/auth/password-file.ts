@@ -7,8 +7,9 @@ import {
   AkasaError,
 } from "../base/mod.ts";
 import type { PasswordEntry } from "./password-entry.ts";
+import { generateSecret } from "./password-hash.ts";
 import { userNameProblem } from "./password-line.ts";
-import { parsePasswords, withoutUser, withUser } from "./password-text.ts";
+import { parsePasswords, withoutUser, withUser, withUsers } from "./password-text.ts";
 import { changeUserFile, type FileMode, userFileOptions } from "./user-file.ts";
 
 /** A user to add to a password file. */
@@ -62,14 +63,91 @@ export function removeUser(path: string, userName: string): boolean {
   return isRemoved;
 }
 
+/** A user for which a secret is generated. */
+export interface WantedUser {
+  readonly userName: string;
+  readonly tenant?: string;
+}
+
+/** A user with its new secret, which is stored only as a hash. */
+export interface GeneratedUser extends WantedUser {
+  readonly secret: string;
+}
+
+/** Arguments of {@link generateUsers}. */
+export interface UserGeneration {
+  readonly users: readonly WantedUser[];
+  /** False: if a user exists, nothing is changed. */
+  readonly overwrite: boolean;
+  readonly mode: FileMode;
+}
+
+/** The new users, or the first user that already exists. */
+export type GenerationResult =
+  | { readonly ok: true; readonly users: readonly GeneratedUser[] }
+  | { readonly ok: false; readonly existing: string };
+
+/** Returns why the users cannot be added to a password file, or null. */
+export function wantedUsersProblem(users: readonly WantedUser[]): string | null {
+  if (users.length === 0) return "expected at least one user name";
+  const seen = new Set<string>();
+  for (const { userName, tenant } of users) {
+    let problem = seen.has(userName) ? "the name occurs twice" : userNameProblem(userName);
+    if (Buffer.byteLength(userName) > 65_535) problem = "a user name has at most 65535 bytes";
+    if (tenant !== undefined && !isTenantName(tenant)) problem = `a tenant name has ${tenantNameRule}`;
+    if (problem !== null) return `user ${JSON.stringify(userName.slice(0, 100))}: ${problem}`;
+    seen.add(userName);
+  }
+  return null;
+}
+
 /**
- * The names of the users in a password file.
+ * Adds users with generated secrets in one atomic change.
  *
+ * @throws AkasaError as {@link insertUser}.
+ */
+export function generateUsers(path: string, { users, overwrite, mode }: UserGeneration): GenerationResult {
+  const problem = wantedUsersProblem(users);
+  if (problem !== null) throw new AkasaError("usage", problem);
+  const generated: GeneratedUser[] = [];
+  let existing: string | undefined;
+  changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
+    const known = finishNow(parsePasswords(text, path));
+    existing = overwrite ? undefined : users.find(({ userName }) => known.get(userName) !== null)?.userName;
+    if (existing !== undefined) return null;
+    const entries = new Map<string, PasswordEntry>();
+    for (const { userName, tenant = known.get(userName)?.tenant } of users) {
+      const { secret, entry } = generateSecret();
+      const attributes = tenant === undefined ? {} : { tenant };
+      entries.set(userName, { ...entry, ...attributes });
+      generated.push({ userName, secret, ...attributes });
+    }
+    return withUsers(text, entries);
+  });
+  return existing === undefined ? { ok: true, users: generated } : { ok: false, existing };
+}
+
+/** A user of a password file, without its hash. */
+export interface ListedUser extends WantedUser {
+  /** Present if the user has a generated secret instead of a password. */
+  readonly generated?: true;
+}
+
+/**
+ * The users in a password file, sorted by name.
+ *
+ * @param page `after` skips the names up to and including this name
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`.
  */
-export function listUsers(path: string): string[] {
+export function listUsers(path: string, page: { after?: string | null; limit?: number } = {}): ListedUser[] {
+  const { after = null, limit = Infinity } = page;
   const users = finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path));
-  return [...new Set(users.names())];
+  const names = [...new Set(users.names())].filter((name) => after === null || name > after).toSorted();
+  return names.slice(0, limit).map((userName) => {
+    const entry = users.get(userName);
+    const credential = entry?.hashing.kind === "generated" ? ({ generated: true } as const) : {};
+    return { userName, ...credential, ...(entry?.tenant === undefined ? {} : { tenant: entry.tenant }) };
+  });
 }
 
 /**

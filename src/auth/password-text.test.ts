@@ -94,7 +94,8 @@ describe("a password file of mosquitto", () => {
 
   it("may get users by akasa insert-password, and lose some", () => {
     const text = withUser(`ann:${ofMosquitto}\nbob:${ofMosquitto}\nann:${ofMosquitto}\n`, "ann", entry);
-    assert.equal(text, `ann:${stored}\nbob:${ofMosquitto}\n`);
+    assert.equal(text, `bob:${ofMosquitto}\nann:${stored}\n`);
+    assert.deepEqual(namesIn(text), ["bob", "ann"]);
     const mixed = withUser(`bob:${ofMosquitto}\n`, "ann", entry);
     assert.deepEqual(namesIn(mixed), ["bob", "ann"]);
     assert.equal(withoutUser(mixed, "bob"), `ann:${stored}\n`);

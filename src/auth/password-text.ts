@@ -35,18 +35,36 @@ export function* parsePasswords(text: LinedText, file: string, format: PasswordF
   return users;
 }
 
-/**
- * Returns the text with the user's line replaced or appended. Preserves comments and line order.
- * The user keeps its tenant unless `entry` has a tenant.
- */
+/** Returns the text with the user's line replaced or appended; see {@link withUsers}. */
 export function withUser(text: string, userName: string, entry: PasswordEntry): string {
-  const lines = rawLines(text);
-  const index = lines.findIndex((line) => belongsTo(line, userName));
-  const others = lines.filter((line, at) => at === index || !belongsTo(line, userName));
-  const previous = parseMixed(lines.findLast((line) => belongsTo(line, userName)) ?? "");
-  const tenant = entry.tenant ?? (previous.kind === "user" ? previous.entry.tenant : undefined);
-  const line = formatLine(userName, tenant === undefined ? entry : { ...entry, tenant });
-  return joined(others.toSpliced(index < 0 ? others.length : index, 1, line));
+  return withUsers(text, new Map([[userName, entry]]));
+}
+
+/**
+ * Returns the text with each user's line replaced or appended. Preserves comments and line order.
+ * A user keeps its tenant unless its new entry has a tenant.
+ */
+export function withUsers(text: string, entries: ReadonlyMap<string, PasswordEntry>): string {
+  const lines: string[] = [];
+  const positions = new Map<string, number>();
+  const tenants = new Map<string, string | undefined>();
+  // The first user decides the format of a file, so in a file of mosquitto new lines must come last.
+  const appendsAll = comesFromMosquitto(text, "");
+  for (const line of rawLines(text)) {
+    const parsed = parseMixed(line);
+    if (parsed.kind !== "user" || !entries.has(parsed.userName)) {
+      lines.push(line);
+      continue;
+    }
+    tenants.set(parsed.userName, parsed.entry.tenant);
+    if (!appendsAll && !positions.has(parsed.userName)) positions.set(parsed.userName, lines.push("") - 1);
+  }
+  for (const [userName, entry] of entries) {
+    const tenant = entry.tenant ?? tenants.get(userName);
+    const line = formatLine(userName, tenant === undefined ? entry : { ...entry, tenant });
+    lines[positions.get(userName) ?? lines.length] = line;
+  }
+  return joined(lines);
 }
 
 /** The text without the user's lines, or null if there is no such user. */

@@ -1,11 +1,17 @@
 import { assert, HashedNumbers, type LinedText, LineTable, type TextLine } from "../base/mod.ts";
-import { isWeakHash, type PasswordEntry } from "./password-entry.ts";
+import { isWeakHash, type PasswordEntry, type StoredHashing } from "./password-entry.ts";
 import type { PasswordLine } from "./password-line.ts";
 
 /** A user of a password file. */
 export interface PasswordUser {
   readonly userName: string;
   readonly entry: PasswordEntry;
+}
+
+/** The number of users that have the same hash parameters. */
+export interface HashingCount {
+  readonly hashing: StoredHashing;
+  count: number;
 }
 
 /**
@@ -19,7 +25,7 @@ export class PasswordUsers {
   readonly #lines: LineTable;
   readonly #lineIndexes = new HashedNumbers();
   #size = 0;
-  #weakHashes = 0;
+  readonly #hashings = new Map<string, HashingCount>();
 
   /** @param read parses one line of `text` */
   constructor(text: LinedText, read: (line: string) => PasswordLine) {
@@ -33,15 +39,19 @@ export class PasswordUsers {
 
   /** Number of users whose hash is weaker than OWASP recommends. */
   get quicklyGuessed(): number {
-    return this.#weakHashes;
+    return this.hashings.reduce((sum, { hashing, count }) => sum + (isWeakHash(hashing) ? count : 0), 0);
+  }
+
+  get hashings(): readonly HashingCount[] {
+    return [...this.#hashings.values()];
   }
 
   /** Adds the user of a line, replacing an earlier user of the same name. */
   add({ userName, entry }: PasswordUser, line: TextLine): void {
     const earlier = this.#lineIndexes.take(userName, (index) => this.#at(index).userName === userName);
     if (earlier === null) this.#size++;
-    else if (isWeakHash(this.#at(earlier).entry.hashing)) this.#weakHashes--;
-    if (isWeakHash(entry.hashing)) this.#weakHashes++;
+    else this.#countOf(this.#at(earlier).entry.hashing).count--;
+    this.#countOf(entry.hashing).count++;
     this.#lineIndexes.add(userName, this.#lines.add(line));
   }
 
@@ -62,6 +72,13 @@ export class PasswordUsers {
   /** Yields the user name of every line. Names can repeat. */
   *names(): IterableIterator<string> {
     for (let index = 0; index < this.#lines.size; index++) yield this.#at(index).userName;
+  }
+
+  #countOf(hashing: StoredHashing): HashingCount {
+    const key = Object.values(hashing).join();
+    const counted = this.#hashings.get(key) ?? { hashing, count: 0 };
+    this.#hashings.set(key, counted);
+    return counted;
   }
 
   #at(index: number): PasswordUser {

@@ -17,6 +17,7 @@ Next steps:
   akasa default-config > akasa.yaml            write a file that documents every setting
   akasa check-config akasa.yaml                validate the file
   akasa insert-password --create --path passwords --username ann
+  akasa users add pump-7 --generate --path passwords    add a device, and print its secret
   akasa start --config akasa.yaml
   akasa explain publish --config akasa.yaml --user ann --topic a/b    show which access rule applies
   akasa inspect akasa-data                     summarize the data of a stopped broker
@@ -53,6 +54,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["context", async () => (await import("./commands/context.ts")).addContext],
   ],
   "Users and access": [
+    ["users", async () => (await import("./commands/users.ts")).addUsers],
     ["insert-password", async () => (await import("./commands/insert-password.ts")).addInsertPassword],
     ["remove-password", async () => (await import("./commands/remove-password.ts")).addRemovePassword],
     ["insert-scram-user", async () => (await import("./commands/insert-scram-user.ts")).addInsertScramUser],

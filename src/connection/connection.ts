@@ -172,7 +172,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
         return;
       }
       parseFrames(this, bytes, start, end);
-      if (this.#watchesLogin) this.channel.resume();
+      if ((this.held & Hold.login) !== 0 && this.partial !== null && !this.isOver) this.channel.pause();
     } catch (error) {
       closeOnError(this, error);
     }
@@ -201,7 +201,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   hold(reason: Hold): void {
     if ((this.held & reason) === reason) return;
     this.held |= reason;
-    this.channel.pause();
+    if (!this.#watchesLogin) this.channel.pause();
   }
 
   /** Clears one reason for pausing. Reading resumes when no reason is left. */

@@ -282,6 +282,8 @@ export interface ApiSchemas {
   };
   readonly User: {
     readonly userName: string;
+    readonly generated?: boolean;
+    readonly tenant?: string;
   };
   readonly Settings: {
     readonly file: string | null;

@@ -7,5 +7,6 @@ export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";
 export { apiReference } from "./api-reference.ts";
 export type { ApiSchemas } from "./api-types.ts";
 export type { ConfigChange, ConfigCheck, ConfigControl, ConfigRemark } from "./config-control.ts";
+export { parseUserList, secretsCsv } from "./files/user-csv.ts";
 export type { Health } from "./health.ts";
 export { isRole, type Role, roles } from "./auth/role.ts";

@@ -19,6 +19,7 @@ export const problemKinds = {
   "message-refused": { status: 422, title: "The flow cannot publish the message" },
   "retained-not-found": { status: 404, title: "The topic has no retained message" },
   "user-not-found": { status: 404, title: "User not found" },
+  "user-exists": { status: 409, title: "User already exists" },
   "not-configured": { status: 409, title: "Feature not configured" },
   changed: { status: 412, title: "Resource was modified concurrently" },
   "too-large": { status: 413, title: "The request is too large" },

@@ -12,6 +12,7 @@ import {
   openJwtAuthenticator,
   openScram,
   PasswordFileAuthenticator,
+  type ReconnectEstimate,
   type WorkLimits,
 } from "../auth/mod.ts";
 import { assert, type Clock, type Logger } from "../base/mod.ts";
@@ -42,11 +43,31 @@ const tokensMax = 16;
 /** Leaves one core for the event loop, and one of Node's four pool threads for file I/O. */
 function passwordLimits(config: Config): WorkLimits {
   const cores = Math.min(3, Math.max(1, availableParallelism() - 1));
-  // The shards of a process share its thread pool.
-  const shards = typeof config.shards === "number" ? config.shards : 1;
-  const concurrentMax = Math.max(1, Math.floor((config.max_concurrent_password_checks || cores) / shards));
+  const concurrentMax = Math.max(1, Math.floor((config.max_concurrent_password_checks || cores) / shardsOf(config)));
   return { concurrentMax, waitingMax: config.max_waiting_authentications };
 }
+
+/** The shards of a process share its cores. */
+function shardsOf(config: Config): number {
+  return typeof config.shards === "number" ? config.shards : 1;
+}
+
+/** The reconnect time for the users of one password file. */
+export interface ReconnectReport extends ReconnectEstimate {
+  readonly authenticator: string;
+  /** How to shorten the time; absent if slow hashes do not lengthen it. */
+  readonly advice?: string;
+}
+
+const advice =
+  "give devices generated secrets (akasa users add NAME --generate --overwrite), " +
+  "or raise max_concurrent_password_checks if cores are free";
+
+/** Fewer users with fast hashes are not worth a report. */
+const reportedUsersMin = 10;
+
+/** A longer reconnect is logged as a warning. */
+const reconnectSecondsMax = 30;
 
 /** A broker's authenticators, opened once, and each listener's chain of them. */
 export class Authenticators {
@@ -97,6 +118,28 @@ export class Authenticators {
     if (!enable) chain.push(everyone);
     else if (settings.allow_anonymous ?? allow_anonymous) chain.push(new AnonymousAuthenticator("nameless"));
     return new AuthenticatorChain(chain);
+  }
+
+  /** Estimates how long the users of each password file need to log in after a restart. */
+  async estimateReconnect(): Promise<readonly ReconnectReport[]> {
+    const threads = passwordLimits(this.#config).concurrentMax * shardsOf(this.#config);
+    const reports: ReconnectReport[] = [];
+    for (const [authenticator, link] of this.#links) {
+      if (!(link instanceof PasswordFileAuthenticator)) continue;
+      const estimate = await link.estimateReconnect(Math.min(threads, availableParallelism()));
+      const hasAdvice = estimate.slowUsers > 0 && estimate.seconds > 1;
+      if (estimate.slowUsers === 0 && estimate.users < reportedUsersMin) continue;
+      reports.push({ authenticator, ...estimate, ...(hasAdvice ? { advice } : {}) });
+    }
+    return reports;
+  }
+
+  /** Logs the results of {@link estimateReconnect}. */
+  async logReconnectTime(logger: Logger): Promise<void> {
+    for (const report of await this.estimateReconnect()) {
+      const isSlow = report.seconds > reconnectSecondsMax && report.advice !== undefined;
+      logger[isSlow ? "warn" : "info"]("estimated time for a full reconnect", { ...report });
+    }
   }
 
   /** Reloads the user and key files that have changed. */

@@ -5,20 +5,29 @@ import { type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
 import { loadModules } from "./hook-set.ts";
-import { Authenticators } from "./authenticators.ts";
+import { Authenticators, type ReconnectReport } from "./authenticators.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 
 /**
  * Validates the files that the configuration refers to, as startup would: passwords, token keys, access rules,
  * certificates, flows and hook modules. Hook modules are loaded but not started.
  * @param logger receives the warnings that startup would log
+ * @param onEstimate receives the reconnect time of each password file
  * @returns the errors that would prevent the broker or a flow from starting
  */
-export async function problemsInFiles(config: Config, logger: Logger): Promise<readonly AkasaError[]> {
+export async function problemsInFiles(
+  config: Config,
+  logger: Logger,
+  onEstimate?: (report: ReconnectReport) => void,
+): Promise<readonly AkasaError[]> {
   const services = { clock: systemClock, logger };
   const modules: HookModule[] = [];
   const checks: readonly (() => unknown)[] = [
-    async () => (await Authenticators.open(config, { ...services, counters: new AuthenticationCounters() })).close(),
+    async () => {
+      const authenticators = await Authenticators.open(config, { ...services, counters: new AuthenticationCounters() });
+      if (onEstimate !== undefined) for (const report of await authenticators.estimateReconnect()) onEstimate(report);
+      authenticators.close();
+    },
     ...ruleConfigsOf(config).map(({ file, format, default: fallback }) => () => {
       return file !== null && readRuleFile(file, { format, fallback, logger });
     }),

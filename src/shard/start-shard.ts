@@ -183,6 +183,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     { ...config, shards: services.localShards ?? config.shards },
     { clock, logger, counters },
   );
+  await authenticators.logReconnectTime(logger);
   const authorizer = await openAuthorizer(config, { clock, logger }).catch((error: unknown) => {
     authenticators.close();
     throw error;

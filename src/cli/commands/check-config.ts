@@ -22,7 +22,13 @@ async function checkConfig(file: string): Promise<void> {
   const logger = createLineLogger({ level: "warn", format: "text", nodeId: config.node_id });
   // Loaded on demand, so that `akasa --help` does not load the broker.
   const { problemsInFiles } = await import("../../broker/mod.ts");
-  const problems = [...(await problemsInFiles(config, logger))];
+  const inFiles = await problemsInFiles(config, logger, ({ authenticator, users, slowUsers, seconds, advice }) => {
+    const time = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+    const counts = `users: ${users}, with slow hashes: ${slowUsers}`;
+    const remedy = advice === undefined ? "" : `; to shorten it, ${advice}`;
+    process.stdout.write(`${authenticator}: a full reconnect takes about ${time} (${counts})${remedy}\n`);
+  });
+  const problems = [...inFiles];
   const { http: listener } = config.listeners;
   if (listener !== null) {
     const { problemsInAccounts } = await import("../../http/mod.ts");

@@ -1,7 +1,18 @@
 import { createHash } from "node:crypto";
 import { type Fallback, parseRules, type RuleFormat } from "../../access/mod.ts";
 import { banFileBytesMax, type OperatorBan, withBan, withoutBan } from "../../admission/mod.ts";
-import { changeUserFile, defaultHashing, hashPassword, insertUser, listUsers, removeUser } from "../../auth/mod.ts";
+import {
+  changeUserFile,
+  defaultHashing,
+  generateUsers,
+  type GenerationResult,
+  hashPassword,
+  insertUser,
+  type ListedUser,
+  listUsers,
+  removeUser,
+  type WantedUser,
+} from "../../auth/mod.ts";
 import { readTextFile, systemClock, AkasaError } from "../../base/mod.ts";
 
 /** Maximum size of a file that the API reads or writes as a whole. */
@@ -56,17 +67,19 @@ export const fileChanges = {
     return found === tag ? { isWritten: true, tag: tagOf(text) } : { isWritten: false, tag: found };
   },
 
-  listUsers: ({ path, after, limit }: UsersArgs): { readonly items: string[]; readonly next: string | null } => {
-    const names = listUsers(path).toSorted();
-    const first = after === null ? 0 : names.findIndex((name) => name > after);
-    const items = first < 0 ? [] : names.slice(first, first + limit);
-    return { items, next: first >= 0 && first + limit < names.length ? (items.at(-1) ?? null) : null };
+  listUsers: ({ path, after, limit }: UsersArgs): { readonly items: ListedUser[]; readonly next: string | null } => {
+    const found = listUsers(path, { after, limit: limit + 1 });
+    const items = found.slice(0, limit);
+    return { items, next: found.length > limit ? (items.at(-1)?.userName ?? null) : null };
   },
 
-  putUser: ({ path, userName, password }: { path: string; userName: string; password: string }): void => {
+  putUser: ({ path, userName, password, tenant }: WantedUser & { path: string; password: string }): void => {
     const entry = hashPassword(Buffer.from(password), defaultHashing);
-    insertUser(path, { userName, entry, mode: "change" });
+    insertUser(path, { userName, entry: tenant === undefined ? entry : { ...entry, tenant }, mode: "change" });
   },
+
+  generateUsers: (args: { path: string; users: readonly WantedUser[]; overwrite: boolean }): GenerationResult =>
+    generateUsers(args.path, { ...args, mode: "change" }),
 
   /** Returns false if the user does not exist. */
   removeUser: ({ path, userName }: { path: string; userName: string }): boolean => removeUser(path, userName),

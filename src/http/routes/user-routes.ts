@@ -1,12 +1,22 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
-import { userNameProblem } from "../../auth/mod.ts";
+import { userNameProblem, wantedUsersProblem } from "../../auth/mod.ts";
+import { AkasaError, decodeText, isTenantName, tenantNameRule } from "../../base/mod.ts";
 import { type Config, namedAuthenticators } from "../../config/mod.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import { parseUserList, secretsCsv } from "../files/user-csv.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 
-const User = Type.Object({ userName: Type.String() }, { $id: "User" });
+const tenant = Type.Optional(Type.String({ description: "The user's tenant. An existing user keeps its tenant." }));
+const User = Type.Object(
+  {
+    userName: Type.String(),
+    generated: Type.Optional(Type.Boolean({ description: "True for a generated secret; absent for a password." })),
+    tenant: Type.Optional(Type.String()),
+  },
+  { $id: "User" },
+);
 
 const authenticator = Type.Optional(
   Type.String({
@@ -23,9 +33,30 @@ const downloadPageSize = 10_000;
 /** Fits the longest MQTT password at four bytes per character. */
 const passwordBytesMax = 512 * 1024;
 const credentials = Type.Object(
-  { password: Type.String({ minLength: 1, maxLength: 65_535 }) },
+  { password: Type.String({ minLength: 1, maxLength: 65_535 }), tenant },
   { additionalProperties: false },
 );
+
+const usersMax = 100_000;
+const usersBytesMax = 16 * 1024 * 1024;
+const wantedUser = Type.Object({ userName: Type.String(), tenant }, { additionalProperties: false });
+const wantedUsers = Type.Object(
+  { users: Type.Array(wantedUser, { minItems: 1, maxItems: usersMax }) },
+  { additionalProperties: false },
+);
+const generateQuery = Type.Object(
+  {
+    authenticator,
+    overwrite: Type.Optional(Type.Boolean({ description: "Replace the credentials of users that exist." })),
+    format: Type.Optional(Type.Enum(["json", "csv"], { description: "Format of the response. Default: json." })),
+  },
+  { additionalProperties: false },
+);
+const generatedUser = Type.Object({
+  userName: Type.String(),
+  secret: Type.String(),
+  tenant: Type.Optional(Type.String()),
+});
 
 type OfUser = { Params: Static<typeof userParameter>; Querystring: Static<typeof fileQuery> };
 
@@ -50,9 +81,10 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
         after,
         limit,
       });
-      return { items: items.map((userName) => ({ userName })), next, incomplete: false };
+      return { items, next, incomplete: false };
     },
   );
+  void api.register(async (scope) => addGenerateRoute(scope, files));
   api.put<OfUser & { Body: Static<typeof credentials> }>(
     "/users/:userName",
     {
@@ -67,11 +99,12 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
         response: { 204: Type.Null({ description: "The user can connect with this password." }) },
       },
     },
-    async ({ params: { userName }, query, body: { password } }, reply) => {
+    async ({ params: { userName }, query, body }, reply) => {
       const problem = userNameProblem(userName);
       if (problem !== null) throw wrongField("path.userName", `another name: ${problem}`);
+      if (body.tenant !== undefined && !isTenantName(body.tenant)) throw wrongField("body.tenant", tenantNameRule);
       const path = passwordFileOf(configOf(files), query.authenticator);
-      await thread.call("putUser", { path, userName, password });
+      await thread.call("putUser", { path, userName, ...body });
       await broker.reload();
       return reply.code(204).send();
     },
@@ -95,6 +128,46 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
       }
       await broker.reload();
       return reply.code(204).send();
+    },
+  );
+}
+
+/** @param scope a separate scope, because no other route reads CSV */
+function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles): void {
+  scope.addContentTypeParser("text/csv", { parseAs: "buffer" }, async (_request: unknown, body: Buffer) => {
+    try {
+      return { users: parseUserList(decodeText(body), "the body") };
+    } catch (error) {
+      throw error instanceof AkasaError ? new Problem("bad-request", error.message) : error;
+    }
+  });
+  scope.post<{ Querystring: Static<typeof generateQuery>; Body: Static<typeof wantedUsers> }>(
+    "/users",
+    {
+      config: { role: "admin" },
+      bodyLimit: usersBytesMax,
+      schema: {
+        summary: "Add users with generated secrets",
+        description:
+          "Adds all users or none. The secrets are returned only once. The body can also be `text/csv`, with one " +
+          "name per line or with the header `user_name,tenant`.",
+        querystring: generateQuery,
+        body: wantedUsers,
+        response: { 201: Type.Object({ items: Type.Array(generatedUser) }, { description: "The users can connect." }) },
+      },
+    },
+    async ({ query: { authenticator: name, overwrite = false, format }, body: { users } }, reply) => {
+      const problem = wantedUsersProblem(users);
+      if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
+      const path = passwordFileOf(configOf(files), name);
+      const result = await files.thread.call("generateUsers", { path, users, overwrite });
+      if (!result.ok) {
+        throw new Problem("user-exists", `user ${result.existing} exists, so nothing was changed; see overwrite`);
+      }
+      await files.broker.reload();
+      void reply.code(201).header("cache-control", "no-store");
+      if (format !== "csv") return { items: result.users };
+      return reply.type("text/csv; charset=utf-8").send(secretsCsv(result.users));
     },
   );
 }

@@ -17,13 +17,13 @@ export const authenticationMetrics: readonly ReadMetric[] = [
   counter(
     "akasa_authentication_call_outs_cached_total",
     "clients",
-    "Clients accepted or refused by a cached response from an HTTP authenticator.",
+    "Clients accepted or refused by a cached response from an HTTP or SQL authenticator.",
     (r) => r.authentication.callOutCached,
   ),
   counter(
     "akasa_authentication_call_out_failures_total",
     "calls",
-    "Requests to HTTP authenticators that got no valid response.",
+    "Requests of HTTP and SQL authenticators that got no valid response.",
     (r) => r.authentication.callOutFailures,
   ),
 ];

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { parseUserList, secretsCsv } from "./user-csv.ts";
+
+it("reads lists and tables with any line ending, separator and spacing", () => {
+  assert.deepEqual(parseUserList('a\r\n\r\n b c \r"d,e"', "x"), [
+    { userName: "a" },
+    { userName: "b c" },
+    { userName: "d,e" },
+  ]);
+  for (const separator of [",", ";", "\t"]) {
+    const text = 'Site,Tenant,"User Name"\r\nx, acme , "a""b"\r\ny,,c\r\n,,\r\n'.replaceAll(",", separator);
+    assert.deepEqual(parseUserList(text, "x"), [{ userName: 'a"b', tenant: "acme" }, { userName: "c" }]);
+  }
+});
+
+it("names the line that cannot be read", () => {
+  assert.throws(() => parseUserList("a\nb,acme", "x"), /x: line 2: too many cells/);
+  assert.throws(() => parseUserList('a\n"b', "x"), /line 2: misplaced/);
+  assert.throws(() => parseUserList("user_name,password\na,b", "x"), /line 1: passwords cannot be imported/);
+});
+
+it("writes no formula, and reads its own output", () => {
+  const text = secretsCsv([{ userName: "=1+1", secret: "s", tenant: "acme" }]);
+  assert.equal(text, "user_name,secret,tenant\r\n'=1+1,s,acme\r\n");
+  assert.deepEqual(parseUserList(text, "x"), [{ userName: "=1+1", tenant: "acme" }]);
+});
