@@ -138,6 +138,7 @@ export class BatchMesh implements Mesh {
       interest: this.#interest,
       source: this.#source,
       onControl,
+      whole: () => this.whole(),
       onBarrier,
     };
     const journal = dependencies.journal instanceof SharedJournal ? dependencies.journal : null;
@@ -170,6 +171,7 @@ export class BatchMesh implements Mesh {
       confirmations: this.#confirmations,
       unswitched: this.#unswitched,
       pauses: this.#pauses,
+      whole: () => this.whole(),
       isDistributed: () => carrier.isDistributed,
       sessions: dependencies.sessions,
       dispatcher,
@@ -251,6 +253,7 @@ export class BatchMesh implements Mesh {
     if (this.forwarding !== null && !(this.#ready && this.#allShardsReady)) return;
     this.#allReady.resolve();
     this.#allReady = null;
+    this.#dependencies.loop.wake();
   }
 
   followRetained(): Promise<void> {

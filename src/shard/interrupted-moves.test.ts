@@ -1,16 +1,26 @@
 import assert from "node:assert/strict";
 import { describe, it, test } from "node:test";
+import { systemClock } from "../base/mod.ts";
 import { type Delivery, drop } from "../hooks/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
+import type { PacedChannel } from "../store/fuzz/paced-ports.ts";
+import { DurableBroker } from "./fuzz/durable-broker.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
 
 const seed = 11;
 const shards = 3;
 
+/** Clocks start at the machine's time, because a restart with one shard continues from the store's time record. */
+const secondsLater = Math.floor(systemClock.wallTime() / 1000) - 1_700_000_000;
+
 /** Three shards of which some crash while a session moves from the first to the second. */
 class Scene implements AsyncDisposable {
   readonly cluster: DurableCluster;
+  /** The connection that {@link stepThroughMove} has opened. */
+  moving: MemoryClient | null = null;
+  /** Lets a shard get store responses again after {@link stepThroughMove}. */
+  resume: (shard: number) => void = () => {};
   readonly #publisher: MemoryClient;
   readonly #withoutLog = new Set<number>();
 
@@ -21,7 +31,7 @@ class Scene implements AsyncDisposable {
 
   /** @param home the shard that has the session */
   static async start(folder: string, home = 0, filter = "a"): Promise<Scene> {
-    const cluster = await DurableCluster.start({ folder, shards, seed });
+    const cluster = await DurableCluster.start({ folder, shards, seed, secondsLater });
     const client = await cluster.persistent(home, "c");
     client.subscribe(filter);
     await cluster.settled();
@@ -55,6 +65,44 @@ class Scene implements AsyncDisposable {
   async goOn(): Promise<void> {
     this.cluster.network.carrier(0).release(2);
     await this.settle();
+  }
+
+  /**
+   * Runs the first steps of a handoff, and publishes a message in each. In one step, one of the two shards gets the
+   * mesh batches and store responses that are waiting for it. Returns the payloads.
+   */
+  async stepThroughMove(
+    { from, to }: { readonly from: number; readonly to: number },
+    steps: number,
+  ): Promise<string[]> {
+    const { cluster } = this;
+    const { network, answers, journals } = cluster;
+    const automatic = answers.map(({ onSent }) => onSent);
+    for (const shard of [from, to]) {
+      network.setBusy(shard, true);
+      (answers[shard] as PacedChannel).onSent = () => {};
+    }
+    this.moving = cluster.stream(to);
+    this.moving.connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+    const payloads = Array.from({ length: steps }, (_, step) => `${step}`);
+    for (const [step, payload] of payloads.entries()) {
+      await this.publish(payload);
+      const shard = step % 2 === 0 ? from : to;
+      const responses = answers[shard] as PacedChannel;
+      network.setBusy(shard, false);
+      network.carrier(shard).takeArrived();
+      network.setBusy(shard, true);
+      for (let waiting = responses.waiting; waiting > 0; waiting--) responses.step();
+      do await cluster.pass();
+      while (network.waiting > 0 || (responses.waiting === 0 && journals[shard]?.isQuiet === false));
+    }
+    this.resume = (shard) => {
+      const responses = answers[shard] as PacedChannel;
+      responses.onSent = automatic[shard] as () => void;
+      for (let waiting = responses.waiting; waiting > 0; waiting--) responses.onSent();
+    };
+    for (const shard of [from, to]) network.setBusy(shard, false);
+    return payloads;
   }
 
   /** Resolves when the shards that are there have done what they can. */
@@ -125,7 +173,7 @@ test("a retained message comes once to a session of a shard of which the publish
 
 test("a client waits for the shard that has its session also at one that came when that had crashed", async () => {
   using folder = testFolder();
-  await using scene = await Scene.start(folder.path, 1);
+  await using scene = await Scene.start(folder.path);
   await scene.crash(0);
   await scene.crash(1);
   const successor = await scene.cluster.replace();
@@ -342,7 +390,7 @@ describe("a session that has got messages at both places of its move", () => {
       for (const payload of ["one", "two"]) await scene.publish(payload);
       await scene.goOn();
     }
-    await using cluster = await DurableCluster.start({ folder: folder.path, shards, seed });
+    await using cluster = await DurableCluster.start({ folder: folder.path, shards, seed, secondsLater });
     assert.equal(cluster.shards[1]?.sessions.get("c")?.durable?.messages, 2);
   });
 
@@ -394,6 +442,83 @@ describe("a session that has got messages at both places of its move", () => {
     await scene.cluster.replace();
     await scene.cluster.replace();
   }
+});
+
+/** Starts a broker on the directory, and returns what the client gets. Waits for at least `count` packets. */
+async function wordsAfterRestart(folder: string, shardCount: number, count: number): Promise<string[]> {
+  if (shardCount === 1) {
+    await using broker = await DurableBroker.start(folder, secondsLater);
+    const alone = await broker.persistent("c");
+    for (let tries = 0; tries < 1000 && alone.inbox.length < count; tries++) await broker.stored();
+    return alone.words();
+  }
+  await using cluster = await DurableCluster.start({ folder, shards: shardCount, seed, secondsLater });
+  const client = await cluster.persistent(0, "c");
+  for (let tries = 0; tries < 100 && client.inbox.length < count; tries++) await cluster.settled();
+  return client.words();
+}
+
+/** After this many steps of {@link Scene.stepThroughMove}, the client has its CONNACK. */
+const stepsOfHandoff = 13;
+
+describe("a crash at every step of a handoff", () => {
+  const forward = { from: 0, to: 1 };
+
+  it("covers the whole handoff", async () => {
+    using folder = testFolder();
+    await using scene = await Scene.start(folder.path);
+    await scene.stepThroughMove(forward, stepsOfHandoff);
+    const words = scene.moving?.words();
+    for (const shard of [0, 1]) scene.resume(shard);
+    assert.equal(words?.[0], "connack present");
+  });
+
+  // Replacements take the slots in ascending order, so the shard that crashes alone is always shard 0.
+  for (const [name, move, rounds, filter] of [
+    ["the old shard", forward, [[0]], "a"],
+    ["the new shard", { from: 1, to: 0 }, [[0]], "a"],
+    ["both shards together", forward, [[0, 1]], "a"],
+    ["the old shard and then the new shard", forward, [[0], [1]], "a"],
+    ["the new shard and then the old shard", forward, [[1], [0]], "a"],
+    ["both shards of a shared group's member", forward, [[0, 1]], "$share/group/a"],
+  ] as const) {
+    it(`of ${name} loses, repeats and reorders nothing`, async () => {
+      for (let steps = 1; steps <= stepsOfHandoff; steps++) {
+        using folder = testFolder();
+        await using scene = await Scene.start(folder.path, move.from, filter);
+        const payloads = await scene.stepThroughMove(move, steps);
+        for (const round of rounds) {
+          for (const shard of round) scene.cluster.crash(shard);
+          for (const shard of [0, 1]) if (!scene.cluster.hasCrashed(shard)) scene.resume(shard);
+          await scene.settle();
+        }
+        await scene.publish("after");
+        for (let left = rounds.flat().length; left > 0; left--) await scene.cluster.replace();
+        const expected = ["connack present", ...[...payloads, "after"].map((payload) => `${payload} qos1`)];
+        const words = await comeBack(scene, 2, { count: expected.length });
+        // Shared groups do not guarantee an order.
+        if (filter === "a") assert.deepEqual(words, expected, `step ${steps}`);
+        else assert.deepEqual(words.toSorted(), expected.toSorted(), `step ${steps}`);
+      }
+    });
+  }
+
+  it("of the whole process loses nothing, whatever the number of shards after the restart", async () => {
+    for (let steps = 1; steps <= stepsOfHandoff; steps++) {
+      using folder = testFolder();
+      let payloads: readonly string[];
+      {
+        await using scene = await Scene.start(folder.path, 1);
+        payloads = await scene.stepThroughMove({ from: 1, to: 0 }, steps);
+        for (const shard of [0, 1, 2]) scene.cluster.network.cut(shard);
+        for (const shard of [0, 1, 2]) scene.cluster.server.detach(shard);
+        for (const shard of [0, 1, 2]) scene.cluster.crash(shard);
+      }
+      const words = await wordsAfterRestart(folder.path, 1 + (steps % 3), payloads.length + 1);
+      const received = words.map((word) => word.split(" ")[0]);
+      assert.deepEqual(received, ["connack", ...payloads], `step ${steps}`);
+    }
+  });
 });
 
 test("a shard cannot end in order while a session is on its way from it", async () => {

@@ -22,6 +22,18 @@ test(`a simulated cluster with several shards per node loses no message (seeds f
   assert.ok((await runHistory({ seed: seed + 1, shards: [3, 1, 2] })) > 0);
 });
 
+test(`no message is lost if one or both nodes of a handoff crash (seeds from ${seed})`, async () => {
+  for (let history = 0; history < 2; history++) {
+    assert.ok((await runHistory({ seed: seed + history, faults: ["handoff-crash"], deathsOverlap: true })) > 0);
+  }
+});
+
+test(`a paused node does not affect the clients of other nodes (seed ${seed})`, async () => {
+  const lines: string[] = [];
+  await runHistory({ seed, faults: ["pause"], onLine: (line) => void lines.push(line) });
+  assert.ok(lines.some((line) => /probe-\d+-mover .* gets connack present/.test(line)));
+});
+
 for (const [fault, event] of [
   ["long-down", /copying a snapshot/],
   ["drain", /has drained \d+ clients/],

@@ -15,6 +15,6 @@ test(`the same where two shards share the store, over ${Math.ceil(kills / 3)} ki
   assert.ok((await runCrashHistory({ kills: Math.ceil(kills / 3), seed, shards: 2 })) > 0);
 });
 
-test(`clients have their sessions back where a shard crashes while these move (seeds from ${seed})`, async () => {
+test(`no session or message is lost if shards crash during handoffs (seeds from ${seed})`, async () => {
   for (let history = 0; history < 20; history++) await runMovingHistory(seed + history);
 });

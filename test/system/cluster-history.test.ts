@@ -17,7 +17,7 @@ const seed = process.env["TEST_SEED"] ?? "22";
 const within = 540_000;
 
 test(`a cluster keeps its promises while machines and networks fail (seed ${seed})`, async (context) => {
-  const words = ["--rounds=5", "--own-etcd", "--serving=1", `--seed=${seed}`, `--faults=${faults}`];
+  const words = ["--rounds=5", "--own-etcd", "--serving=1", "--overloaded", `--seed=${seed}`, `--faults=${faults}`];
   const history = run(process.execPath, [program, ...words], { within });
   const { exitCode, output, errors } = await history.finished;
   const reason = /^skipped: (.*)/m.exec(output)?.[1];

@@ -135,6 +135,10 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
+  get etcd(): RealClient {
+    return this.#parts.etcd;
+  }
+
   /** Of the HTTP API, with the role `admin`. */
   get key(): string {
     return this.#parts.key;

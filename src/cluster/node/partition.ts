@@ -4,9 +4,9 @@ import type { NodeEntry } from "./membership.ts";
 export type Reaches = ReadonlyMap<number, Pick<NodeEntry, "isReady" | "unreached">>;
 
 /**
- * Resolves a partial network partition. Two running nodes that cannot reach each other block session claims, because a
- * claim needs a response from every node. One of the two must be evicted: the node that fewer other nodes can reach or,
- * in a tie, the node with the higher index.
+ * Resolves a partial network partition. Two running nodes that cannot reach each other can exchange neither sessions
+ * nor new subscriptions. One of the two must be evicted: the node that fewer other nodes can reach or, in a tie, the
+ * node with the higher index.
  * @returns true if `other` must be evicted
  */
 export function shouldEvict(other: number, own: number, nodes: Reaches): boolean {

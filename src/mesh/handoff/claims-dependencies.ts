@@ -30,6 +30,8 @@ export interface ClaimsDependencies extends DropReports {
   readonly unswitched: UnswitchedSources;
   readonly pauses: PauseGuard;
   readonly loop: Loop;
+  /** See `SessionClaims.whole`. */
+  readonly whole: () => Promise<void> | null;
   /** True if any shard is on another machine. */
   readonly isDistributed: () => boolean;
   /** Writes pending changes of this shard's shared groups, so that they come before whatever is written next. */

@@ -41,16 +41,22 @@ export class Claims {
     const { quiet } = clock;
     // A claim is timestamped when the client connects, no matter how long it has to wait.
     const request: ClaimRequest = { ...client, timestamp: clock.tick(), quiet, done };
-    if (client.isAssigned || (!this.#active.has(clientId) && sessions.get(clientId) !== null)) {
+    // A client could publish messages that this shard would not route to all subscribers yet.
+    const whole = this.#dependencies.whole();
+    const mustWait = whole !== null || this.#active.has(clientId);
+    if (!mustWait && (client.isAssigned || sessions.get(clientId) !== null)) {
       grant(request, quiet, this.#dependencies);
       return;
     }
     const own = this.#newClaim(request);
-    this.#whenIdle(clientId, () => {
+    const start = (): void => {
       if (own.state === "ended") return;
       this.#active.set(clientId, own);
       own.search();
-    });
+    };
+    if (mustWait) own.queue();
+    if (whole === null) this.#whenIdle(clientId, start);
+    else void whole.then(() => this.#whenIdle(clientId, start));
   }
 
   /** Continues a handoff that this shard's predecessor has requested. */

@@ -176,6 +176,7 @@ export class Departure implements Receiver, ClaimName {
   #discard(): void {
     if (!this.hasSession) return;
     this.#takeState();
+    this.#dependencies.peers.send(this.to, Record.withdrawn, this);
     this.end();
   }
 

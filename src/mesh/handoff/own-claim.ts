@@ -17,7 +17,7 @@ export interface ClaimRequest extends ClaimingClient, ClaimName {
 
 /** The states of an {@link OwnClaim}. */
 type ClaimState =
-  /** Waits for an earlier claim or handoff of the same client on this shard. */
+  /** Waits for an earlier claim or handoff of the same client, or until a new shard has heard from all slots. */
   { readonly name: "queued" } | Searching | Subscribing | Requested | { readonly name: "ended" };
 
 /** Waits for the other slots to report whether they have the session. */
@@ -65,7 +65,7 @@ export class OwnClaim implements ClaimName {
   #client: ClaimRequest | null;
   readonly #dependencies: ClaimsDependencies;
   readonly #onEnd: () => void;
-  #poll: Timer;
+  #poll: Timer | null = null;
   #deadline: Timer | null = null;
 
   /** @param claim without a client, the claim continues a handoff of this shard's predecessor; see {@link resume} */
@@ -75,25 +75,26 @@ export class OwnClaim implements ClaimName {
     this.#client = "done" in claim ? claim : null;
     this.#dependencies = dependencies;
     this.#onEnd = onEnd;
-    this.#poll = dependencies.loop.after(pollMilliseconds, () => this.#onPoll());
   }
 
   get state(): ClaimState["name"] {
     return this.#state.name;
   }
 
+  /** Call if the claim cannot begin its search yet. */
+  queue(): void {
+    this.#pollAfter(pollMilliseconds);
+  }
+
   /** Asks all other slots for the session, unless it is on this shard. */
   search(): void {
-    const { peers, sessions, forwarding, loop } = this.#dependencies;
+    const { peers, sessions, forwarding } = this.#dependencies;
     const client = this.#client;
     if (client === null || sessions.get(this.clientId) !== null) return this.#end(ClaimOutcome.granted, client?.quiet);
     const state: Searching = { name: "searching", silent: peers.slots(), offer: null, polls: 0 };
     this.#state = state;
     for (const shard of peers.ready()) this.#ask(shard);
-    if (forwarding === null) {
-      this.#poll.cancel();
-      this.#poll = loop.after(memorySearchMilliseconds, () => this.#onPoll());
-    }
+    this.#pollAfter(forwarding === null ? memorySearchMilliseconds : pollMilliseconds);
     return this.#decide(state);
   }
 
@@ -124,14 +125,20 @@ export class OwnClaim implements ClaimName {
     else if (state.silent.size === 0 || this.#dependencies.forwarding === null) this.#end(ClaimOutcome.granted);
   }
 
+  #pollAfter(milliseconds: number): void {
+    this.#poll?.cancel();
+    this.#poll = this.#dependencies.loop.after(milliseconds, () => this.#onPoll());
+  }
+
   #onPoll(): void {
     const { loop } = this.#dependencies;
     loop.wake();
-    this.#poll = loop.after(pollMilliseconds, () => this.#onPoll());
+    // Started here, so that a usual claim needs only one timer.
     this.#deadline ??= loop.after(deadlineMilliseconds - pollMilliseconds, () => this.#onDeadline());
     const state = this.#state;
     if (state.name === "subscribing") this.#met(state, "routes");
     if (state.name !== "searching") return;
+    this.#pollAfter(pollMilliseconds);
     state.polls++;
     this.#decide(state);
     if (this.#state === state) this.#lookUp(state);
@@ -275,7 +282,7 @@ export class OwnClaim implements ClaimName {
   #end(outcome: ClaimOutcome, timestamp: number = this.timestamp): void {
     this.#leave("aborted");
     this.#state = { name: "ended" };
-    this.#poll.cancel();
+    this.#poll?.cancel();
     this.#deadline?.cancel();
     const client = this.#client;
     this.#client = null;

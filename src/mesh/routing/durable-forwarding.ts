@@ -50,6 +50,8 @@ export interface DurableForwardingDependencies {
   readonly source: MessageSource;
   /** Called for `redirect` and all later kinds. The entry stays in the inbox until it is removed. */
   readonly onControl: (entry: ForwardedMessage) => void;
+  /** See `SessionClaims.whole`. */
+  readonly whole: () => Promise<void> | null;
   /** See {@link ForwardedKind.barrier}. */
   readonly onBarrier: (shard: number, number: number) => void;
 }
@@ -240,6 +242,9 @@ export class DurableForwarding {
     const { from, what, terms, publication } = entry;
     const { source, onControl, onBarrier } = this.#dependencies;
     if (what >= ForwardedKind.redirect) return onControl(entry);
+    const whole = what === ForwardedKind.handOn ? this.#dependencies.whole() : null;
+    // The member may have moved to a slot that has no shard yet, in which case this shard does not know the group.
+    if (whole !== null && !this.#hasMember(entry)) return void whole.then(() => this.#take(entry));
     if (publication !== null && (what === ForwardedKind.forward || what === ForwardedKind.handOn)) {
       const own = source.shard;
       source.shard = storeSource(from);
@@ -248,6 +253,11 @@ export class DurableForwarding {
     }
     if (what === ForwardedKind.barrier) onBarrier(terms.readUInt32LE(0), terms.readUInt32LE(4));
     return this.remove(entry);
+  }
+
+  #hasMember({ terms }: ForwardedMessage): boolean {
+    const { filter, shareName } = readHandOn(terms).group;
+    return this.#dependencies.router.sharedGroup(filter as TopicFilter, shareName) !== null;
   }
 
   #deliver({ what, terms, isRedirected }: ForwardedMessage, publication: Publication): void {

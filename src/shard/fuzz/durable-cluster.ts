@@ -2,7 +2,15 @@ import { ManualClock, silentLogger, systemClock, Lease } from "../../base/mod.ts
 import type { ConfigSettings } from "../../config/mod.ts";
 import type { BreakableStore } from "../../store/fuzz/breakable-store.ts";
 import { PacedPort, PacedChannel } from "../../store/fuzz/paced-ports.ts";
-import { type FromStore, LevelStore, SharedJournal, StoreServer, StoreWriter, type ToStore } from "../../store/mod.ts";
+import {
+  type FromStore,
+  LevelStore,
+  SessionDirectory,
+  SharedJournal,
+  StoreServer,
+  StoreWriter,
+  type ToStore,
+} from "../../store/mod.ts";
 import { restoreShard } from "../restore-shard.ts";
 import type { Shard } from "../shard.ts";
 import { type ClusterOptions, MemoryCluster } from "./memory-cluster.ts";
@@ -16,7 +24,7 @@ export interface DurableClusterOptions extends Pick<ClusterOptions, "hooks" | "a
   readonly shards: number;
   readonly seed: number;
   readonly settings?: ConfigSettings;
-  /** Duration of the node's lease. Default: no lease. */
+  /** Duration of the node's lease. With a lease, the store has a session directory, as in a cluster. Default: none. */
   readonly leaseMilliseconds?: number;
   /** Time since the first broker on this directory started. */
   readonly secondsLater?: number;
@@ -62,6 +70,7 @@ export class DurableCluster extends MemoryCluster {
     const clock = new ManualClock(1_700_000_000_000 + (options.secondsLater ?? 0) * 1000);
     const lease = options.leaseMilliseconds === undefined ? null : new Lease(clock);
     lease?.extend(options.leaseMilliseconds ?? 0);
+    if (lease !== null) writer.directory = new SessionDirectory();
     const server = new StoreServer(writer, options.shards, lease);
     const links = Array.from({ length: options.shards }, (_, shardIndex) => linkTo(server, shardIndex, clock));
     const cluster = new DurableCluster(options, { clock, links, server });

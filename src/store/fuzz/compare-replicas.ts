@@ -1,4 +1,5 @@
-import { numberBytes } from "../events/event-type.ts";
+import { ForwardedContentKind } from "../events/event-type.ts";
+import { forwardedContent } from "../events/stored-event.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { Entries } from "./simulated-disk.ts";
 
@@ -38,13 +39,11 @@ export function sessionsIn(entries: Entries): number {
   return [...entries.keys()].filter((key) => key.charCodeAt(0) === KeySpace.session).length;
 }
 
-/**
- * Returns the sessions for which a replica has the new shard's handoff marker. If no handoff is in progress, such a
- * marker would make the restore after the next crash assign the wrong messages to the session.
- */
+/** Returns the inbox entries of handoffs and redirects. None may remain once all handoffs have ended. */
 export function movesIn(entries: Entries): string[] {
   return [...entries].flatMap(([key, value]) => {
-    const isMove = key.charCodeAt(0) === KeySpace.mark && value.readUIntBE(numberBytes + 4, numberBytes) > 0;
-    return isMove ? [`session ${Buffer.from(key, "latin1").readUIntBE(1, numberBytes)} counts as moving`] : [];
+    if (key.charCodeAt(0) !== KeySpace.forwarded) return [];
+    const kind = value[forwardedContent(value, 0, value.length)] as number;
+    return kind >= ForwardedContentKind.redirect ? [`an inbox still has a handoff entry of kind ${kind}`] : [];
   });
 }

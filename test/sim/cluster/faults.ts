@@ -1,4 +1,5 @@
 import { leaseMilliseconds } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
 import type { SimulatedNode, Surroundings } from "./simulated-node.ts";
 
@@ -63,6 +64,7 @@ export type FaultName =
   | "power-everywhere"
   | "long-down"
   | keyof typeof lifecycleFaults
+  | keyof typeof handoffFaults
   | "full-etcd"
   | "full-etcd-then-power";
 
@@ -144,6 +146,7 @@ export const faults: Readonly<Record<FaultName, Fault>> = {
     strike: (world) => all(world.nodes.map((node) => losePower(world, node))),
   },
   ...lifecycleFaults,
+  ...handoffFaults,
   // The log outgrows its budget, so the node has to copy a snapshot when it returns.
   "long-down": {
     millisecondsMax: 4 * leaseMilliseconds,

@@ -8,7 +8,8 @@ import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
 import { SimulatedVersions } from "./lifecycle-faults.ts";
-import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { HealthyClients, singleNodeFaults } from "./healthy-clients.ts";
+import { leaseMilliseconds, SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
 import { nodeIndexes, SimulatedNode } from "./simulated-node.ts";
 import { Network } from "../../../src/cluster/fuzz/simulated-relay.ts";
 import { Timeline } from "../../../src/base/fuzz/timeline.ts";
@@ -134,6 +135,7 @@ class History {
       await timeline.run(timeline.random.below(1500));
       const [name, node] = [timeline.pick(this.#faults), timeline.pick(nodes)];
       if (faults[name].isDeadly && !this.#deathsOverlap) await this.#until(() => this.#unserved());
+      const healthy = singleNodeFaults.includes(name) && timeline.oneIn(2) ? await this.#healthyClients(node) : null;
       // A move or a commit takes a few milliseconds, which chance alone would hardly ever hit.
       if (timeline.oneIn(2)) {
         for (const client of this.#present) if (timeline.oneIn(2)) this.#move(client);
@@ -143,11 +145,24 @@ class History {
       await timeline.run(timeline.delay(2));
       note(`fault: ${name} at node ${node.index}`);
       const putRight = faults[name].strike(this.#world, node);
-      await timeline.run(timeline.random.below(faults[name].millisecondsMax));
-      note(`fault: ${name} is over`);
-      putRight();
+      const end = timeline.now + timeline.random.below(faults[name].millisecondsMax);
+      timeline.after(end - timeline.now, () => {
+        note(`fault: ${name} is over`);
+        putRight();
+      });
+      await healthy?.check();
+      await timeline.run(Math.max(0, end - timeline.now) + 1);
     }
     await timeline.run(1000);
+  }
+
+  /** Waits until the cluster has recovered from earlier faults, and connects clients to the nodes that stay healthy. */
+  async #healthyClients(victim: SimulatedNode): Promise<HealthyClients> {
+    await this.#timeline.run(leaseMilliseconds);
+    await this.#until(() => (this.#world.nodes.every(isHome) ? [] : ["a node has not recovered"]));
+    const clients = new HealthyClients(this.#world, victim);
+    await clients.prepare();
+    return clients;
   }
 
   #keepConnected(): void {
@@ -229,8 +244,6 @@ class History {
 
   /** What has yet to come to rest. */
   #unsettled(): string[] {
-    const isHome = ({ run }: SimulatedNode): boolean =>
-      run !== null && run.listeners.length === run.homeSlots.length && run.shards.size === run.homeSlots.length;
     const subscribers = this.#subscribers.filter((each) => this.#present.includes(each));
     return [
       ...this.#world.nodes.filter((node) => !isHome(node)).map(({ index }) => `node ${index} is not at its place`),
@@ -292,6 +305,11 @@ class History {
       Buffer.from(retained.get(topic as TopicName)?.payload ?? []).toString(),
     );
   }
+}
+
+/** True if the node listens, and runs the shards of its home slots and no others. */
+function isHome({ run }: SimulatedNode): boolean {
+  return run !== null && run.listeners.length === run.homeSlots.length && run.shards.size === run.homeSlots.length;
 }
 
 /**

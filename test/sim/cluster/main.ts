@@ -9,8 +9,7 @@ Runs N histories (100) of a simulated cluster, from seed S (1) on, and begins no
 faults give the same history. --trace prints everything that happens. --shards sets the shards of all three nodes,
 or of each node (1).
 
-With --overlap a node may die before another one that has died is replaced. That is more than a cluster promises to
-survive: see "Limits" in docs/guide/cluster.md.
+With --overlap a node may die before another one that has died is replaced.
 
 Faults: ${faultNames.join(", ")}
 `;

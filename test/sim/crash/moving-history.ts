@@ -76,7 +76,7 @@ class History {
     }
   }
 
-  /** Clients go from shard to shard faster than their sessions can follow, until one shard crashes. */
+  /** Clients go from shard to shard faster than their sessions can follow, until one or two shards crash. */
   async crash(): Promise<void> {
     await this.#until(() => this.#subscribers.every(({ subscribed }) => subscribed), "nobody could subscribe");
     for (let passes = this.#random.below(passesMax); passes > 0; passes--) {
@@ -87,13 +87,16 @@ class History {
       if (chance > 0 && chance < 4 && !client.connected) this.#connect(client);
       await this.#cluster.pass();
     }
-    this.#cluster.crash(0);
-    for (const wire of this.#wires.values()) if (wire.shard === 0) wire.cut();
-    for (let passes = this.#random.below(100); passes > 0; passes--) await this.#cluster.pass();
-    await this.#cluster.replace();
+    const crashing = this.#random.below(2) === 0 ? [0] : this.#random.below(2) === 0 ? [0, 1] : [1, 0];
+    for (const shard of crashing) {
+      this.#cluster.crash(shard);
+      for (const wire of this.#wires.values()) if (wire.shard === shard) wire.cut();
+      for (let passes = this.#random.below(40); passes > 0; passes--) await this.#cluster.pass();
+    }
+    for (let left = crashing.length; left > 0; left--) await this.#cluster.replace();
   }
 
-  /** All have their sessions, and everybody gets what is published from now on, once. */
+  /** All clients have their sessions, and the subscribers get every acknowledged message in order. */
   async check(): Promise<void> {
     await this.#until(() => this.#clients.every(({ online }) => online), "clients wait for their sessions");
     await this.#until(() => this.#publishers.every(({ open }) => open === 0), "publishers wait for acknowledgements");
@@ -110,6 +113,13 @@ class History {
     const isThere = (each: NotingSubscriber): boolean => newOf(each).flat().length >= wanted.flat().length;
     await this.#until(() => this.#subscribers.every(isThere), "subscribers miss messages");
     for (const subscriber of this.#subscribers) assert.deepEqual(newOf(subscriber), wanted, subscriber.clientId);
+    for (const [topic, acknowledged] of this.#publishers.flatMap(({ taken }) => [...taken])) {
+      for (const { clientId, received } of this.#subscribers) {
+        // QoS 1 allows duplicates.
+        const numbers = topic.endsWith("/2") ? received.get(topic) : [...new Set(received.get(topic))];
+        assert.deepEqual(numbers?.slice(0, acknowledged.length), acknowledged, `${topic} at ${clientId}`);
+      }
+    }
   }
 
   #connect(client: NumberedPublisher | NotingSubscriber): void {
@@ -130,10 +140,7 @@ class History {
   }
 }
 
-/**
- * A shard crashes while sessions move: none is lost or stays on its way. (Messages that are published in such a moment
- * can be lost: see docs/guide/shards.md.)
- */
+/** One or two shards crash while sessions move: no session and no acknowledged message is lost. */
 export async function runMovingHistory(seed: number): Promise<void> {
   using folder = testFolder();
   await using cluster = await DurableCluster.start({ folder: folder.path, shards, seed });

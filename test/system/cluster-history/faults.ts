@@ -5,6 +5,7 @@ import { type ClusterMachines, leadingMachine, type MachineProgram } from "../..
 import type { Release } from "../../kit/next-release.ts";
 import { fillDisk } from "../../kit/small-disk.ts";
 import type { SplitNetwork } from "../split-network.ts";
+import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
 
 /** Where faults strike. */
@@ -19,6 +20,10 @@ export interface World {
   readonly filled: Set<number>;
   /** The releases that nodes start as, by machine. Default: this release. */
   readonly releases: Map<number, Release>;
+  /** True if the history checks the clients of healthy nodes; see `HealthyClients`. Default: false. */
+  readonly checksHealthy?: boolean;
+  /** Makes one client reconnect to its next node. Set by the history. */
+  moveClient?: () => void;
 }
 
 /** Something that goes wrong, and is put right again. */
@@ -29,6 +34,8 @@ export interface Fault {
   readonly needsSeparation?: true;
   /** False where no majority is left: then nothing goes on until it is put right. */
   readonly goesOn?: false;
+  /** True if only one node fails, so that the clients of the other nodes must not be affected. */
+  readonly isSingleNode?: true;
   /** Begins it; the answer puts it right. */
   readonly strike: (world: World, machine: number) => Promise<() => Promise<void> | void>;
 }
@@ -74,6 +81,7 @@ function hangs(...names: readonly MachineProgram[]): Fault["strike"] {
 export const faults: Readonly<Record<string, Fault>> = {
   "node-dies": {
     what: "the node of machine N is killed",
+    isSingleNode: true,
     async strike(world, machine) {
       await world.machines.end(machine, "node");
       return () => startNode(world, machine);
@@ -81,13 +89,14 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "node-restarts": {
     what: "the node of machine N is killed and comes back at once",
+    isSingleNode: true,
     async strike(world, machine) {
       await world.machines.end(machine, "node");
       startNode(world, machine);
       return () => {};
     },
   },
-  "node-hangs": { what: "the node of machine N hangs", strike: hangs("node") },
+  "node-hangs": { what: "the node of machine N hangs", isSingleNode: true, strike: hangs("node") },
   "engine-dies": {
     what: "the etcd of machine N is killed",
     async strike({ machines }, machine) {
@@ -168,6 +177,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     },
   },
   ...lifecycleFaults(startNode),
+  ...handoffFaults(startNode),
   "two-machines-die": {
     what: "machine N and another one lose their power",
     goesOn: false,

@@ -5,6 +5,7 @@ import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visi
 import { ConfigurationCheck } from "./configuration.ts";
 import type { Fault, World } from "./faults.ts";
 import { OrderedWrites } from "./retained-order.ts";
+import { HealthyClients } from "./healthy-clients.ts";
 import { Judge } from "./judge.ts";
 import { faultsOnDisks } from "./replicas.ts";
 
@@ -44,6 +45,7 @@ export class History {
 
   private constructor(world: World) {
     this.#world = world;
+    world.moveClient = () => this.#moveOne();
     this.#changes = new Changes(world.patienceSeconds);
     this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
@@ -93,7 +95,9 @@ export class History {
     const twin = await this.#visit({ clientId: "twin" }, [machine]);
     const connect = (options: IClientOptions, at: readonly number[]): Promise<Visit> => this.#visit(options, at);
     const writes = await OrderedWrites.begin({ round, machine, machines: machines.numbers }, connect, this.#changes);
+    const healthy = await this.#healthyClients(fault, machine);
     const putRight = await fault.strike(this.#world, machine);
+    await healthy?.connect();
     if (fault.goesOn !== false) {
       await this.#goOn();
       await this.#configuration.change(round, machine);
@@ -103,6 +107,7 @@ export class History {
     if (fault.goesOn !== false) await writes.duringFault();
     await putRight();
     await this.#comeBack();
+    await healthy?.finish();
     if (mourned.state !== "closed") mourned.cut();
     this.#rounds++;
     await this.#changes.until(
@@ -123,6 +128,15 @@ export class History {
       ...this.#publishers.map((publisher) => publisher.end()),
       ...clients.map((client) => client.endAsync(true)),
     ]);
+  }
+
+  async #healthyClients({ isSingleNode }: Fault, victim: number): Promise<HealthyClients | null> {
+    const { machines, checksHealthy } = this.#world;
+    if (isSingleNode !== true || checksHealthy !== true) return null;
+    const endpoints = machines.numbers.filter((each) => each !== victim).map((each) => machines.endpointOf(each));
+    const clients = new HealthyClients(endpoints, this.#changes, this.#rounds);
+    await clients.prepare();
+    return clients;
   }
 
   /** Messages arrive although something is wrong, and clients move meanwhile. */

@@ -27,6 +27,7 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
   --lease N        seconds after which a silent node counts as dead (default 3)
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
+  --overloaded     does not check the clients of healthy nodes, because any node may lose its lease
   --logs FOLDER    keeps there what the programs print
 
 Root gets networks that can be cut, and disks that can be full; nothing of them is to be seen outside.
@@ -41,6 +42,7 @@ interface Words {
   readonly ownEtcd: boolean;
   readonly lease: number;
   readonly patience: number;
+  readonly isOverloaded: boolean;
   readonly logs: string | undefined;
   /** Folder for the machines, where this process has networks and disks of its own. */
   readonly inside: string | undefined;
@@ -57,6 +59,7 @@ function readWords(): Words | null {
       "own-etcd": { type: "boolean", default: false },
       lease: { type: "string", default: "3" },
       patience: { type: "string", default: "60" },
+      overloaded: { type: "boolean", default: false },
       logs: { type: "string" },
       inside: { type: "string" },
       help: { type: "boolean", default: false },
@@ -77,6 +80,7 @@ function readWords(): Words | null {
     ownEtcd: values["own-etcd"],
     lease,
     patience,
+    isOverloaded: values.overloaded,
     logs: values.logs,
     inside: values.inside,
   };
@@ -158,6 +162,7 @@ async function run(words: Words): Promise<number> {
     patienceSeconds: patience,
     filled: new Set(),
     releases: new Map(),
+    checksHealthy: !words.isOverloaded,
   };
   const history = await History.begin(world);
   const possible = names
