@@ -158,8 +158,8 @@ export class Requests {
       );
     }
     const query = parameters.filter((one) => one.in === "query");
-    // Lists of which one can only ask for the file take any parameter.
-    if (query.some(({ name }) => name !== "download")) {
+    // Routes that were released without query parameters still ignore unknown parameters.
+    if (query.some(({ name }) => name !== "download" && name !== "tenant")) {
       wrong.push(right.map((request) => ({ ...withValue(request, route, "surplus", "1"), field: "query.surplus" })));
     }
     for (const { name } of query.filter(({ required }) => required)) {
