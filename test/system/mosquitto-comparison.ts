@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { existsSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
+import { mock } from "node:test";
 
 import { startBroker } from "../../src/broker/mod.ts";
+import { run as runCommand } from "../../src/cli/mod.ts";
 import { loadConfig } from "../../src/config/mod.ts";
 import { type Finished, freePorts, type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { akasa } from "./akasa-process.ts";
 
 const program = "/usr/sbin/mosquitto";
 const portsPerSetup = 8;
@@ -39,11 +40,26 @@ export function inputFile(content: string, name = "input"): string {
   return path;
 }
 
-/** Imports a configuration without its data. `config` is the path of the result. */
+/** Collects the text that is written to a stream. The test runner's own binary reports pass through. */
+function captured(stream: NodeJS.WriteStream): { readonly texts: string[] } & Disposable {
+  const texts: string[] = [];
+  const write = stream.write.bind(stream);
+  const method = mock.method(stream, "write", (chunk: string | Uint8Array, ...more: []) => {
+    return typeof chunk === "string" ? texts.push(chunk) > 0 : write(chunk, ...more);
+  });
+  return { texts, [Symbol.dispose]: () => method.mock.restore() };
+}
+
+/**
+ * Imports a configuration without its data. The command runs in this process, because starting Node.js would take
+ * longer than the whole comparison. `config` is the path of the result.
+ */
 export async function importConf(conf: string, ...flags: readonly string[]): Promise<Finished & { config: string }> {
   const [config, data] = [join(dirname(conf), "akasa/akasa.yaml"), join(dirname(conf), "akasa/data")];
-  const command = akasa("import-mosquitto", conf, "--output", config, "--data-dir", data, "--no-data", ...flags);
-  return { ...(await command.finished), config };
+  using output = captured(process.stdout);
+  using errors = captured(process.stderr);
+  const exitCode = await runCommand(["import-mosquitto", conf, "-o", config, "-d", data, "--no-data", ...flags]);
+  return { exitCode, output: output.texts.join(""), errors: errors.texts.join(""), config };
 }
 
 /** Writes a mosquitto.conf that runs as the current user and logs to standard error. */
@@ -73,7 +89,8 @@ export async function compare(setup: Setup): Promise<void> {
       await broker.stop();
     }
   };
-  const [observed, result] = await Promise.all([outcomesOn(() => runMosquitto(path)), importConf(path)]);
+  const observed = await outcomesOn(() => runMosquitto(path));
+  const result = await importConf(path);
   const original = mountPoints === undefined ? observed : await withoutMountPoints(observed, mountPoints);
   assert.deepEqual(without(works, original), [], `mosquitto shows only:\n${original.join("\n")}`);
   assert.equal(result.exitCode, isIncomplete ? 78 : 0, result.output + result.errors);
