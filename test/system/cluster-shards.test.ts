@@ -5,7 +5,7 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { Lease, silentLogger, systemClock } from "../../src/base/mod.ts";
 import { EtcdClient, localNodeInfo, Membership, slotsMax } from "../../src/cluster/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
+import { type ClusterSite, eventually, oneMachine, startEtcd, TestCluster } from "./cluster-processes.ts";
 import type { MqttJs } from "./mqttjs-client.ts";
 
 /** Ends the thread of the publisher's shard. */
@@ -19,7 +19,6 @@ describe("two storage nodes and a stateless node with several shards", () => {
   const clientIds = Array.from({ length: 24 }, (_, index) => `away-${index}`);
   let cluster: TestCluster | null = null;
   let http = "";
-  let etcd = "";
   let reason = "";
 
   const at: ClusterSite["at"] = (node, argv) => {
@@ -32,7 +31,7 @@ describe("two storage nodes and a stateless node with several shards", () => {
     try {
       writeFileSync(hook, crashHook);
       const site = await oneMachine(3);
-      ({ http, etcd } = site);
+      ({ http } = site);
       cluster = await TestCluster.start({ ...site, at }, 10);
     } catch (error) {
       if (!(error instanceof SkipTest)) throw error;
@@ -132,29 +131,29 @@ describe("two storage nodes and a stateless node with several shards", () => {
       await nodes.startNode(0);
       return [0];
     }));
+});
 
-  test("assign all possible slots atomically, within etcd's limit of operations", async (nodes) => {
-    await nodes.kill(0);
-    using resources = new DisposableStack();
-    const client = new EtcdClient({ urls: [`http://${etcd}`], clock: systemClock, tls: null });
-    resources.defer(() => client.close());
-    const services = { clock: systemClock, logger: silentLogger, lease: new Lease(systemClock) };
-    const membership = new Membership({
-      ...services,
-      client,
-      about: localNodeInfo(systemClock),
-      index: 3,
-      leaseSeconds: 10,
-    });
-    resources.defer(() => membership.close());
-    await membership.enter();
-    const all = Array.from({ length: slotsMax }, (_, slot) => slot);
-    const state = await eventually(async () => {
-      const read = await membership.read();
-      assert.notEqual(await membership.assign(all, 3, read), null);
-      return read;
-    });
-    assert.equal([...(await membership.read()).slots.values()].filter(({ node }) => node === 3).length, slotsMax);
-    assert.equal(await membership.assign(all, 3, state), null);
-  });
+it("all possible slots are assigned atomically, within etcd's limit of operations", async (context) => {
+  const site = await oneMachine(1);
+  await using resources = new AsyncDisposableStack();
+  try {
+    const etcd = startEtcd(site, temporaryFolder("all-slots"));
+    resources.defer(() => etcd.stop());
+  } catch (error) {
+    if (!(error instanceof SkipTest)) throw error;
+    return context.skip(error.message);
+  }
+  const client = new EtcdClient({ urls: [`http://${site.etcd}`], clock: systemClock, tls: null });
+  resources.defer(() => client.close());
+  const list = JSON.stringify({ log: "1", nodes: [{ name: site.nodes[0], hasLeft: false }] });
+  await eventually(() => client.call("/v3/kv/put", { key: btoa("akasa/list"), value: btoa(list) }));
+  const services = { client, clock: systemClock, logger: silentLogger, lease: new Lease(systemClock) };
+  const membership = new Membership({ ...services, about: localNodeInfo(systemClock), index: 0, leaseSeconds: 60 });
+  resources.defer(() => membership.close());
+  await membership.enter();
+  const all = Array.from({ length: slotsMax }, (_, slot) => slot);
+  const empty = await membership.read();
+  assert.notEqual(await membership.assign(all, 0, empty), null);
+  assert.equal((await membership.read()).slots.size, slotsMax);
+  return assert.equal(await membership.assign(all, 0, empty), null);
 });

@@ -97,7 +97,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
       stores ? String(behind) : "-",
       sessionsOf.join(" ") || "-",
       // A node of an earlier version does not report its shards.
-      String(shards ?? sessionsOf.length),
+      Object.hasOwn(node, "shards") ? String(shards) : "-",
     ];
   });
   const problems = [
