@@ -1,4 +1,5 @@
 // Runs a cluster of the last release from the repository's history, and starts this release on its data and its etcd.
+// Not part of `npm run test:all`: a defect of the old release must not fail the checks of a change.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
@@ -6,9 +7,9 @@ import { join } from "node:path";
 import type { IClientOptions } from "mqtt";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { eventually } from "./cluster-processes.ts";
-import { MqttJs } from "./mqttjs-client.ts";
-import { scenario } from "./scenario.ts";
+import { eventually } from "../system/cluster-processes.ts";
+import { MqttJs } from "../system/mqttjs-client.ts";
+import { scenario } from "../system/scenario.ts";
 
 const release = "d8ace9a0";
 const root = join(import.meta.dirname, "../..");
