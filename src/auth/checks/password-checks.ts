@@ -37,8 +37,6 @@ interface SharedCheck {
 
 /** Checks up to this cost have their own queue and thread, so that they never wait behind slow checks. */
 const quickMillisecondsMax = 2;
-/** The quick queue drains about a hundred times faster, so it can be longer. */
-const quickQueueFactor = 8;
 
 const refusals: Readonly<Record<Exclude<Outcome, "match">, Refused>> = {
   mismatch: { kind: "refused", reasonCode: ReasonCode.badUserNameOrPassword, reason: "the password is wrong" },
@@ -74,7 +72,7 @@ export class PasswordChecks {
     this.#services = services;
     this.#threads = new HashThreads(services.clock);
     this.#slow = new FairQueue(services.limits);
-    this.#quick = new FairQueue({ concurrentMax: 1, waitingMax: services.limits.waitingMax * quickQueueFactor });
+    this.#quick = new FairQueue({ concurrentMax: 1, waitingMax: services.limits.waitingMax });
   }
 
   /** True if the password matches, and finding that out needs no slow check. */
