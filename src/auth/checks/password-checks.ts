@@ -90,20 +90,11 @@ export class PasswordChecks {
     if (this.#closed) return refusals.abandoned;
     if (this.isKnownToMatch(attempt)) return onMatch;
     if (isInstant(attempt.stored)) return onMismatch;
-    const { counters } = this.#services;
-    counters.waiting++;
-    return this.#join(attempt).then(
-      (outcome) => {
-        counters.waiting--;
-        if (outcome === "busy") counters.busy++;
-        if (outcome === "match") return onMatch;
-        return outcome === "mismatch" ? onMismatch : refusals[outcome];
-      },
-      (error: unknown) => {
-        counters.waiting--;
-        throw error;
-      },
-    );
+    return this.#join(attempt).then((outcome) => {
+      if (outcome === "busy") this.#services.counters.busy++;
+      if (outcome === "match") return onMatch;
+      return outcome === "mismatch" ? onMismatch : refusals[outcome];
+    });
   }
 
   /** Forgets the verified passwords of users that no longer exist. */
@@ -138,6 +129,7 @@ export class PasswordChecks {
     // The transport reuses the buffer before the queued task runs.
     const password = Buffer.from(attempt.password);
     this.#pending.set(digest, shared);
+    this.#services.counters.waiting++;
     (nominalMilliseconds(stored) <= quickMillisecondsMax ? this.#quick : this.#slow).add({
       network: networkOf(request.peer.address),
       userName,
@@ -151,14 +143,19 @@ export class PasswordChecks {
         } catch (error) {
           reject(error);
         }
-        this.#pending.delete(digest);
+        this.#finish(digest);
       },
       drop: (reason) => {
-        this.#pending.delete(digest);
+        this.#finish(digest);
         resolve(reason);
       },
     });
     return outcome;
+  }
+
+  #finish(digest: string): void {
+    this.#pending.delete(digest);
+    this.#services.counters.waiting--;
   }
 
   #remember(userName: string, digest: string): void {
