@@ -9,7 +9,7 @@ import { ConfigurationCheck } from "./configuration.ts";
 import { type FaultName, faultNames, faults, type World } from "./faults.ts";
 import { SimulatedVersions } from "./lifecycle-faults.ts";
 import { HealthyClients, singleNodeFaults } from "./healthy-clients.ts";
-import { leaseMilliseconds, SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
+import { SimulatedEtcd } from "../../../src/cluster/fuzz/simulated-etcd.ts";
 import { nodeIndexes, SimulatedNode } from "./simulated-node.ts";
 import { Network } from "../../../src/cluster/fuzz/simulated-relay.ts";
 import { Timeline } from "../../../src/base/fuzz/timeline.ts";
@@ -135,7 +135,9 @@ class History {
       await timeline.run(timeline.random.below(1500));
       const [name, node] = [timeline.pick(this.#faults), timeline.pick(nodes)];
       if (faults[name].isDeadly && !this.#deathsOverlap) await this.#until(() => this.#unserved());
-      const healthy = singleNodeFaults.includes(name) && timeline.oneIn(2) ? await this.#healthyClients(node) : null;
+      // Only during the first fault, because the other nodes have to be healthy.
+      const healthy = count === 0 && singleNodeFaults.includes(name) ? new HealthyClients(this.#world, node) : null;
+      await healthy?.prepare();
       // A move or a commit takes a few milliseconds, which chance alone would hardly ever hit.
       if (timeline.oneIn(2)) {
         for (const client of this.#present) if (timeline.oneIn(2)) this.#move(client);
@@ -154,15 +156,6 @@ class History {
       await timeline.run(Math.max(0, end - timeline.now) + 1);
     }
     await timeline.run(1000);
-  }
-
-  /** Waits until the cluster has recovered from earlier faults, and connects clients to the nodes that stay healthy. */
-  async #healthyClients(victim: SimulatedNode): Promise<HealthyClients> {
-    await this.#timeline.run(leaseMilliseconds);
-    await this.#until(() => (this.#world.nodes.every(isHome) ? [] : ["a node has not recovered"]));
-    const clients = new HealthyClients(this.#world, victim);
-    await clients.prepare();
-    return clients;
   }
 
   #keepConnected(): void {

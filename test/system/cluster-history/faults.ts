@@ -22,8 +22,8 @@ export interface World {
   readonly releases: Map<number, Release>;
   /** True if the history checks the clients of healthy nodes; see `HealthyClients`. Default: false. */
   readonly checksHealthy?: boolean;
-  /** Makes one client reconnect to its next node. Set by the history. */
-  moveClient?: () => void;
+  /** Makes all clients reconnect to their next nodes, and resolves while sessions move. Set by the history. */
+  moveClients?: () => Promise<void>;
 }
 
 /** Something that goes wrong, and is put right again. */

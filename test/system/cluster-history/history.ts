@@ -45,7 +45,7 @@ export class History {
 
   private constructor(world: World) {
     this.#world = world;
-    world.moveClient = () => this.#moveOne();
+    world.moveClients = () => this.#moveAll();
     this.#changes = new Changes(world.patienceSeconds);
     this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
@@ -166,6 +166,18 @@ export class History {
       listening.finally(() => (all.listen = true)),
       this.#changes.attempts(move, () => "nodes listen"),
     ]);
+  }
+
+  /** Resolves when a random number of the clients have sent their next CONNECT. */
+  #moveAll(): Promise<void> {
+    const moving = [...this.#receivers, ...this.#publishers].map(({ client }) => client).concat(this.#members);
+    let left = 1 + this.#world.random.below(moving.length);
+    const { promise, resolve } = Promise.withResolvers<void>();
+    for (const client of moving) {
+      client.once("reconnect", () => client.once("packetsend", () => --left === 0 && resolve()));
+      client.stream.destroy();
+    }
+    return promise;
   }
 
   /** One of the clients goes on at its next node. */
