@@ -106,7 +106,7 @@ export function lifecycleFaults(startNode: (world: World, machine: number) => vo
           const { header } = await askOtherMember(world, machine, "maintenance/status");
           if (header === undefined) return null;
           const alarm = { action: "ACTIVATE", alarm: "NOSPACE", memberID: header.member_id };
-          return (await askOtherMember(world, machine, "maintenance/alarm", alarm)).header !== undefined || null;
+          return "alarms" in (await askOtherMember(world, machine, "maintenance/alarm", alarm)) || null;
         };
         await new Changes(world.patienceSeconds).attempts(raiseAlarm, () => "etcd raises the alarm");
         // Messages arrive again only after the nodes have disarmed the alarm themselves.
