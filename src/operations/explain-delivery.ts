@@ -8,6 +8,7 @@ import { explainAccess, type RuleVisibility } from "./explain-access.ts";
 import type { OperationShard } from "./operation.ts";
 import { subscriptionReport } from "./subscriptions.ts";
 import { routedTopicOf, sessionKeyOf } from "./tenants.ts";
+import type { deliveryCauses } from "./explain-causes.ts";
 
 /** A message and the client that should receive it. */
 export interface DeliveryArgs extends ClientArgs, RuleVisibility {
@@ -19,27 +20,6 @@ export interface DeliveryArgs extends ClientArgs, RuleVisibility {
   /** If true, explains the topic's retained message. */
   readonly retain?: boolean;
 }
-
-/** Machine-readable causes of a delivery outcome. The dashboard translates them. */
-export const deliveryCauses = [
-  "notSubscribed",
-  "almostSubscribed",
-  "denied",
-  "noLocal",
-  "offlineQos0",
-  "queueFull",
-  "slowReader",
-  "heldBack",
-  "receiveMaximum",
-  "sharedGroup",
-  "dropped",
-  "notRetained",
-  "retainedToNoGroup",
-  "retained",
-  "waits",
-  "sentIfOfOthers",
-  "sent",
-] as const;
 
 /** One of {@link deliveryCauses}. */
 export type DeliveryCause = (typeof deliveryCauses)[number];

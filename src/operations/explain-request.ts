@@ -28,6 +28,7 @@ import type { ClientArgs } from "./clients.ts";
 import { explainAccess, type RuleVisibility } from "./explain-access.ts";
 import type { OperationShard } from "./operation.ts";
 import { checkedTenant, routedTopicOf, sessionKeyOf } from "./tenants.ts";
+import { type requestCauses, requestRemarks } from "./explain-causes.ts";
 
 /** An actual or hypothetical client request. */
 export interface RequestArgs extends ClientArgs, RuleVisibility {
@@ -51,37 +52,6 @@ export interface RequestArgs extends ClientArgs, RuleVisibility {
   /** If true, the shard evaluates the request even though it does not own the client's session. */
   readonly isAssumed?: boolean;
 }
-
-/** Machine-readable causes of a request's outcome. The dashboard translates them. */
-export const requestCauses = [
-  "rules",
-  "authentication",
-  "hook",
-  "banned",
-  "bannedForNow",
-  "reconnects",
-  "clientId",
-  "noListener",
-  "maxConnections",
-  "listenerConnections",
-  "addressConnections",
-  "connectRate",
-  "maxSessions",
-  "maxMemory",
-  "loopDelay",
-  "maxQos",
-  "noRetained",
-  "badTopic",
-  "longFilter",
-  "noShared",
-  "noWildcards",
-  "subscriptions",
-  "subscriptionBytes",
-  "targetDenied",
-] as const;
-
-/** Additional findings about an allowed request. */
-export const requestRemarks = ["takesOver", "readSlowly", "hooksLater", "targetChecked", "targetUnchecked"] as const;
 
 /** Whether a request would be allowed now, and why. */
 export interface RequestExplanation {

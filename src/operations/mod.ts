@@ -2,8 +2,8 @@
  * Queries and commands on a running broker: a table of operations, and the routing of each call to the relevant shards.
  */
 export type { ClientReport, ClientsArgs, ClientArgs } from "./clients.ts";
-export { deliveryCauses } from "./explain-delivery.ts";
-export { requestCauses, type RequestExplanation, requestRemarks } from "./explain-request.ts";
+export { deliveryCauses, requestCauses, requestRemarks } from "./explain-causes.ts";
+export type { RequestExplanation } from "./explain-request.ts";
 export { isCursor, type Page, pageItemsMax, type PageArgs } from "./pages.ts";
 export { plainClient } from "./plain-client.ts";
 export { publishInOrder } from "./publish.ts";

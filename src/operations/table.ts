@@ -47,7 +47,7 @@ import {
   type Single,
 } from "./operation.ts";
 import { type BanReport, type BanArgs, endBan, listBans } from "./bans.ts";
-import { type DeliveryExplanation, type DeliveryArgs, explainDelivery } from "./explain-delivery.ts";
+import type { DeliveryExplanation, DeliveryArgs } from "./explain-delivery.ts";
 import type { RequestExplanation, RequestArgs } from "./explain-request.ts";
 import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs } from "./pages.ts";
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
@@ -102,7 +102,7 @@ import {
   type WatchReport,
   type WatchArgs,
 } from "./watch-args.ts";
-import { joinTenants, listTenants, type TenantArgs, type TenantReport } from "./tenants.ts";
+import { joinTenants, listTenants, routedTopicOf, type TenantArgs, type TenantReport } from "./tenants.ts";
 
 /**
  * The operations on a running broker, with their argument and result types. Embedding applications, hooks, the HTTP API
@@ -221,8 +221,12 @@ const operations: Operations = {
   topics: inPages(listTopics),
   subscribers: inPages(listSubscribers),
   hasSubscribers: onAllShards(true, hasSubscribers, (parts, missing) => missing > 0 || parts.includes(true)),
-  explainDelivery: onClientsShard(explainDelivery),
-  // Loaded on first use.
+  // Both are loaded on first use.
+  explainDelivery: onClientsShard((shard, args: DeliveryArgs) => {
+    // An invalid topic throws synchronously.
+    routedTopicOf(args);
+    return import("./explain-delivery.ts").then(({ explainDelivery }) => explainDelivery(shard, args));
+  }),
   explainRequest: onClientsShardOrHere(async (shard, args: RequestArgs) => {
     const { explainRequest } = await import("./explain-request.ts");
     return explainRequest(shard, args);

@@ -1,0 +1,53 @@
+// The API needs these lists at startup. The code that uses them is loaded on demand.
+
+/** Machine-readable causes of a delivery outcome. The dashboard translates them. */
+export const deliveryCauses = [
+  "notSubscribed",
+  "almostSubscribed",
+  "denied",
+  "noLocal",
+  "offlineQos0",
+  "queueFull",
+  "slowReader",
+  "heldBack",
+  "receiveMaximum",
+  "sharedGroup",
+  "dropped",
+  "notRetained",
+  "retainedToNoGroup",
+  "retained",
+  "waits",
+  "sentIfOfOthers",
+  "sent",
+] as const;
+
+/** Machine-readable causes of a request's outcome. The dashboard translates them. */
+export const requestCauses = [
+  "rules",
+  "authentication",
+  "hook",
+  "banned",
+  "bannedForNow",
+  "reconnects",
+  "clientId",
+  "noListener",
+  "maxConnections",
+  "listenerConnections",
+  "addressConnections",
+  "connectRate",
+  "maxSessions",
+  "maxMemory",
+  "loopDelay",
+  "maxQos",
+  "noRetained",
+  "badTopic",
+  "longFilter",
+  "noShared",
+  "noWildcards",
+  "subscriptions",
+  "subscriptionBytes",
+  "targetDenied",
+] as const;
+
+/** Additional findings about an allowed request. */
+export const requestRemarks = ["takesOver", "readSlowly", "hooksLater", "targetChecked", "targetUnchecked"] as const;
