@@ -1,5 +1,6 @@
 /** Makes several shards act as one broker: subscriptions, message routing, retained messages and session handoff. */
-export { BatchMesh, type MeshDependencies } from "./batch-mesh.ts";
+export type { MeshDependencies } from "./batch-mesh.ts";
+export { type CreateMesh, loadMesh } from "./load-mesh.ts";
 export { Calls } from "./calls.ts";
 export type { Carrier } from "./link/carrier.ts";
 export { LoopbackNetwork } from "./link/loopback.ts";

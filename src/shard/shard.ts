@@ -12,7 +12,7 @@ import {
 } from "../base/mod.ts";
 import { type Authorizer, OpenAuthorizer } from "../auth/mod.ts";
 import { Admission, allocatedBytes, anonymousResidentBytes, MemoryInUse } from "../admission/mod.ts";
-import { BatchMesh, type Carrier, type Mesh } from "../mesh/mod.ts";
+import type { Carrier, CreateMesh, Mesh } from "../mesh/mod.ts";
 import {
   closeConnection,
   Connection,
@@ -67,6 +67,8 @@ export interface ShardDependencies {
   readonly journal?: Journal;
   /** The link to the broker's other shards. Default: this is the only shard. */
   readonly carrier?: Carrier;
+  /** Required with a carrier. */
+  readonly createMesh?: CreateMesh;
 }
 
 /** Tick of the timer wheel, and so the maximum delay of keep-alive, expiry and will timers. */
@@ -194,10 +196,10 @@ export class Shard {
     admission.rates.onChanged = () => renewClientLimits(this.context);
 
     // The other shards.
-    const { carrier } = services;
+    const { carrier, createMesh } = services;
     const { shardWaitingBytesMax: waitingBytesMax } = settings;
     const ofMesh = { router, dispatcher, retained, sessions, journal, waitingBytesMax, loop, ...reports };
-    const mesh = carrier === undefined ? null : new BatchMesh({ ...ofMesh, carrier, clock });
+    const mesh = carrier === undefined || createMesh === undefined ? null : createMesh({ ...ofMesh, carrier, clock });
     const { fullQueues } = dispatcher;
     const ofLimits = { statistics, sessions, fullQueues, dispatcher, journal, router, admission, loop };
     this.sharedLimits = mesh === null ? null : new SharedLimits({ ...ofLimits, limitUpdates: mesh.limitUpdates });

@@ -10,7 +10,7 @@ import {
 } from "../base/mod.ts";
 import { type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
 import { AuthenticationCounters } from "../auth/mod.ts";
-import type { Carrier } from "../mesh/mod.ts";
+import { type Carrier, loadMesh } from "../mesh/mod.ts";
 import type { FlowsDependencies } from "../flow/mod.ts";
 import {
   type EventOf,
@@ -200,7 +200,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const { transport } = choice;
   const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
   const random = services.random ?? unpredictableRandom();
-  const own = { clock, random, logger, ...(services.carrier === undefined ? {} : { carrier: services.carrier }) };
+  const { carrier } = services;
+  const own = { clock, random, logger, ...(carrier === undefined ? {} : { carrier, createMesh: await loadMesh() }) };
   const settings = settingsOf(config, descriptors, services.localShards);
   const shard = new Shard(settings, { ...own, hooks, authorizer, journal, transport });
   const { actions } = shard;

@@ -1,9 +1,12 @@
 import type { Config } from "../../config/mod.ts";
+import { loadMesh } from "../../mesh/mod.ts";
 import { MemoryListener } from "../../transport/mod.ts";
 import { restoreShard } from "../restore-shard.ts";
 import { settingsOf } from "../settings.ts";
 import { Shard, type ShardDependencies } from "../shard.ts";
 import { memoryListenerContext } from "./memory-listener-context.ts";
+
+const createMesh = await loadMesh();
 
 /** A shard that joins running shards. Follows the steps of `startShard`, without sockets and files. */
 export class JoiningShard {
@@ -15,7 +18,7 @@ export class JoiningShard {
 
   constructor(config: Config, services: ShardDependencies) {
     this.#config = config;
-    this.shard = new Shard(settingsOf(config, 1000), services);
+    this.shard = new Shard(settingsOf(config, 1000), { ...services, createMesh });
     this.started = this.#start(services);
   }
 

@@ -1,6 +1,6 @@
 import type { Authorizer } from "../../auth/mod.ts";
 import { ManualClock, SeededRandom, silentLogger } from "../../base/mod.ts";
-import { type Carrier, LoopbackNetwork } from "../../mesh/mod.ts";
+import { type Carrier, loadMesh, LoopbackNetwork } from "../../mesh/mod.ts";
 import { type Config, type ConfigSettings, createConfig } from "../../config/mod.ts";
 import { HookRunner, type Hooks } from "../../hooks/mod.ts";
 import type { Journal } from "../../store/mod.ts";
@@ -10,6 +10,8 @@ import { type BrokerSettings, settingsOf } from "../settings.ts";
 import { Shard } from "../shard.ts";
 import { MemoryClient } from "./memory-client.ts";
 import { memoryListenerContext } from "./memory-listener-context.ts";
+
+const createMesh = await loadMesh();
 
 /** Number of idle loop passes after which everything counts as handled. */
 const quietPasses = 12;
@@ -66,7 +68,7 @@ export class MemoryCluster implements AsyncDisposable {
     if (module !== undefined) hooks.use([{ name: "test", hooks: module }]);
     const optional = { ...(journal === null ? {} : { journal }), ...(authorizer === undefined ? {} : { authorizer }) };
     const services = { ...common, random, hooks, ...optional };
-    const shard = new Shard(this.#settings, carrier === null ? services : { ...services, carrier });
+    const shard = new Shard(this.#settings, carrier === null ? services : { ...services, carrier, createMesh });
     this.actions.push(shard.actions);
     const context = memoryListenerContext(this.#config, shard);
     this.shards.push(shard);
