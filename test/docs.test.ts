@@ -139,8 +139,9 @@ describe("commands in the documentation", () => {
 
   before(async () => {
     overview = (await runNode([main, "--help"])).output;
-    const names = new Set(used.map(({ command }) => command));
-    await Promise.all([...names].map(async (name) => help.set(name, (await runNode([main, name, "--help"])).output)));
+    const names = new Set(used.filter(({ options }) => options.length > 0).map(({ path }) => path));
+    const helpOf = async (name: string) => (await runNode([main, ...name.split(" "), "--help"])).output;
+    await Promise.all([...names].map(async (name) => help.set(name, await helpOf(name))));
   });
 
   it("exist", () => {
@@ -153,10 +154,10 @@ describe("commands in the documentation", () => {
   });
 
   it("have the options that are shown", () => {
-    const unknown = used.flatMap(({ from, command, options }) =>
+    const unknown = used.flatMap(({ from, path, options }) =>
       options
-        .filter((option) => !new RegExp(`(?:^|[\\s,])${option}(?=[\\s,<]|$)`, "m").test(help.get(command) ?? ""))
-        .map((option) => `${from}: akasa ${command} ${option}`),
+        .filter((option) => !new RegExp(`(?:^|[\\s,])${option}(?=[\\s,<]|$)`, "m").test(help.get(path) ?? ""))
+        .map((option) => `${from}: akasa ${path} ${option}`),
     );
     assert.deepEqual(unknown, []);
   });
@@ -165,6 +166,8 @@ describe("commands in the documentation", () => {
 interface UsedCommand {
   readonly from: string;
   readonly command: string;
+  /** The command with its subcommand, if one may follow. */
+  readonly path: string;
   readonly options: readonly string[];
 }
 
@@ -182,7 +185,8 @@ function commandOf(from: string, [, command = "", rest = ""]: RegExpExecArray): 
   // What stands in quotes is a value, whatever it looks like.
   const words = rest.replaceAll(/'[^']*'|"[^"]*"/g, "").split(/\s+/);
   const options = words.map((word) => word.split("=")[0] ?? "").filter((word) => /^--?[a-zA-Z][\w-]*$/.test(word));
-  return { from, command, options };
+  const subcommand = /^ +([a-z-]+)(?= |$)/.exec(rest)?.[1] ?? "-";
+  return { from, command, path: subcommand.startsWith("-") ? command : `${command} ${subcommand}`, options };
 }
 
 describe("programs in the documentation", () => {

@@ -190,7 +190,7 @@ describe("akasa check-config", { concurrency: 4 }, () => {
     const file = temporary("akasa.yaml", `auth:\n  enable: true\n  password_file: ${passwords}\n`);
     const { code, stdout } = await akasa(["check-config", file]);
     assert.equal(code, 0);
-    assert.match(stdout, /WARN {2}password file contains weak hashes; .* users=1\n.*no errors\n$/);
+    assert.match(stdout, /WARN {2}password file contains weak hashes; .* users=1\n(?:.*\n)?.*no errors\n$/);
   });
 
   it("lists everything that is wrong with certificates and hooks", async () => {

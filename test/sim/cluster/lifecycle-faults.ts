@@ -1,8 +1,7 @@
 // Drains and upgrades, with the product's drain, version negotiation and encodings.
 import { silentLogger } from "../../../src/base/mod.ts";
 import { admit, ClusterDrain, type ClusterVersions, Protocol, raise, supportedBy } from "../../../src/cluster/mod.ts";
-import { drainShard } from "../../../src/shard/drain-shard.ts";
-import type { DrainStep } from "../../../src/shard/mod.ts";
+import { type DrainStep, drainShard } from "../../../src/shard/mod.ts";
 import { type Release, releases } from "../../kit/next-release.ts";
 import type { Fault, World } from "./faults.ts";
 import type { NodeRun, SimulatedNode } from "./simulated-node.ts";
@@ -20,7 +19,7 @@ export class SimulatedVersions {
     this.#note = note;
   }
 
-  /** Returns the protocol of a node that starts now, and the request that registers its versions and follows a raise. */
+  /** Returns the protocol of a starting node, and the request that registers its versions and follows a raise. */
   start(node: number): { readonly protocol: Protocol; readonly negotiate: () => void } {
     const encodings = releases[this.installed.get(node) ?? "current"];
     const protocol = new Protocol(encodings);
