@@ -174,6 +174,17 @@ function finishHeaderOnly(target: FrameTarget, partial: PartialFrame): void {
   target.onFrame(partial.bytes[0] as number, partial.bytes, bodyStart(partial.bytes, 0), length);
 }
 
+/** True if buffered input continues after its first packet. False if the header of that packet is invalid. */
+export function hasSecondPacket({ bytes, length }: PartialFrame): boolean {
+  try {
+    const first = packetLength(bytes, 0, length, length);
+    return first !== incomplete && first < length;
+  } catch {
+    // The first packet is malformed, or longer than the input.
+    return false;
+  }
+}
+
 /** Buffers bytes for a paused target without parsing them. */
 export function keep(target: FrameTarget, bytes: Buffer, start: number, end: number): void {
   if (start >= end) return;

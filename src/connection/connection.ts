@@ -1,6 +1,15 @@
 import { type AuthenticationResult, nobody, type Permissions } from "../auth/mod.ts";
 import type { SpareBuffers, WheelEntry } from "../base/mod.ts";
-import { ackSizeMax, encodeAck, parseFrames, type FrameTarget, keep, type PartialFrame, resume } from "../codec/mod.ts";
+import {
+  ackSizeMax,
+  encodeAck,
+  parseFrames,
+  type FrameTarget,
+  hasSecondPacket,
+  keep,
+  type PartialFrame,
+  resume,
+} from "../codec/mod.ts";
 import { PacketType, type ProtocolVersion, ReasonCode } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription, Topic } from "../router/mod.ts";
 import { DropReason, Limit, type ClientWriter, PublishFlag, SendResult, type Session } from "../session/mod.ts";
@@ -95,7 +104,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   wheelDue = -1;
   /** True while scheduled to continue in the next turn. */
   #continuing = false;
-  /** The deferred close handler, if the channel closed while input was postponed to a later turn. */
+  /** The deferred close handler, if the channel closed while input was waiting to be handled. */
   #deferredClose: (() => void) | null = null;
 
   constructor(channel: Channel, context: ConnectionContext, listener: ListenerContext) {
@@ -172,7 +181,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
         return;
       }
       parseFrames(this, bytes, start, end);
-      if ((this.held & Hold.login) !== 0 && this.partial !== null && !this.isOver) this.channel.pause();
+      this.#pauseBehindLogin();
     } catch (error) {
       closeOnError(this, error);
     }
@@ -190,6 +199,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** True while the client waits for its authentication and has sent nothing since CONNECT: see `Hold.login`. */
   get #watchesLogin(): boolean {
     return (this.held & Hold.login) !== 0 && this.partial === null && !this.isOver;
+  }
+
+  /** Pauses reading if packets wait behind a pending login, so that the end of the stream cannot overtake them. */
+  #pauseBehindLogin(): void {
+    if ((this.held & Hold.login) !== 0 && this.partial !== null && !this.isOver) this.channel.pause();
   }
 
   /** True while input is buffered instead of parsed. */
@@ -224,9 +238,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     if (this.#buffersInput || this.isOver) return;
     // The pause does not count towards the client's Keep Alive.
     this.lastReceived = this.context.turn.now;
-    if (this.held === 0) this.channel.resume();
+    if (this.#deferredClose !== null) this.pumpLater();
+    else if (this.held === 0) this.channel.resume();
     try {
       resume(this);
+      this.#pauseBehindLogin();
     } catch (error) {
       closeOnError(this, error);
     }
@@ -245,12 +261,22 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     guarded(this, () => closeConnection(this, null));
   }
 
+  /**
+   * True while input that arrived before the channel closed waits to be handled. That includes the packets behind a
+   * CONNECT, because some devices publish and close without waiting for CONNACK.
+   */
+  get #defersClose(): boolean {
+    if ((this.held & Hold.turn) !== 0) return true;
+    if (this.isOver || this.#watchesLogin || (this.held & (Hold.packet | Hold.connack)) === 0) return false;
+    if (this.#deferredClose !== null) return true;
+    if (this.partial === null || (this.phase !== "connecting" && !this.connackWaits)) return false;
+    // A postponed CONNECT is still in the buffer.
+    return this.connectBytes > 0 || hasSecondPacket(this.partial);
+  }
+
   onClosed(cause: string | null): void {
-    // Handle postponed input first, because it arrived before the close.
-    if ((this.held & Hold.turn) !== 0) {
-      this.#deferredClose = () => this.onClosed(cause);
-      return;
-    }
+    this.#deferredClose = this.#defersClose ? () => this.onClosed(cause) : null;
+    if (this.#deferredClose !== null) return;
     if (!this.isOver && cause !== null) {
       this.context.debug("connection lost", () => ({ address: this.channel.remoteAddress, cause }));
     }
@@ -452,7 +478,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.#continuing = false;
     this.release(Hold.turn);
     // The buffered input may have been postponed again.
-    if ((this.held & Hold.turn) === 0) this.#deferredClose?.();
+    this.#deferredClose?.();
     if (this.channel.waitingBytes <= drainReportedAbove) this.#releaseOutputHold();
     this.pump();
   }
@@ -484,6 +510,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.context.waitingForCommit.delete(this);
     this.context.dependencies.loop.wheel.schedule(this, this.context.turn.now + lingerMilliseconds);
     this.channel.end();
+    if (this.#deferredClose !== null) this.pumpLater();
   }
 
   #pauseInput(): void {
