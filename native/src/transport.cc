@@ -475,7 +475,7 @@ void Transport::die(int slot, int error) {
   connection.dying = true;
   connection.failure = error;
   connection.output.reset();
-  connection.held.reset();
+  // Held input stays until the slot is released, because its event may be waiting for delivery.
   options_.memory.pending[slot] = 0;
   letGo(slot);
 }

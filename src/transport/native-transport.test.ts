@@ -338,6 +338,21 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.equal(channel.waitingBytes, 0);
     });
 
+    it("delivers the input that arrived during a pause before it reports a reset", async () => {
+      await using wire = await openSockets(loopback, openNative({ backend }));
+      const { channel, owner, peer } = await wire.connect();
+      await turnsOver();
+      peer.send(patterned(100, 1));
+      peer.destroy();
+      // With io_uring, closing a listener reaps the completions, so the bytes and the reset arrive during the pause.
+      void wire.closeListener();
+      channel.pause();
+      await turnsOver();
+      channel.resume();
+      await owner.until(() => owner.closed + owner.ended > 0);
+      assert.equal(owner.length, 100);
+    });
+
     it("tells who the peer was, also when it has gone", async () => {
       await using wire = await openSockets(loopback, openNative({ backend }));
       const { channel, owner, peer } = await wire.connect();

@@ -99,9 +99,36 @@ export function bearsSlowPeers(kind: WireKind): void {
     assert.ok(owner.received.equals(bytes));
   });
 
+  it("keeps delivering input when it is paused and resumed in the same callback", async () => {
+    await using wire = await kind.open();
+    const streams: Stream[] = [];
+    for (let count = 0; count < 4; count++) streams.push(await wire.connect());
+    await Promise.all(streams.map((stream, index) => receiveWithPauses(stream, index)));
+  });
+
   it("never writes over what a slow peer has still to get", async () => {
     for (const seed of kind.variant === true ? [1] : [1, 2, 3, 4]) await mixSpeeds(kind, seed);
   });
+}
+
+/** Pauses and resumes in every callback and between callbacks, while the peer sends at random moments. */
+async function receiveWithPauses({ channel, owner, peer }: Stream, seed: number): Promise<void> {
+  const random = new SeededRandom(seed + 1);
+  const pauseAndResume = (): void => {
+    channel.pause();
+    channel.resume();
+  };
+  owner.onReceived = pauseAndResume;
+  const pieces = Array.from({ length: 100 }, (_, index) => patterned(10, index));
+  for (const [index, piece] of pieces.entries()) {
+    if (random.below(3) === 0) pauseAndResume();
+    peer.send(piece);
+    if (random.below(3) === 0) pauseAndResume();
+    if (random.below(2) === 0) await owner.until(() => owner.length === (index + 1) * 10);
+    if (random.below(4) === 0) await turnsOver();
+  }
+  await owner.until(() => owner.length === pieces.length * 10);
+  assert.ok(owner.received.equals(Buffer.concat(pieces)), `seed ${seed + 1}`);
 }
 
 /** Sends random output to a fast, a stalled and an intermittent peer. Each must receive exactly what was sent. */
