@@ -117,9 +117,9 @@ export class WorkerPool<Task, Result> {
 }
 
 /**
- * Raises the niceness of the calling thread by 10, so that an event loop gets about ten times as much of a contended
- * core. Linux only: other systems would apply it to the whole process.
+ * Raises the niceness of the calling thread. On a contended core, each other thread then gets 1.25 times as much per
+ * step: about ten times as much by default. Linux only: other systems would apply it to the whole process.
  */
-export function lowerThreadPriority(): void {
-  if (process.platform === "linux") setPriority(Math.min(getPriority() + 10, 19));
+export function lowerThreadPriority(steps = 10): void {
+  if (process.platform === "linux") setPriority(Math.min(getPriority() + steps, 19));
 }

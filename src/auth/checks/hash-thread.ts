@@ -6,7 +6,8 @@ import { lowerThreadPriority } from "../../runtime/mod.ts";
 import { matchesNow } from "../password-hash.ts";
 import type { HashTask } from "./hash-threads.ts";
 
-lowerThreadPriority();
+// The event loop gets about twice as much of a shared core. A lower priority would let other programs starve logins.
+lowerThreadPriority(3);
 
 async function matches({ password, hashing, salt, hash }: HashTask): Promise<boolean> {
   if (hashing.kind !== "bcrypt") {

@@ -53,10 +53,10 @@ test(
     const threads = new HashThreads(clock);
     const own = getPriority();
     await threads.matches(right, slow);
-    assert.ok(nicenesses().has(Math.min(own + 10, 19)), `${[...nicenesses()].join()} of ${own}`);
+    assert.ok(nicenesses().has(Math.min(own + 3, 19)), `${[...nicenesses()].join()} of ${own}`);
     assert.equal(getPriority(), own);
     clock.advance(30_000);
-    await until(() => !nicenesses().has(Math.min(own + 10, 19)));
+    await until(() => !nicenesses().has(Math.min(own + 3, 19)));
     assert.equal(await threads.matches(right, slow), true);
     threads.close();
   },
