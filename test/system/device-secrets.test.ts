@@ -45,7 +45,7 @@ scenario("the API generates secrets, from JSON and from CSV", async () => {
   const headers = { authorization: `Bearer ${api.keys.admin}`, "content-type": "text/csv" };
   const url = `${api.admin.url}/api/v1/users?format=csv`;
   const response = await fetch(url, { method: "POST", headers, body: "\uFEFFcy\r\n" });
-  assert.match(await response.text(), /^user_name,secret\r\ncy,\w{32}\r\n$/);
+  assert.match(await response.text(), /^user_name,secret\ncy,\w{32}\n$/);
   assert.equal((await fetch(url, { method: "POST", headers, body: "a,b" })).status, 400);
   assert.deepEqual(listUsers(path), [
     { userName: "ann", generated: true, tenant: "acme" },

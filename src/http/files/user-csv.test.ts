@@ -20,8 +20,14 @@ it("names the line that cannot be read", () => {
   assert.throws(() => parseUserList("user_name,password\na,b", "x"), /line 1: passwords cannot be imported/);
 });
 
+it("refuses a misnamed tenant column instead of creating users without a tenant", () => {
+  for (const column of ["tennant", "Tenant ID", "tenants"]) {
+    assert.throws(() => parseUserList(`user_name,${column}\na,acme`, "x"), /line 1: .* must be named "tenant"/);
+  }
+});
+
 it("writes no formula, and reads its own output", () => {
   const text = secretsCsv([{ userName: "=1+1", secret: "s", tenant: "acme" }]);
-  assert.equal(text, "user_name,secret,tenant\r\n'=1+1,s,acme\r\n");
+  assert.equal(text, "user_name,secret,tenant\n'=1+1,s,acme\n");
   assert.deepEqual(parseUserList(text, "x"), [{ userName: "=1+1", tenant: "acme" }]);
 });

@@ -6,11 +6,17 @@ import { csvLine } from "./csv-line.ts";
 
 const nameColumn = /^(?:user[ _-]?name|user|name)$/;
 
-/** Formats the secrets, with a header. The `tenant` column is present only if a user has a tenant. */
+/** Ignoring such a column would create users outside their tenants. */
+const misnamedTenantColumn = /^tenn?[ae]nn?t/;
+
+/**
+ * Formats the secrets, with a header. The `tenant` column is present only if a user has a tenant. Lines end with LF,
+ * because `cut` and `read` would keep a CR as part of the secret.
+ */
 export function secretsCsv(users: readonly GeneratedUser[]): string {
   const width = users.some(({ tenant }) => tenant !== undefined) ? 3 : 2;
   const rows = [["user_name", "secret", "tenant"], ...users.map((user) => [user.userName, user.secret, user.tenant])];
-  return rows.map((row) => csvLine(row.slice(0, width))).join("");
+  return rows.map((row) => `${csvLine(row.slice(0, width)).trimEnd()}\n`).join("");
 }
 
 /**
@@ -40,6 +46,8 @@ export function parseUserList(text: string, source: string): WantedUser[] {
     );
   }
   const [width, tenantAt] = nameAt < 0 ? [1, -1] : [header.length, header.indexOf("tenant")];
+  const misnamed = nameAt >= 0 && tenantAt < 0 ? header.find((cell) => misnamedTenantColumn.test(cell)) : undefined;
+  if (misnamed !== undefined) throw malformed(rows[0]?.number ?? 1, 'the column for tenants must be named "tenant"');
   return rows.slice(nameAt < 0 ? 0 : 1).map(({ number, cells }) => {
     if (cells.slice(width).some((cell) => cell !== "")) {
       throw malformed(number, "too many cells; several columns need a header such as user_name,tenant");
