@@ -335,7 +335,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     const writer = this.context.publishWriter;
     const target = writer.target;
     const { namespace } = this;
-    if (namespace !== null && !namespace.contains(publication.topic.name)) return SendResult.outside;
+    if (namespace !== null && namespace.isMounted && !namespace.contains(publication.topic.name)) {
+      return SendResult.outside;
+    }
     target.prefixBytes = namespace === null ? 0 : namespace.prefixBytes;
     target.version = this.version;
     target.packetSizeMax = this.clientPacketSizeMax;

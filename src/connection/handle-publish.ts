@@ -141,7 +141,8 @@ function isHooked(hooks: HookRunner, topic: Topic): boolean {
 
 function topicOf(connection: Connection, frame: PublishFrame): Topic {
   const { limits, namespace } = connection;
-  frame.prefixBytes = namespace === null ? 0 : namespace.prefixBytes;
+  const prefixBytes = namespace === null ? 0 : namespace.prefixBytes;
+  frame.prefixBytes = prefixBytes;
   const alias = frame.topicAlias;
   const { topicStart, topicEnd } = frame;
   if (alias === 0) {
@@ -150,8 +151,11 @@ function topicOf(connection: Connection, frame: PublishFrame): Topic {
       throw new ProtocolError(ReasonCode.protocolError, "MQTT-4.7.3-1", "PUBLISH with neither topic nor alias");
     }
     const last = connection.lastTopic;
-    const topic = findTopic(connection, frame.bytes, topicStart, topicEnd, last);
-    if (topic !== last) connection.lastTopic = topic;
+    // A connection keeps its namespace, so equal names from the client have equal prefixes.
+    if (last !== null && last.isNamedAfter(prefixBytes, frame.bytes, topicStart, topicEnd)) return last;
+    const topic = findTopic(connection, frame.bytes, topicStart, topicEnd);
+    // A refused topic may be the placeholder for a name that is too long, and lack the prefix.
+    if (topic.localRefusal === null) connection.lastTopic = topic;
     return topic;
   }
   // [MQTT-3.3.2-9] [MQTT-3.2.2-17] [MQTT-3.2.2-18]
@@ -171,22 +175,16 @@ function topicOf(connection: Connection, frame: PublishFrame): Topic {
     }
     return topic;
   }
-  const topic = findTopic(connection, frame.bytes, topicStart, topicEnd, null);
+  const topic = findTopic(connection, frame.bytes, topicStart, topicEnd);
   aliases.set(alias, topic);
   return topic;
 }
 
 /** Returns the topic that the client calls `bytes[start..end)`; see `TopicTable.find`. */
-export function findTopic(
-  connection: Connection,
-  bytes: Buffer,
-  start: number,
-  end: number,
-  likely: Topic | null,
-): Topic {
+export function findTopic(connection: Connection, bytes: Buffer, start: number, end: number): Topic {
   const { namespace } = connection;
-  if (namespace !== null) return namespace.find(bytes, start, end, likely);
-  return connection.context.dependencies.router.topics.find(bytes, start, end, likely);
+  if (namespace !== null) return namespace.find(bytes, start, end);
+  return connection.context.dependencies.router.topics.find(bytes, start, end);
 }
 
 /** Returns why a topic from {@link findTopic} is reserved or exceeds this client's limits, or null. */

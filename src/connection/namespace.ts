@@ -27,6 +27,7 @@ export class Namespace {
   readonly prefixBytes: number;
   /** Empty if there is none. */
   readonly mountPoint: string;
+  readonly isMounted: boolean;
   readonly tenant: string | undefined;
   /** Levels that the mount point adds. */
   readonly mountLevels: number;
@@ -35,7 +36,6 @@ export class Namespace {
   /** The prefix of topics that begin with `$`. */
   readonly #dollarPrefix: TopicPrefix;
   readonly #prefixText: string;
-  readonly #isMounted: boolean;
 
   constructor(topics: TopicTable, tenant: string | undefined, mountPoint: string) {
     this.tenant = tenant;
@@ -43,17 +43,17 @@ export class Namespace {
     this.mountLevels = mountPoint.split("/").length - 1;
     this.#topics = topics;
     this.#prefixText = qualified(tenant, mountPoint);
-    this.#isMounted = mountPoint !== "";
+    this.isMounted = mountPoint !== "";
     this.#prefix = new TopicPrefix(this.#prefixText);
     this.#dollarPrefix = mountPoint === "" ? new TopicPrefix(qualified(tenant, "$").slice(0, -1)) : this.#prefix;
     this.prefixBytes = this.#prefix.size;
   }
 
   /** Like `TopicTable.find`, for a name that the client has sent. Pass the result to {@link refusalOf}. */
-  find(bytes: Buffer, start: number, end: number, likely: Topic | null): Topic {
+  find(bytes: Buffer, start: number, end: number): Topic {
     if (end - start + this.prefixBytes > topicBytesMax) return this.#topics.findName(tooLongName);
     const prefix = bytes[start] === 0x24 ? this.#dollarPrefix : this.#prefix;
-    return this.#topics.findPrefixed(prefix, bytes, start, end, likely);
+    return this.#topics.findPrefixed(prefix, bytes, start, end);
   }
 
   /** Returns why the client may not publish to a topic from {@link find}, or null if it may. */
@@ -65,11 +65,12 @@ export class Namespace {
   }
 
   /**
-   * True if the client has a name for this topic. `site/#` also matches `site`, and a resumed session may have
-   * subscriptions from a listener with another mount point. A session never changes its tenant.
+   * True if the topic is below the mount point. `site/#` also matches `site`, and a resumed session may have
+   * subscriptions from a listener with another mount point. A session never changes its tenant, so only namespaces
+   * with a mount point need this check.
    */
   contains(name: TopicName): boolean {
-    return !this.#isMounted || (name.length > this.#prefixText.length && name.startsWith(this.#prefixText));
+    return name.length > this.#prefixText.length && name.startsWith(this.#prefixText);
   }
 
   /** Puts the mount point before a filter from the client, after any share name. An invalid filter is unchanged. */

@@ -153,7 +153,7 @@ function armWill(connection: Connection, clientId: string, will: Will): ArmedWil
   if (!isTopicName(will.topic))
     return refuse(ReasonCode.topicNameInvalid, "MQTT-4.7.1-1", "the will topic is not valid");
   const name = Buffer.from(will.topic);
-  const topic = findTopic(connection, name, 0, name.length, null);
+  const topic = findTopic(connection, name, 0, name.length);
   const refusal = refusalOf(connection, topic);
   if (refusal !== null) refuse(ReasonCode.topicNameInvalid, "4.7.2", refusal.reason);
   const publication = new Publication({

@@ -143,12 +143,12 @@ export class Topic {
     return true;
   }
 
-  /** True if its name is `prefix` followed by `bytes[start..end)`, and it was last found with that prefix. */
-  isNamedAfter(prefix: TopicPrefix, bytes: Buffer, start: number, end: number): boolean {
+  /** True if `bytes[start..end)` is its name without the first `prefixBytes` bytes, which are not compared. */
+  isNamedAfter(prefixBytes: number, bytes: Buffer, start: number, end: number): boolean {
     const size = end - start;
-    if (this.prefix !== prefix || this.size !== prefix.size + size) return false;
+    if (this.size !== prefixBytes + size) return false;
     const names = this.#names;
-    const at = this.#at + prefix.size;
+    const at = this.#at + prefixBytes;
     for (let index = 0; index < size; index++) if (names[at + index] !== bytes[start + index]) return false;
     return true;
   }
@@ -257,12 +257,12 @@ export class TopicTable {
   }
 
   /** Like {@link find}, for the name that consists of `prefix` and `bytes[start..end)`: at most 65,535 bytes. */
-  findPrefixed(prefix: TopicPrefix, bytes: Buffer, start: number, end: number, likely: Topic | null): Topic {
-    if (likely !== null && likely.isNamedAfter(prefix, bytes, start, end)) return likely;
+  findPrefixed(prefix: TopicPrefix, bytes: Buffer, start: number, end: number): Topic {
     let hash = extendHash(prefix.hash, bytes, start, end);
     hash ^= hash >>> 15;
     for (let topic = this.#young[hash & this.#mask] ?? null; topic !== null; topic = topic.next) {
-      if (topic.hash === hash && topic.isNamedAfter(prefix, bytes, start, end)) return topic;
+      if (topic.hash === hash && topic.prefix === prefix && topic.isNamedAfter(prefix.size, bytes, start, end))
+        return topic;
     }
     const joined = (this.#joined ??= Buffer.allocUnsafeSlow(topicBytesMax));
     const size = copyBytes(joined, copyBytes(joined, 0, prefix.bytes, 0, prefix.size), bytes, start, end);
