@@ -26,6 +26,7 @@ export {
   localName,
   localNameStart,
   qualified,
+  spansTenants,
   tenantField,
   tenantOf,
 } from "./qualified-name.ts";

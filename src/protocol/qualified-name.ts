@@ -55,6 +55,11 @@ export function clientFields(key: string): { readonly clientId: string; readonly
   return tenant === undefined ? { clientId: key } : { clientId: localName(key), tenant };
 }
 
+/** True for the filter that {@link inAllTenants} adds. */
+export function spansTenants(filter: string): boolean {
+  return isQualified(filter) && filter[plainRoot.length] === "+";
+}
+
 /** Returns the filters that match what `filter` matches, both outside tenants and in every tenant. */
 export function inAllTenants<Filter extends string>(filter: Filter): Filter[] {
   return [filter, qualified("+", filter)];

@@ -1,4 +1,10 @@
-import { ReasonCode, type SubscriptionOptions, type TopicFilter, type TopicName } from "../protocol/mod.ts";
+import {
+  ReasonCode,
+  spansTenants,
+  type SubscriptionOptions,
+  type TopicFilter,
+  type TopicName,
+} from "../protocol/mod.ts";
 import { FilterTrie } from "./filter-trie.ts";
 import {
   addDirect,
@@ -60,6 +66,9 @@ export class Router {
   readonly #matched: LocalNode[] = [];
   #mark = 0;
   #subscriptionCount = 0;
+  /** Subscriptions that repeat another subscription for all tenants, and how many of them are shared. */
+  #spanningCount = 0;
+  #spanningSharedCount = 0;
   #sharedCount = 0;
   #sharedBytes = 0;
 
@@ -76,14 +85,14 @@ export class Router {
     return { reasonCode: ReasonCode.topicNameInvalid, reason };
   }
 
-  /** Subscriptions of all sessions, shared ones included. */
+  /** Subscriptions of all sessions, shared ones included. A filter that applies in all tenants counts once. */
   get subscriptionCount(): number {
-    return this.#subscriptionCount;
+    return this.#subscriptionCount - this.#spanningCount;
   }
 
   /** Members of all shared groups. */
   get sharedSubscriptionCount(): number {
-    return this.#sharedCount;
+    return this.#sharedCount - this.#spanningSharedCount;
   }
 
   /** Memory that all subscriptions take. */
@@ -111,8 +120,7 @@ export class Router {
       this.#sharedCount++;
       this.#sharedBytes += sharedBytesOf(group);
     }
-    this.#subscriptionCount++;
-    if (subscriber.tenant) subscriber.tenant.subscriptions++;
+    this.#count(subscription, 1);
     this.#stamps.bump(node.filter);
     return subscription;
   }
@@ -140,8 +148,7 @@ export class Router {
         if (node.shared?.size === 0) node.shared = null;
       }
     }
-    this.#subscriptionCount--;
-    if (subscription.subscriber.tenant) subscription.subscriber.tenant.subscriptions--;
+    this.#count(subscription, -1);
     this.#trie.release(node);
     this.#stamps.bump(node.filter);
   }
@@ -180,6 +187,14 @@ export class Router {
   /** Invalidates cached routes that depend on the filter, because the subscriptions of another shard changed. */
   bump(filter: TopicFilter): void {
     this.#stamps.bump(filter);
+  }
+
+  #count({ subscriber, node, group }: Subscription, change: 1 | -1): void {
+    this.#subscriptionCount += change;
+    if (subscriber.tenant) subscriber.tenant.subscriptions += change;
+    if (!spansTenants(node.filter)) return;
+    this.#spanningCount += change;
+    if (group !== null) this.#spanningSharedCount += change;
   }
 
   #obtainGroup(node: LocalNode, shareName: string): SharedGroup {
