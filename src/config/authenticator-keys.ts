@@ -163,6 +163,14 @@ export const callOutKeys = {
     unit: "milliseconds",
     description: "Timeout for the complete response.",
   },
+  tenant_field: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "Field of the response with the client's tenant, or with null for a client without a tenant. Clients whose",
+      "response has neither are refused.",
+    ],
+  },
   on_failure: {
     enum: ["refuse", "next", "allow"],
     default: "refuse",

@@ -214,6 +214,7 @@ function openHttp(http: NonNullable<AuthenticatorConfig["http"]>, services: Open
     url: http.url,
     timeoutMilliseconds: http.timeout_milliseconds,
     onFailure: http.on_failure,
+    tenantField: http.tenant_field,
     cache: { seconds: http.cache_seconds, entriesMax: http.max_cache_entries },
   };
   const limits = { concurrentMax: http.max_concurrent, waitingMax: services.waitingMax };

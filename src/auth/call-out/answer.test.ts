@@ -1,13 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readAnswer } from "./answer.ts";
+import { readAnswer, type TenantSource } from "./answer.ts";
 
-function tenantOf(tenant: unknown): string | undefined {
-  const verdict = readAnswer(JSON.stringify({ result: "allow", tenant }), "ann", 0);
+function tenantOf(fields: object, source: TenantSource): string | undefined {
+  const verdict = readAnswer(JSON.stringify({ result: "allow", ...fields }), "ann", 0, source);
   return verdict.kind === "accepted" ? verdict.tenant : verdict.kind;
 }
 
-test("a response sets the client's tenant, and an invalid tenant refuses the client", () => {
-  assert.deepEqual(["acme", null, undefined].map(tenantOf), ["acme", undefined, undefined]);
-  for (const tenant of ["", "a/b", 7, {}]) assert.equal(tenantOf(tenant), "refused");
+test("the configured field sets the client's tenant, and a missing or invalid tenant refuses the client", () => {
+  const source = { field: "customer" };
+  assert.equal(tenantOf({ customer: "acme", tenant: "zeta" }, source), "acme");
+  assert.equal(tenantOf({ customer: null }, source), undefined);
+  for (const customer of [undefined, "", "a/b", 7, {}]) assert.equal(tenantOf({ customer }, source), "refused");
+});
+
+test("without a configured field, a tenant in the response is ignored and reported", () => {
+  let ignored = 0;
+  const source = { field: null, onIgnored: () => void ignored++ };
+  for (const tenant of ["acme", "Acme Inc.", 7, null, undefined]) assert.equal(tenantOf({ tenant }, source), undefined);
+  assert.equal(ignored, 3);
 });

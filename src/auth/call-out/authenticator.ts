@@ -25,6 +25,8 @@ export interface CallOutOptions {
   readonly timeoutMilliseconds: number;
   readonly onFailure: OnFailure;
   readonly cache: CacheLimits;
+  /** The field of a response that has the client's tenant. Default: responses set no tenant. */
+  readonly tenantField?: string | null;
 }
 
 /** Dependencies of a {@link CallOutAuthenticator}. */
@@ -70,6 +72,7 @@ export class CallOutAuthenticator implements Authenticator {
   readonly #work: BoundedWork;
   readonly #cache: VerdictCache;
   #failing = false;
+  #hasWarnedOfTenant = false;
   #closed = false;
 
   constructor(options: CallOutOptions, services: CallOutDependencies) {
@@ -114,11 +117,21 @@ export class CallOutAuthenticator implements Authenticator {
     if (this.#closed) return closed;
     if (response.kind === "failed") return this.#fail(response.reason);
     if (response.status !== 200) return this.#fail(`status ${response.status}`);
-    const verdict = readAnswer(response.text, userName, clock.wallTime());
+    const verdict = readAnswer(response.text, userName, clock.wallTime(), {
+      field: this.#options.tenantField ?? null,
+      onIgnored: () => this.#warnOfTenant(),
+    });
     if (verdict.kind === "failed") return this.#fail(verdict.reason);
     this.#failing = false;
     this.#cache.set(key, verdict);
     return verdict;
+  }
+
+  #warnOfTenant(): void {
+    if (this.#hasWarnedOfTenant) return;
+    this.#hasWarnedOfTenant = true;
+    const message = "HTTP authenticator returns a tenant, which is ignored; set tenant_field to separate tenants";
+    this.#services.logger.warn(message, { server: serverOf(this.#options.url) });
   }
 
   #fail(reason: string): Verdict {
