@@ -60,6 +60,7 @@ const fixedShardTests = [
   "otlp",
   "packed-examples",
   "start-cost",
+  "tenant-sources",
   "tensorflow",
   "user-databases",
 ];

@@ -1,5 +1,6 @@
 import { randomBytes } from "node:crypto";
 
+import { isTenantName, tenantNameRule } from "../../base/mod.ts";
 import { base64Bytes } from "../base64.ts";
 import { digestLength } from "./digest-length.ts";
 import { keysOf, saltedPassword, type ScramKeys } from "./keys.ts";
@@ -10,6 +11,8 @@ export interface ScramCredential extends ScramKeys {
   readonly mechanism: ScramMechanism;
   readonly iterations: number;
   readonly salt: Buffer;
+  /** The user's tenant, written as ` tenant=NAME` after the keys. */
+  readonly tenant?: string;
 }
 
 /** The minimum that RFC 7677 allows. */
@@ -40,13 +43,23 @@ export function credentialOf(
 }
 
 /** Formats a credential as `SCRAM-SHA-256$iterations:salt$storedKey:serverKey`, the format that PostgreSQL uses. */
-export function formatCredential({ mechanism, iterations, salt, storedKey, serverKey }: ScramCredential): string {
+export function formatCredential(credential: ScramCredential): string {
+  const { mechanism, iterations, salt, storedKey, serverKey, tenant } = credential;
   const [s, stored, server] = [salt, storedKey, serverKey].map((bytes) => bytes.toString("base64"));
-  return `${mechanism}$${iterations}:${s}$${stored}:${server}`;
+  return `${mechanism}$${iterations}:${s}$${stored}:${server}${tenant === undefined ? "" : ` tenant=${tenant}`}`;
 }
 
 /** Parses the output of {@link formatCredential}. Errors never quote the input. */
 export function parseCredential(text: string): ScramCredential | { readonly wrong: string } {
+  const attribute = /\stenant\s*=/.exec(text);
+  if (attribute === null) return parseKeys(text);
+  const tenant = text.slice(attribute.index + attribute[0].length).trim();
+  if (!isTenantName(tenant)) return { wrong: `a tenant name has ${tenantNameRule}` };
+  const keys = parseKeys(text.slice(0, attribute.index).trimEnd());
+  return "wrong" in keys ? keys : { ...keys, tenant };
+}
+
+function parseKeys(text: string): ScramCredential | { readonly wrong: string } {
   const parts = /^([A-Z0-9-]+)\$(\d{1,10}):([^:$]+)\$([^:$]+):([^:$]+)$/.exec(text);
   if (parts === null) return { wrong: "expected USER:MECHANISM$ITERATIONS:SALT$STOREDKEY:SERVERKEY" };
   const [, mechanism = "", rounds = "", ...fields] = parts;

@@ -79,7 +79,8 @@ function handleClientFinal(text: string, state: State & { at: "challenged" }): E
   const signature = serverSignature(digest, credential, authMessage).toString("base64");
   if (!real) return refused("there is no such user");
   if (!proved) return refused("the password is wrong");
-  const verdict = { kind: "accepted", userName: candidate.userName } as const;
+  const attributes = credential.tenant === undefined ? {} : { tenant: credential.tenant };
+  const verdict = { kind: "accepted", userName: candidate.userName, ...attributes } as const;
   return { kind: "finished", verdict, data: Buffer.from(`v=${signature}`) };
 }
 

@@ -67,16 +67,25 @@ export function parseScramUsers(text: string, file: string): ScramUsers {
   return users;
 }
 
-/** The text with the user's line for this mechanism replaced, or added at the end. */
+/**
+ * The text with the user's line for this mechanism replaced, or added at the end. All lines of the user get the tenant
+ * of the credential. If the credential has no tenant, the user keeps its tenant.
+ */
 export function withScramUser(text: string, userName: string, credential: ScramCredential): string {
   const lines = text.split(/\r\n|\n|\r/);
   if (lines.at(-1) === "") lines.pop();
-  const index = lines.findIndex((line) => {
+  const own = lines.flatMap((line, index) => {
     const parsed = parseScramLine(line);
-    const isUser = parsed !== null && !("wrong" in parsed) && parsed.userName === userName;
-    return isUser && parsed.credential.mechanism === credential.mechanism;
+    return parsed !== null && !("wrong" in parsed) && parsed.userName === userName
+      ? [{ index, ...parsed.credential }]
+      : [];
   });
-  lines.splice(index < 0 ? lines.length : index, index < 0 ? 0 : 1, `${userName}:${formatCredential(credential)}`);
+  const replaced = own.find(({ mechanism }) => mechanism === credential.mechanism);
+  const tenant = credential.tenant ?? replaced?.tenant ?? own.find((known) => known.tenant !== undefined)?.tenant;
+  const lineOf = (keys: ScramCredential): string =>
+    `${userName}:${formatCredential(tenant === undefined ? keys : { ...keys, tenant })}`;
+  for (const known of own) if (known.tenant !== tenant) lines[known.index] = lineOf(known);
+  lines[replaced?.index ?? lines.length] = lineOf(credential);
   return lines.map((line) => `${line}\n`).join("");
 }
 

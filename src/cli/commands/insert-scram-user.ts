@@ -10,6 +10,7 @@ import {
   type ScramMechanism,
   scramMechanisms,
 } from "../../auth/mod.ts";
+import { isTenantName, tenantNameRule } from "../../base/mod.ts";
 import { askPassword } from "../ask-password.ts";
 import { fileMode, othersStay } from "../file-mode.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
@@ -23,6 +24,7 @@ interface InsertOptions {
   readonly replace?: boolean;
   readonly mechanism: ScramMechanism;
   readonly iterations: number;
+  readonly tenant?: string;
 }
 
 const iterationsMax = 10_000_000;
@@ -43,6 +45,7 @@ export function addInsertScramUser(program: Command): void {
     .description("Add a user to a file of SCRAM users, or change a password.")
     .requiredOption("--path <file>", "the file (`file` of an authenticator of kind scram in the configuration)")
     .requiredOption("--username <name>", "the user")
+    .option("--tenant <name>", "the user's tenant (default: unchanged)", tenantName)
     .option("--create", "create the file if it does not exist")
     .option("--replace", "recreate the file, removing all existing users")
     .addOption(new Option("--mechanism <name>", "SCRAM mechanism").choices(scramMechanisms).default("SCRAM-SHA-256"))
@@ -57,7 +60,12 @@ function iterationCount(text: string): number {
   throw new InvalidArgumentError(`Expected an integer from ${iterationsMin} to ${iterationsMax}.`);
 }
 
-async function insertUser({ path, username, mechanism, iterations, ...options }: InsertOptions): Promise<void> {
+function tenantName(text: string): string {
+  if (isTenantName(text)) return text;
+  throw new InvalidArgumentError(`Expected ${tenantNameRule}.`);
+}
+
+async function insertUser({ path, username, mechanism, iterations, tenant, ...options }: InsertOptions): Promise<void> {
   // Validate before prompting for the password.
   const problem = scramNameProblem(username);
   if (problem !== null) throw new CommandError(ExitCode.usage, problem);
@@ -67,7 +75,8 @@ async function insertUser({ path, username, mechanism, iterations, ...options }:
   if (password === null) {
     throw new CommandError(ExitCode.usage, "the password has characters that SCRAM does not allow (RFC 4013)");
   }
-  const credential = await newCredential(mechanism, Buffer.from(password), iterations);
+  const keys = await newCredential(mechanism, Buffer.from(password), iterations);
+  const credential = tenant === undefined ? keys : { ...keys, tenant };
   const { result: others } = await changeCredentials(path, (file) =>
     insertScramUser(file, { userName: username, credential, mode }),
   );
