@@ -114,6 +114,11 @@ function apiPath(path: string, { authenticator }: FileOptions, query: Readonly<R
   return `${path}?${search.toString()}`;
 }
 
+/** `--tenant` is an attribute of the new users. Other commands send it as a query parameter, which /users rejects. */
+function withoutTenant({ tenant: _, ...options }: AddOptions): FileOptions {
+  return options;
+}
+
 async function list(options: FileOptions): Promise<void> {
   const { path, authenticator, json } = options;
   const items = path === undefined ? listItems<ListedUser>(options, "/users", { authenticator }) : usersIn(path);
@@ -160,7 +165,7 @@ async function generate(names: readonly string[], options: AddOptions): Promise<
   let generated: readonly GeneratedUser[];
   if (path === undefined) {
     const target = apiPath("/users", options, { overwrite: String(overwrite) });
-    const response = await callApi(options, target, { method: "POST", json: { users } });
+    const response = await callApi(withoutTenant(options), target, { method: "POST", json: { users } });
     generated = ((await response.json()) as { readonly items: readonly GeneratedUser[] }).items;
   } else {
     const { result } = await changeCredentials(path, (file) =>
@@ -186,15 +191,16 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
   const { path, from, count, csv, overwrite, authenticator } = options;
   if (names.length > 1 || (from ?? count ?? csv) !== undefined) throw usage("several users and CSV need --generate");
   const [{ userName, ...attributes } = { userName: "" }] = await wantedUsers(names, options);
+  const api = withoutTenant(options);
   if (overwrite !== true && (path === undefined || existsSync(path))) {
-    const known = path === undefined ? listItems<ListedUser>(options, "/users", { authenticator }) : usersIn(path);
+    const known = path === undefined ? listItems<ListedUser>(api, "/users", { authenticator }) : usersIn(path);
     for await (const user of known) if (user.userName === userName) throw existsError(userName);
   }
   const password = await askPassword({ input: process.stdin, prompt: process.stderr });
   if (path === undefined) {
     if (!isUtf8(password)) throw usage("the password is not UTF-8");
     const json = { password: password.toString(), ...attributes };
-    await callApi(options, apiPath(`/users/${encodeURIComponent(userName)}`, options), { method: "PUT", json });
+    await callApi(api, apiPath(`/users/${encodeURIComponent(userName)}`, options), { method: "PUT", json });
   } else {
     const entry = { ...hashPassword(password, defaultHashing), ...attributes };
     await changeCredentials(path, (file) => insertUser(file, { userName, entry, mode: "create" }));
