@@ -1,7 +1,7 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../src/http/api-types.ts";
 import { Problem, useRequest } from "./answer.tsx";
-import { account, call, mayOperate, nameInPath, readText, writeText } from "./api.ts";
+import { account, call, inTenant, mayOperate, nameInPath, readText, writeText } from "./api.ts";
 import { draftOf, dropDraft, keepDraft, savedDraft } from "./drafts.ts";
 import { Explain } from "./explain.tsx";
 import { fieldsOf } from "./form.ts";
@@ -50,8 +50,8 @@ function Bans() {
     await call("bans", "PUT", { cause, name, endsInSeconds });
     show();
   };
-  const end = async ({ name, cause }: Ban): Promise<void> => {
-    await call(`bans?${new URLSearchParams({ name, cause })}`, "DELETE");
+  const end = async ({ name, cause, tenant }: Ban): Promise<void> => {
+    await call(inTenant(`bans?${new URLSearchParams({ name, cause })}`, tenant ?? null), "DELETE");
     show();
   };
   return (
@@ -95,8 +95,8 @@ function Bans() {
             </thead>
             <tbody>
               {list.items.map((ban) => (
-                <tr key={`${ban.cause} ${ban.name}`}>
-                  <th scope="row">{ban.name}</th>
+                <tr key={`${ban.cause} ${ban.tenant ?? ""} ${ban.name}`}>
+                  <th scope="row">{ban.tenant === undefined ? ban.name : `${ban.name} (${ban.tenant})`}</th>
                   <td>{ban.cause}</td>
                   <td>{ban.endsInSeconds === null ? labels.permanent : duration(ban.endsInSeconds)}</td>
                   {mayOperate() && (

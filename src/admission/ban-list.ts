@@ -2,6 +2,7 @@
 import { isIP, SocketAddress } from "node:net";
 import { type LinedText, linesOf, type Steps, AkasaError } from "../base/mod.ts";
 import { addressMatcher, matchAddresses, parseAddressRange } from "../config/mod.ts";
+import { localName } from "../protocol/mod.ts";
 
 /** The kinds of ban targets. */
 export const banKinds = ["address", "client", "user"] as const;
@@ -12,7 +13,7 @@ export type BanKind = (typeof banKinds)[number];
 /** A ban set by an operator. */
 export interface OperatorBan {
   readonly kind: BanKind;
-  /** An IP address or a range of them, a client identifier, or a user name. */
+  /** An IP address or a range of them, a client identifier, or a user name. Qualified for a ban in one tenant. */
   readonly name: string;
   /** Milliseconds since 1970; null if the ban is permanent. */
   readonly until: number | null;
@@ -182,6 +183,11 @@ export class BanList {
       this.#setRanges(active, addressMatcher(active.map((range) => range.name)));
     }
     return this.#isInRange(name);
+  }
+
+  /** Returns true if a client or user, whose name may be qualified, is banned in its tenant or in all tenants. */
+  hasInTenant(kind: "client" | "user", name: string): boolean {
+    return this.has(kind, name) || this.has(kind, localName(name));
   }
 
   #setRanges(ranges: readonly OperatorBan[], isInRange: (address: string) => boolean): void {

@@ -1,6 +1,6 @@
 import { noRates } from "../admission/mod.ts";
 import type { Accepted, AuthenticationResult, Verdict } from "../auth/mod.ts";
-import { localName, ProtocolError, qualified, ReasonCode } from "../protocol/mod.ts";
+import { ProtocolError, qualified, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
 import { closeConnection, closeOnError, ConnectRefused } from "./close.ts";
@@ -33,9 +33,9 @@ export function isBanned({ context, channel }: Connection): boolean {
   return admission.countsLogins && admission.isBanned(channel.peer.address, context.turn.now);
 }
 
-/** @throws ConnectRefused if an operator has banned the authenticated user */
+/** @throws ConnectRefused if an operator has banned the authenticated user, or the client within its tenant */
 export function checkUserBan(connection: Connection): void {
-  if (isUserOnBanList(connection)) refuseBanned(connection);
+  if (isUserOnBanList(connection) || isOnBanList(connection)) refuseBanned(connection);
 }
 
 function refuseBanned({ context }: Connection): never {
@@ -49,13 +49,14 @@ const bannedReason = "the client is banned";
 function isOnBanList({ context, channel, clientId }: Connection): boolean {
   const { kept } = context.dependencies.admission;
   if (kept === null || kept.isEmpty) return false;
-  return kept.has("client", localName(clientId)) || kept.has("address", channel.peer.address);
+  return kept.hasInTenant("client", clientId) || kept.has("address", channel.peer.address);
 }
 
 /** Returns true if an operator has banned the authenticated user. */
-function isUserOnBanList({ context, identity }: Connection): boolean {
+function isUserOnBanList({ context, identity, namespace }: Connection): boolean {
   const { kept } = context.dependencies.admission;
-  return kept !== null && identity.userName !== null && kept.has("user", identity.userName);
+  if (kept === null || kept.isEmpty || identity.userName === null) return false;
+  return kept.hasInTenant("user", qualified(namespace?.tenant, identity.userName));
 }
 
 /** Connections visited per step. */

@@ -33,6 +33,8 @@ function report(connection: Connection, message: string, details: DenialDetails,
 
 function denialOf({ clientId, channel, listener }: Connection, details: DenialDetails): Denial {
   return {
+    // Until the client is authenticated, only its listener can specify its tenant.
+    ...(listener.tenant === undefined ? {} : { tenant: listener.tenant }),
     ...(clientId === "" ? { clientId: null } : clientFields(clientId)),
     address: channel.remoteAddress,
     listener: listener.name,

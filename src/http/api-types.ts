@@ -277,6 +277,7 @@ export interface ApiSchemas {
   };
   readonly Ban: {
     readonly name: string;
+    readonly tenant?: string;
     readonly cause: "logins" | "flapping" | "address" | "client" | "user";
     readonly endsInSeconds: number | null;
   };

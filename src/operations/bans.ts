@@ -1,13 +1,17 @@
 import type { BanKind, BanOf } from "../admission/mod.ts";
 import { networkOf } from "../base/mod.ts";
+import { localName, tenantField } from "../protocol/mod.ts";
 import type { OperationShard } from "./operation.ts";
 import type { Page, PageArgs } from "./pages.ts";
 import { pageAfter } from "./subscriptions.ts";
+import { isSelected, type TenantArgs } from "./tenants.ts";
 
 /** A banned address, client or user. */
 export interface BanReport {
   /** An IP address or range (a /64 prefix for automatic IPv6 bans), a client ID, or a user name. */
   readonly name: string;
+  /** Present if the ban applies in one tenant only. */
+  readonly tenant?: string;
   /**
    * `logins`: an address with failed logins. `flapping`: a client that reconnected too often. `address`, `client` and
    * `user`: banned by an operator.
@@ -24,7 +28,10 @@ export interface BanArgs {
 }
 
 /** Returns a page of bans, sorted by cause and name. Bans are replicated to all shards. */
-export function listBans({ context }: OperationShard, { after = null, limit = 100 }: PageArgs): Page<BanReport> {
+export function listBans(
+  { context }: OperationShard,
+  { after = null, limit = 100, tenant }: PageArgs & TenantArgs,
+): Page<BanReport> {
   const { admission, turn, loop } = context.dependencies;
   const now = loop.wallTime();
   const bans = (admission.kept?.bans ?? []).map(({ kind: cause, name, until }): BanReport => {
@@ -33,7 +40,10 @@ export function listBans({ context }: OperationShard, { after = null, limit = 10
   admission.reportBans(turn.now, (cause, { name, milliseconds }) => {
     bans.push({ name, cause, endsInSeconds: Math.ceil(milliseconds / 1000) });
   });
-  return { ...pageAfter(bans, ({ cause, name }) => `${cause} ${name}`, { after, limit }), incomplete: false };
+  const selected = bans.filter(({ name }) => isSelected(tenant, name));
+  const { items, next } = pageAfter(selected, ({ cause, name }) => `${cause} ${name}`, { after, limit });
+  const shown = items.map((ban) => ({ ...ban, name: localName(ban.name), ...tenantField(ban.name) }));
+  return { items: shown, next, incomplete: false };
 }
 
 /** Removes a ban on this shard. Returns false if the ban does not exist. */

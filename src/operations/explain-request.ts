@@ -197,7 +197,10 @@ async function explainConnect(
   const access = explainAccess(authorizer, principal, { action: "connect" }, args);
   if (!access.allowed) return byRules(access);
   const { userName } = principal.identity;
-  if (userName !== null && admission.kept?.has("user", userName) === true) {
+  if (admission.kept?.hasInTenant("client", clientId) === true) {
+    return denied("banned", "the client is banned; see bans_file", { who: ownId });
+  }
+  if (userName !== null && admission.kept?.hasInTenant("user", qualified(joined.tenant, userName)) === true) {
     return denied("banned", `the user ${userName} is banned; see bans_file`, { who: userName });
   }
   const banned = admission.banLeft("flapping", clientId, context.turn.now);

@@ -5,7 +5,7 @@ import type { Session, SessionRegistry } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import type { PagePart, PageArgs } from "./pages.ts";
-import { routedTopicOf, sessionKeyOf, type TenantArgs } from "./tenants.ts";
+import { isSelected, routedTopicOf, sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** A subscription of a client. */
 export interface SubscriptionReport {
@@ -61,13 +61,18 @@ export function listSubscribers(
   const { router, sessions } = context.dependencies;
   const filters = router.matching(routedTopicOf({ topic, tenant }));
   const among = filters.subscriptionCount > fewSubscriptions ? sessions : subscribersTo(filters, sessions);
-  const { entries, next } = among.after(after, limit, (session) => matchingOf(session, filters).length > 0);
+  // Flows subscribe in all tenants, and their names may reveal other tenants.
+  const matches = (session: Session): boolean =>
+    isSelected(tenant, session.clientId) && matchingOf(session, filters).length > 0;
+  const { entries, next } = among.after(after, limit, matches);
   const items = entries.map((session) => ({
     ...clientFields(session.clientId),
     connected: session.online,
     subscriptions: matchingOf(session, filters).map(subscriptionReport),
   }));
-  return { items, next };
+  // A cursor reaches the caller only from a full page, and must not be the key of another tenant's session.
+  const last = next !== null && entries.length === limit ? entries.at(-1)?.clientId : undefined;
+  return { items, next: last ?? next };
 }
 
 /**

@@ -144,7 +144,7 @@ export interface Operations {
   /** Reports the usage and the counters of one tenant, or of all tenants. */
   readonly tenants: Operation<TenantArgs, readonly TenantReport[], readonly TenantReport[]>;
   /** Lists bans. */
-  readonly bans: Single<PageArgs, Page<BanReport>>;
+  readonly bans: Single<PageArgs & TenantArgs, Page<BanReport>>;
   /** Removes an automatic ban. Returns false if the ban does not exist. */
   readonly endBan: Operation<BanArgs, boolean, boolean>;
   /** Returns the events since the previous call with the same `watch` ID; see `WatchArgs`. */

@@ -31,7 +31,8 @@ export class Talkers implements Omit<MessageTap, "routed"> {
   /** Takes qualified names. */
   add(clientId: string | null, topic: string | null, amount: number): void {
     if (!isSelected(this.tenant, topic ?? clientId ?? "")) return;
-    if (clientId !== null && clientId !== "") this.#clients.add(clientId, amount);
+    // A flow that drops a tenant's message is not a client of that tenant.
+    if (clientId !== null && clientId !== "" && isSelected(this.tenant, clientId)) this.#clients.add(clientId, amount);
     // On a quiet broker, $SYS topics would crowd out the application's topics.
     if (topic !== null && !topic.startsWith("$SYS/", localNameStart(topic))) this.#topics.add(topic, amount);
   }

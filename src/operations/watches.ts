@@ -314,6 +314,8 @@ function listenersOf(watch: Watch): Listener[] {
   if (kind === "dropped" || isTrace) {
     all.push(
       listener("dropped", ({ clientId, tenant: own, reason, count, message }) => {
+        // A flow that drops a tenant's message is not a client of that tenant.
+        if (typeof watch.tenant === "string" && clientId !== null && own === undefined) return;
         const tenant = own ?? message?.tenant;
         const topic = message?.topic ?? null;
         const name = isTrace ? { event: "dropped" } : {};

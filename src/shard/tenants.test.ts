@@ -5,7 +5,8 @@ import { delayedPublish } from "../builtins/mod.ts";
 import { clientListeners, createConfig } from "../config/mod.ts";
 import type { ListenerContext } from "../connection/mod.ts";
 import type { Hooks } from "../hooks/mod.ts";
-import { type ConnectPacket, ReasonCode } from "../protocol/mod.ts";
+import { type ConnectPacket, qualified, ReasonCode, type TopicFilter } from "../protocol/mod.ts";
+import { DropReason } from "../session/mod.ts";
 import { MemoryListener } from "../transport/mod.ts";
 import { MemoryBroker } from "./fuzz/memory-broker.ts";
 import { MemoryClient } from "./fuzz/memory-client.ts";
@@ -255,4 +256,35 @@ test("the cursors of a tenant's client list never contain another tenant's ident
     after = page.next;
   }
   assert.deepEqual(found.toSorted(), ["0", "10000", "15000", "5000"]);
+});
+
+test("a tenant's events include the refused logins on its listener", async () => {
+  await using broker = new MemoryBroker({}, { hooks: tenantLogin });
+  const context = { ...broker.context, tenant: "acme" };
+  const listener = new MemoryListener(broker.shard.turn, (channel) => broker.shard.accept(channel, context));
+  const poll = async (tenant: string): Promise<number> =>
+    (await broker.actions.call("watch", { watch: tenant, kind: "denied", tenant })).events.length;
+  await Promise.all(["acme", "zeta"].map(poll));
+  new MemoryClient(listener.connect() ?? assert.fail("refused")).connect("c", { userName: "zeta" });
+  await broker.settled();
+  assert.deepEqual(await Promise.all(["acme", "zeta"].map(poll)), [1, 0]);
+});
+
+test("a tenant's events and top lists do not name the flows that drop its messages", async () => {
+  await using broker = new MemoryBroker({}, { hooks: tenantLogin });
+  const read = async (tenant?: string): Promise<string> => {
+    const scope = { watch: tenant ?? "all", tenant };
+    const events = await broker.actions.call("watch", { ...scope, kind: "dropped" });
+    return JSON.stringify([events, await broker.actions.call("top", { ...scope, by: "dropped", limit: 10 })]);
+  };
+  await Promise.all([read("acme"), read()]);
+  const writer = { sendQuota: 1 } as Parameters<typeof broker.shard.sessions.open>[0]["writer"];
+  const terms = { cleanStart: true, expirySeconds: 0, writer, permissions: null, will: null };
+  const { session } = broker.shard.sessions.open({ ...terms, clientId: "$flow/for-zeta" });
+  await broker.actions.publish({ topic: "a", tenant: "acme", payload: "x", retain: true });
+  const [message] = broker.shard.retained.page(qualified("acme", "a" as TopicFilter), null, 1).messages;
+  session.drop(DropReason.queueFull, message ?? assert.fail());
+  await broker.settled();
+  assert.match(await read(), /for-zeta/);
+  assert.doesNotMatch(await read("acme"), /for-zeta/);
 });

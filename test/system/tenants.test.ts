@@ -132,6 +132,56 @@ scenario("a trace of a tenant has only the tenant's messages", async () => {
   assert.doesNotMatch(text, /zeta|of none|akasa-tenant|process_/);
 });
 
+scenario("a key of a tenant does not see the flows, and a flow's filter counts as one subscription", async () => {
+  const flows = temporaryFolder("tenant-flows");
+  writeFileSync(join(flows, "for-zeta.yaml"), `from: [in/#]\nto: { topic: "'out'" }\n`);
+  await using broker = await given({ flows_dir: flows });
+  assert.deepEqual(await broker.list("acme", "/subscriptions?topic=in/a", "clientId"), ["c"]);
+  assert.deepEqual(await broker.list("all", "/subscriptions?topic=in/a", "clientId"), ["$flow/for-zeta", "c"]);
+  assert.equal(await broker.admin.metric("akasa_subscriptions"), 4);
+});
+
+scenario("a client or user can be banned in one tenant only", async () => {
+  const bans = join(temporaryFolder("tenant-bans"), "bans");
+  writeFileSync(bans, "");
+  await using broker = await given({ bans_file: bans });
+  const { clients, request, list } = broker;
+  const codeOf = async (tenant: string, clientId: string): Promise<number> =>
+    (await (await RawClient.open(broker.admin, 5)).connect({ clientId, ...loginOf(tenant) })).reasonCode;
+  await request("all", "PUT /bans?tenant=acme", { cause: "client", name: "c" });
+  await request("all", "PUT /bans?tenant=acme", { cause: "user", name: "zeta" });
+  await clients.acme.expectDisconnect(0x98);
+  await Promise.all([clients.zeta.ping(), clients.none.ping()]);
+  assert.deepEqual([await codeOf("acme", "c"), await codeOf("acme", "d"), await codeOf("zeta", "c")], [0x8a, 0, 0]);
+  assert.deepEqual(await list("all", "/bans", "name", "tenant"), ["c acme", "zeta acme"]);
+  await request("all", "PUT /bans?tenant=zeta", { cause: "user", name: "zeta" });
+  assert.equal(await codeOf("zeta", "d"), 0x8a);
+  assert.equal((await request("all", "DELETE /bans?cause=client&name=c&tenant=acme")).status, 204);
+  assert.equal(await codeOf("acme", "c"), 0);
+  assert.equal((await request("all", "PUT /bans?tenant=acme", { cause: "address", name: "192.0.2.7" })).status, 400);
+});
+
+scenario("a flapping client does not lock out the same identifier in another tenant", async () => {
+  await using broker = await given({ max_connects_per_client: 2 });
+  const codeOf = async (tenant: string | null, clientId: string): Promise<number> =>
+    (await (await RawClient.open(broker.admin, 5)).connect({ clientId, ...loginOf(tenant) })).reasonCode;
+  // Shards exchange their counts with a delay, so the ban may take further attempts.
+  for (let attempt = 0; (await codeOf("acme", "f")) !== 0x8a; attempt++) assert.ok(attempt < 20);
+  assert.deepEqual([await codeOf("zeta", "f"), await codeOf(null, "f")], [0, 0]);
+});
+
+scenario("akasa users add --tenant works through the API", async () => {
+  await using broker = await given();
+  const api = ["--tenant", "zeta", "--url", broker.admin.url, "--key", broker.key];
+  const runs = [akasa("users", "add", "pump", "--generate", ...api), akasa("users", "add", "eve", ...api)];
+  runs[1]?.parseFrames("secret\n");
+  for (const { exitCode, errors } of await Promise.all(runs.map(({ finished }) => finished))) {
+    assert.equal(exitCode, 0, errors);
+  }
+  const users = await broker.list("all", "/users", "userName", "tenant");
+  assert.deepEqual(users, ["acme acme", "eve zeta", "pump zeta", "zeta zeta"]);
+});
+
 scenario("metrics name the listed tenants, and sum up the tenants beyond the limit", async () => {
   await using broker = await given({ tenants: { zeta: {} }, max_tenant_metrics: 0 });
   const text = await (await fetch(`${broker.admin.url}/metrics`)).text();

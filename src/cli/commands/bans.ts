@@ -1,7 +1,7 @@
 import { Argument, type Command, InvalidArgumentError } from "commander";
 import type { ApiSchemas } from "../../http/mod.ts";
-import { addApiOptions, type ApiOptions, callApi, listItems } from "../api-connection.ts";
-import { safeText, tableLines } from "../safe-text.ts";
+import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
+import { tableLines } from "../safe-text.ts";
 
 type BanItem = ApiSchemas["Ban"];
 
@@ -21,20 +21,20 @@ const kinds = ["address", "client", "user"];
 export function addBans(program: Command): void {
   const bans = program.command("bans").description("Manage the bans of a running broker.").addHelpText("after", more);
   const list = bans.command("list", { isDefault: true }).description("List the bans.");
-  addApiOptions(list).action(listBans);
+  addTenantOptions(list).action(listBans);
   const add = bans
     .command("add")
     .description("Ban a client, user or address.")
     .addArgument(new Argument("<kind>", "what to ban").choices(kinds))
     .argument("<name>", "IP address or range, client identifier, or user name")
     .option("--seconds <number>", "duration of the ban (default: permanent)", wholeSeconds);
-  addApiOptions(add).action(addBan);
+  addTenantOptions(add).action(addBan);
   const remove = bans
     .command("remove")
     .description("Remove a ban.")
     .addArgument(new Argument("<kind>", "as shown by akasa bans list").choices([...kinds, "logins", "flapping"]))
     .argument("<name>", "as shown by akasa bans list");
-  addApiOptions(remove).action(removeBan);
+  addTenantOptions(remove).action(removeBan);
 }
 
 function wholeSeconds(text: string): number {
@@ -46,9 +46,9 @@ function wholeSeconds(text: string): number {
 async function listBans(options: ApiOptions): Promise<void> {
   const rows = [["KIND", "NAME", "ENDS IN"]];
   for await (const item of listItems<BanItem>(options, "/bans", {})) {
-    const { cause, name, endsInSeconds } = item;
+    const { cause, name, tenant, endsInSeconds } = item;
     if (options.json === true) process.stdout.write(`${JSON.stringify(item)}\n`);
-    else rows.push([cause, safeText(name), endsInSeconds === null ? "never" : `${endsInSeconds} s`]);
+    else rows.push([cause, nameWithTenant(name, tenant), endsInSeconds === null ? "never" : `${endsInSeconds} s`]);
   }
   if (options.json !== true) process.stdout.write(`${tableLines(rows).join("\n")}\n`);
 }
@@ -56,11 +56,12 @@ async function listBans(options: ApiOptions): Promise<void> {
 async function addBan(cause: string, name: string, options: ApiOptions & { readonly seconds?: number }): Promise<void> {
   const json = { cause, name, endsInSeconds: options.seconds ?? null };
   await callApi(options, "/bans", { method: "PUT", json });
-  if (options.json !== true) process.stdout.write(`${cause} ${safeText(name)} is banned\n`);
+  if (options.json !== true) process.stdout.write(`${cause} ${nameWithTenant(name, options.tenant)} is banned\n`);
 }
 
 async function removeBan(cause: string, name: string, options: ApiOptions): Promise<void> {
   const query = new URLSearchParams({ cause, name }).toString();
   await callApi(options, `/bans?${query}`, { method: "DELETE" });
-  if (options.json !== true) process.stdout.write(`${cause} ${safeText(name)} is no longer banned\n`);
+  if (options.json !== true)
+    process.stdout.write(`${cause} ${nameWithTenant(name, options.tenant)} is no longer banned\n`);
 }

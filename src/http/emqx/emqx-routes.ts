@@ -297,7 +297,9 @@ function addStatusRoutes(api: FastifyInstance, { broker, build, read, uptime, cl
     "/banned",
     { config, schema: { querystring: Type.Object(pageQuery) } },
     async ({ query }) => {
-      const { items, hasNext } = await numberedPage(query, (after, limit) => broker.call("bans", { after, limit }));
+      const { items, hasNext } = await numberedPage(query, (after, limit) =>
+        broker.call("bans", { after, limit, tenant: null }),
+      );
       const until = (seconds: number | null): string =>
         seconds === null ? "infinity" : new Date(clock.wallTime() + seconds * 1000).toISOString();
       const kinds = {

@@ -1,6 +1,8 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import { type BanKind, banKinds, banName } from "../../admission/mod.ts";
+import { tenantNamePattern } from "../../base/mod.ts";
+import { qualified } from "../../protocol/mod.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
@@ -18,9 +20,17 @@ const name = Type.String({
   description: "An IP address or range, a client ID, or a user name. Failed logins over IPv6 ban the /64 prefix.",
 });
 
+const tenant = Type.Optional(
+  Type.String({
+    pattern: tenantNamePattern.source,
+    description: "For a client or user that is banned in one tenant only.",
+  }),
+);
+
 const Ban = Type.Object(
   {
     name,
+    tenant,
     cause,
     endsInSeconds: orNull(Type.Integer(), { description: "Null for a permanent ban." }),
   },
@@ -43,8 +53,9 @@ const newBan = Type.Object(
 /** Client IDs and user names can be 64 KiB long. */
 const bodyBytesMax = 256 * 1024;
 
-const listQuery = Type.Object(pageQuery, { additionalProperties: false });
-const deleteQuery = Type.Object({ name: Type.String(), cause }, { additionalProperties: false });
+const listQuery = Type.Object({ ...pageQuery, tenant }, { additionalProperties: false });
+const putQuery = Type.Object({ tenant });
+const deleteQuery = Type.Object({ name: Type.String(), cause, tenant }, { additionalProperties: false });
 
 /** Registers the /bans routes. */
 export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
@@ -60,9 +71,9 @@ export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void
         response: { 200: pageOf(Type.Ref("Ban")) },
       },
     },
-    async ({ query: { after = null, limit = 100 } }) => broker.call("bans", { after, limit }),
+    async ({ query }) => broker.call("bans", query),
   );
-  api.put<{ Body: Static<typeof newBan> }>(
+  api.put<{ Body: Static<typeof newBan>; Querystring: Static<typeof putQuery> }>(
     "/bans",
     {
       config: { role: "operator" },
@@ -73,14 +84,15 @@ export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void
           "Matching clients are disconnected. The ban is stored in bans_file and survives restarts. In a cluster, it",
           "is stored in etcd instead and applies to all nodes.",
         ].join(" "),
+        querystring: putQuery,
         body: newBan,
         response: { 204: Type.Null({ description: "The ban is in effect." }) },
       },
     },
-    async ({ body: { name: given, cause: kind, endsInSeconds = null } }, reply) => {
+    async ({ body: { name: given, cause: kind, endsInSeconds = null }, query }, reply) => {
       const until = endsInSeconds === null ? null : clock.wallTime() + endsInSeconds * 1000;
       const path = broker.cluster === null ? banFileOf(files) : null;
-      const ban = { kind, name: checkedName(kind, given, "body.name"), until };
+      const ban = { kind, name: nameInTenant(kind, checkedName(kind, given, "body.name"), query.tenant), until };
       if (path === null) {
         await broker.changeClusterBans({ kind: "begin", ban });
       } else {
@@ -101,7 +113,7 @@ export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void
       },
     },
     async ({ query }, reply) => {
-      const isEnded = await endBan(files, query.cause, query.name);
+      const isEnded = await endBan(files, query.cause, nameInTenant(query.cause, query.name, query.tenant));
       if (!isEnded) throw new Problem("ban-not-found", `${query.name} is not banned`);
       return reply.code(204).send();
     },
@@ -126,6 +138,12 @@ function banFileOf(files: ConfiguredFiles): string {
   const { bans_file: path } = configOf(files);
   if (path === null) throw notConfigured("bans_file is not set in the configuration");
   return path;
+}
+
+/** @throws Problem if an address is to be banned in one tenant: addresses are checked before the tenant is known */
+function nameInTenant(kind: Static<typeof cause>, local: string, wanted: string | undefined): string {
+  if (wanted === undefined || (kind !== "address" && kind !== "logins")) return qualified(wanted, local);
+  throw wrongField("query.tenant", "no tenant, because the ban of an address applies in all tenants");
 }
 
 function checkedName(kind: BanKind, given: string, field: string): string {
