@@ -115,8 +115,9 @@ function apiPath(path: string, { authenticator }: FileOptions, query: Readonly<R
 }
 
 /** `--tenant` is an attribute of the new users. Other commands send it as a query parameter, which /users rejects. */
-function withoutTenant({ tenant: _, ...options }: AddOptions): FileOptions {
-  return options;
+function withoutTenant(options: AddOptions): FileOptions {
+  const { tenant: _, ...others } = options;
+  return others;
 }
 
 async function list(options: FileOptions): Promise<void> {
