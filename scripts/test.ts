@@ -63,6 +63,7 @@ const fixedShardTests = [
   "tenant-sources",
   "tensorflow",
   "user-databases",
+  "import-go-auth",
 ];
 const sameWithShards = new RegExp(`/(?:${fixedShardTests.join("|")})\\b`);
 

@@ -133,6 +133,7 @@ const message = Type.Object(
     arrived: count,
     publisher: Type.String(),
     userName: Type.Optional(Type.String()),
+    author: Type.Optional(Type.String()),
   },
   exact,
 );

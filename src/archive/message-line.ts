@@ -29,6 +29,8 @@ export interface MessageLine {
   readonly publisher: string;
   /** User name of the publisher; "": none. Only a broker with flows records it. */
   readonly userName?: string;
+  /** The publisher of a retained message, for `acl.check_retained_source`. */
+  readonly author?: string;
 }
 
 /** Converts a publication whose `receivedAt` is wall clock time. */
@@ -46,6 +48,7 @@ export function messageToLine(publication: Publication): MessageLine {
     arrived: Math.max(0, Math.round(publication.receivedAt)),
     publisher: publication.publisherId,
     ...(userName === null ? {} : { userName }),
+    ...(publication.author === null ? {} : { author: publication.author }),
   };
 }
 
@@ -73,6 +76,7 @@ export function messageFromLine(line: MessageLine): Publication {
     userName: line.userName ?? null,
   });
   if (line.publishedTopic !== undefined) publication.publishedTopic = topicOf(line.publishedTopic).name;
+  publication.author = line.author ?? null;
   return publication;
 }
 

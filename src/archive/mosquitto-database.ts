@@ -38,6 +38,10 @@ export interface MosquittoMessage {
   /** In seconds since 1970; 0: never. */
   readonly expiresAt: number;
   readonly publisher: string;
+  /** The publisher's user name; "": none. */
+  readonly userName: string;
+  /** The port of the publisher's listener; 0 for a bridge or a Unix socket. */
+  readonly port: number;
   /** Properties as in PUBLISH, without their length. */
   readonly properties: Buffer;
 }
@@ -163,14 +167,17 @@ function readMessage(chunk: ChunkReader): [bigint, MosquittoMessage] {
   const publisherBytes = chunk.length16();
   const userNameBytes = chunk.length16();
   const topicBytes = chunk.length16();
-  chunk.skip(2);
+  const port = chunk.length16();
   const qos = chunk.byte();
   const retain = chunk.byte() !== 0;
   const publisher = chunk.text(publisherBytes);
-  chunk.skip(userNameBytes);
+  const userName = chunk.text(userNameBytes);
   const topic = chunk.text(topicBytes);
   const payload = chunk.take(payloadBytes);
-  return [number, { topic, payload, qos, retain, expiresAt, publisher, properties: chunk.properties() }];
+  return [
+    number,
+    { topic, payload, qos, retain, expiresAt, publisher, userName, port, properties: chunk.properties() },
+  ];
 }
 
 function readSubscription(chunk: ChunkReader): MosquittoSubscription {

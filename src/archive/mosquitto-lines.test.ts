@@ -5,7 +5,17 @@ import { mosquittoLines } from "./mosquitto-lines.ts";
 
 function message(qos: number): MosquittoMessage {
   const [payload, properties] = [Buffer.from("m"), Buffer.alloc(0)];
-  return { topic: `t/${qos}`, payload, qos, retain: false, expiresAt: 0, publisher: "p", properties };
+  return {
+    topic: `t/${qos}`,
+    payload,
+    qos,
+    retain: false,
+    expiresAt: 0,
+    publisher: "p",
+    userName: "",
+    port: 0,
+    properties,
+  };
 }
 
 function queued(number: bigint, qos: number): MosquittoQueued {

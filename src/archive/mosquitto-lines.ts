@@ -1,5 +1,6 @@
 import { decodeForwardedProperties } from "../codec/mod.ts";
 import type { Qos } from "../protocol/mod.ts";
+import { encodeAuthor } from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, type QueueEntryLine, type SessionLine } from "./archive-line.ts";
 import { type MessageLine, propertiesToLine } from "./message-line.ts";
 import type { MosquittoClient, MosquittoDatabase, MosquittoMessage, MosquittoQueued } from "./mosquitto-database.ts";
@@ -15,11 +16,13 @@ const packetIdMax = 0xffff;
  * messages that await PUBREL are published at startup, and their retransmissions are recognized as duplicates.
  * @param now milliseconds since 1970
  * @param without ids of clients whose sessions will not be resumed, such as bridges
+ * @param listeners the names of Akasa's listeners, by port; null: the publishers of retained messages are not kept
  */
 export function* mosquittoLines(
   database: MosquittoDatabase,
   now: number,
   without: ReadonlySet<string> = new Set(),
+  listeners: ReadonlyMap<number, string> | null = null,
 ): Generator<ArchiveLine> {
   yield { kind: "akasa-export", version: archiveVersion };
   const messages = new Map<bigint, MessageLine>();
@@ -43,10 +46,21 @@ export function* mosquittoLines(
     const message = messages.get(number);
     // Mosquitto's own statistics are obsolete.
     if (message !== undefined && !message.topic.startsWith("$SYS/")) {
-      yield { kind: "retained", message: { ...message, retain: true } };
+      const author = authorOf(database.messages.get(number), listeners);
+      yield { kind: "retained", message: { ...message, retain: true, ...author } };
     }
   }
   yield { kind: "end" };
+}
+
+/** A message that mosquitto withholds because of `check_retain_source` must not reappear after the import. */
+function authorOf(
+  message: MosquittoMessage | undefined,
+  listeners: ReadonlyMap<number, string> | null,
+): Pick<MessageLine, "author"> {
+  if (listeners === null || message === undefined || message.port === 0) return {};
+  const [listener, userName] = [listeners.get(message.port) ?? "", message.userName === "" ? null : message.userName];
+  return { author: encodeAuthor({ listener, userName, address: "unknown", groups: [] }) };
 }
 
 function* queuedLines(

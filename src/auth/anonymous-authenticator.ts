@@ -22,7 +22,7 @@ export class AnonymousAuthenticator implements Authenticator {
   }
 
   authenticate({ userName, password }: AuthenticationRequest): Verdict {
-    if (this.#anonymity === "trusted") return { kind: "accepted", userName };
+    if (this.#anonymity === "trusted") return userName === "" ? accepted : { kind: "accepted", userName };
     const hasNoCredentials = (userName === null || userName === "") && (password === null || password.length === 0);
     return this.#anonymity === "everyone" || hasNoCredentials ? accepted : unknown;
   }

@@ -36,6 +36,14 @@ export const ruleKeys = {
 
 /** Additional keys of the top-level `acl`. */
 export const accessKeys = {
+  check_retained_source: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Send a retained message to a new subscription only if the current rules still allow its publisher to publish to",
+      "the topic. Applies to all listeners, and to messages that were published while it was set.",
+    ],
+  },
   check_rewritten_topics: {
     type: "boolean",
     default: false,

@@ -125,6 +125,12 @@ export const clientListenerKeys = {
       "addresses: `0.0.0.0` to IPv4, `[::]` to IPv4 and IPv6. null: addr alone decides.",
     ],
   },
+  protocol_versions: {
+    type: "array",
+    items: { type: "integer", minimum: 3, maximum: 5, description: "A protocol version." },
+    default: [3, 4, 5],
+    description: "The protocol versions that clients may use: 3 (MQTT 3.1), 4 (MQTT 3.1.1) and 5 (MQTT 5.0).",
+  },
   require_client_id: {
     type: "boolean",
     default: false,

@@ -43,8 +43,16 @@ type ListenerLimit =
   | "max_queued_messages"
   | "max_queued_bytes";
 
+interface SwitchOverride {
+  readonly type: ["boolean", "null"];
+  readonly default: null;
+  readonly description: string;
+}
+
 /** The keys of `limits` of a listener. */
-export const listenerLimitKeys: Readonly<Record<ListenerLimit, LimitOverride>> = {
+export const listenerLimitKeys: Readonly<
+  Record<ListenerLimit, LimitOverride> & Record<"shared_subscription_available", SwitchOverride>
+> = {
   max_connections: limit(
     limitKeys.max_connections,
     "Maximum number of connections to this listener. null: only the global limit applies.",
@@ -83,4 +91,9 @@ export const listenerLimitKeys: Readonly<Record<ListenerLimit, LimitOverride>> =
   max_subscriptions: limit(limitKeys.max_subscriptions_per_session, "Overrides max_subscriptions_per_session."),
   max_queued_messages: limit(limitKeys.max_in_mem_pending_messages, "Overrides max_in_mem_pending_messages."),
   max_queued_bytes: limit(limitKeys.max_queued_bytes_per_session, "Overrides max_queued_bytes_per_session."),
+  shared_subscription_available: {
+    type: ["boolean", "null"],
+    default: null,
+    description: "Overrides shared_subscription_available.",
+  },
 };

@@ -60,6 +60,31 @@ export const protocolKeys = {
       "including no Keep Alive (0).",
     ],
   },
+  strict_keep_alive: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Apply max_keep_alive to all clients: refuse 3.1 and 3.1.1 clients with a longer or no Keep Alive, because their",
+      "CONNACK cannot override it. Even 65535 then requires a Keep Alive.",
+    ],
+  },
+  strict_dollar_topics: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Refuse messages and drop wills whose topic begins with `$SYS` or `$share`, except for",
+      "`$SYS/broker/connection/+/state`, as mosquitto does. false: only `$SYS` is reserved, except for all topics below",
+      "`$SYS/broker/connection/`.",
+    ],
+  },
+  max_will_payload_bytes: {
+    type: "integer",
+    minimum: 0,
+    maximum: 65535,
+    default: 65535,
+    unit: "bytes",
+    description: "Largest payload of a will. A client with a larger will is refused.",
+  },
   max_session_expiry_interval: {
     type: "integer",
     minimum: 0,
@@ -79,6 +104,14 @@ export const protocolKeys = {
     description: [
       "Receive Maximum of the broker: how many unacknowledged QoS 1 and 2 messages a 5.0 client may send. Clients that",
       "ignore a lower value, such as MQTT.js, are disconnected when they exceed it.",
+    ],
+  },
+  strict_inflight_server: {
+    type: "boolean",
+    default: true,
+    description: [
+      "Disconnect a client whose QoS 1 and 2 messages exceed max_inflight_server. false: only QoS 2 messages count,",
+      "as in mosquitto, which acknowledges QoS 1 messages immediately.",
     ],
   },
   max_inflight_client: {

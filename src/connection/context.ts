@@ -22,6 +22,7 @@ import { OfflinePendingRetained } from "./pending-retained-offline.ts";
 import { OutputReserve } from "./output-reserve.ts";
 import { PublishWriter } from "./publish-writer.ts";
 import { PendingConnections } from "./pending-connections.ts";
+import { RetainedAuthors, RetainedSourceCheck } from "./retained-source.ts";
 import type { ConnectionSettings } from "./settings.ts";
 import { Hold } from "./state.ts";
 import { Namespaces } from "./namespace.ts";
@@ -87,6 +88,7 @@ export class ConnectionContext {
   readonly live: LivePublication = new LivePublication({ name: topicName("-"), bytes: Buffer.from("-") });
   readonly publishWriter: PublishWriter;
   readonly namespaces: Namespaces;
+  readonly retainedAuthors: RetainedAuthors = new RetainedAuthors();
   /** The open listeners, by name. */
   readonly listeners: Map<string, ListenerContext> = new Map();
   /** Open connections. */
@@ -127,6 +129,11 @@ export class ConnectionContext {
     });
     this.reserve = new OutputReserve({ settings, now: loop.now });
     this.pendingConnections = new PendingConnections(loop);
+  }
+
+  /** Returns the check for one replay of retained messages; null unless `acl.check_retained_source` is set. */
+  retainedSourceCheck(): RetainedSourceCheck | null {
+    return this.settings.checksRetainedSource ? new RetainedSourceCheck(this.dependencies.authorizer) : null;
   }
 
   /** Logs a per-client debug message. `fields` is called only if debug logging is enabled. */

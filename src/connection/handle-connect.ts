@@ -76,6 +76,9 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   connection.permissions = permissionsOf(connection, terms.clientId, identity);
   connection.identity = identity;
   if (terms.will !== null && dispatcher.recordsUserNames) terms.will.publication.userName = identity.userName ?? "";
+  if (terms.will?.publication.retain === true && connection.context.settings.checksRetainedSource) {
+    terms.will.publication.author = connection.context.retainedAuthors.of(connection);
+  }
   const will =
     connection.permissions === null ? terms.will : yield* authorize(connection, connection.permissions, terms.will);
   if (will !== null && hooks.authorizePublish !== null) {

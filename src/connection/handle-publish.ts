@@ -14,6 +14,15 @@ import { reportDenied } from "./report-denial.ts";
 
 const receiveMaximumOfV3 = 0xffff;
 
+/** The topics that `strict_dollar_topics` reserves. */
+const strictlyReserved = /^\$(?:share|SYS(?!\/broker\/connection\/[^/]*\/state$))/;
+
+/** The refusal of a topic that only `strict_dollar_topics` reserves. */
+export const strictDollarRefusal: TopicRefusal = {
+  reasonCode: ReasonCode.notAuthorized,
+  reason: "topics that begin with $SYS or $share are reserved",
+};
+
 /** PUBLISH from a client (MQTT 5.0 section 3.3). */
 export function handlePublish(
   connection: Connection,
@@ -48,7 +57,7 @@ export function beginPublish(
     connection.acknowledgeAgain(PacketType.pubrec, packetId, ReasonCode.success);
     return null;
   }
-  if (qos > 0) checkReceiveMaximum(connection, session);
+  if (qos > 0) checkReceiveMaximum(connection, session, qos);
   const refusal = refusalOf(connection, topic);
   if (refusal !== null) {
     refuseTopic(connection, frame, topic, refusal);
@@ -125,6 +134,7 @@ function publish(connection: Connection, session: Session, frame: PublishFrame, 
   }
   const { hooks, dispatcher } = context.dependencies;
   if (dispatcher.recordsUserNames) live.userName = connection.identity.userName ?? "";
+  if (frame.retain && context.settings.checksRetainedSource) live.author = context.retainedAuthors.of(connection);
   if (hooks.publishes && isHooked(hooks, topic)) return publishThroughHooks(connection, session, frame, topic);
   publishAndAcknowledge(connection, session, frame, live, topic);
   return null;
@@ -193,9 +203,13 @@ export function refusalOf({ limits, namespace, context }: Connection, topic: Top
     namespace === null
       ? topicLimit(limits, topic.levels, topic.size)
       : topicLimit(limits, topic.levels - namespace.mountLevels, topic.size - namespace.prefixBytes);
-  if (limit === null) return namespace === null ? topic.refusal : namespace.refusalOf(topic);
-  context.statistics.reached(Limit.topic);
-  return limit;
+  if (limit !== null) {
+    context.statistics.reached(Limit.topic);
+    return limit;
+  }
+  const refusal = namespace === null ? topic.refusal : namespace.refusalOf(topic);
+  if (refusal !== null || !context.settings.strictDollarTopics || topic.name.charCodeAt(0) !== 0x24) return refusal;
+  return strictlyReserved.test(context.namespaces.localName(topic.name)) ? strictDollarRefusal : null;
 }
 
 /** Returns why a topic name of this many levels and bytes exceeds the limits, or null. */
@@ -225,13 +239,15 @@ function checkOffered({ limits }: Connection, frame: PublishFrame): void {
 }
 
 /** [MQTT-3.3.4-7] */
-function checkReceiveMaximum(connection: Connection, session: Session): void {
+function checkReceiveMaximum(connection: Connection, session: Session, qos: number): void {
   const maximum = connection.version === 5 ? connection.limits.receiveMaximum : receiveMaximumOfV3;
-  if (session.unreleased + connection.unacknowledged >= maximum) {
-    throw new ProtocolError(
-      ReasonCode.receiveMaximumExceeded,
-      "MQTT-3.3.4-7",
-      `more than ${maximum} unacknowledged messages`,
-    );
-  }
+  const inflight = session.unreleased + connection.unacknowledged;
+  if (inflight < maximum) return;
+  const isTolerated = qos === 1 || session.unreleased < maximum;
+  if (isTolerated && !connection.context.settings.strictInflight && inflight < receiveMaximumOfV3) return;
+  throw new ProtocolError(
+    ReasonCode.receiveMaximumExceeded,
+    "MQTT-3.3.4-7",
+    `more than ${maximum} unacknowledged messages`,
+  );
 }

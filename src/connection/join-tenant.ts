@@ -73,7 +73,9 @@ function qualifiedWill(will: ArmedWill, tenant: string, publisherId: string): Ar
   const { propertiesStart, propertiesEnd } = will.publication;
   const properties = will.publication.bytes.subarray(propertiesStart, propertiesEnd);
   const head = { qos, retain, messageExpiryInterval, receivedAt, publisherId, userName };
-  return { ...will, publication: new Publication({ ...head, topic: { name, bytes }, payload, properties }) };
+  const publication = new Publication({ ...head, topic: { name, bytes }, payload, properties });
+  publication.author = will.publication.author;
+  return { ...will, publication };
 }
 
 /** @throws ConnectRefused if the client would exceed its tenant's quota of connections or sessions */

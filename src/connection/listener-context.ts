@@ -28,6 +28,8 @@ export interface ListenerContext {
   readonly limits: ClientLimits;
   /** Enforces the listener's connection limits. */
   readonly limiter: ConnectionLimiter;
+  /** The accepted protocol levels. Absent: all. */
+  readonly protocolVersions?: readonly number[];
   /** Absent: clients choose their identifiers freely. */
   readonly clientIds?: ClientIdRules;
 }

@@ -7,7 +7,7 @@ import type { Connection } from "./connection.ts";
 import type { ClientIdRules } from "./listener-context.ts";
 import { SentAliases } from "./sent-aliases.ts";
 import type { ConnectionSettings } from "./settings.ts";
-import { findTopic, refusalOf } from "./handle-publish.ts";
+import { findTopic, refusalOf, strictDollarRefusal } from "./handle-publish.ts";
 
 /** The negotiated parameters of a connection. */
 export interface ConnectParameters {
@@ -28,6 +28,10 @@ export interface ConnectParameters {
  */
 export function negotiate(connection: Connection, packet: ConnectPacket, assigned: boolean): ConnectParameters {
   const { settings } = connection.context;
+  if (connection.listener.protocolVersions?.includes(packet.version) === false) {
+    const message = "a protocol version that the listener does not accept";
+    throw new ProtocolError(ReasonCode.unsupportedProtocolVersion, "MQTT-3.1.2-2", message);
+  }
   checkClientId(packet, settings);
   const clientId = packet.clientId === "" ? `auto-${randomToken()}` : packet.clientId;
   connection.clientId = clientId;
@@ -38,7 +42,7 @@ export function negotiate(connection: Connection, packet: ConnectPacket, assigne
     clientId,
     assigned,
     cleanStart: packet.cleanStart,
-    keepAlive: keepAliveOf(packet, settings.keepAliveMin, settings.keepAliveMax),
+    keepAlive: keepAliveOf(packet, settings),
     expirySeconds: Math.min(wanted, settings.sessionExpirySecondsMax),
     will: packet.will === null ? null : armWill(connection, clientId, packet.will),
   };
@@ -128,19 +132,25 @@ export function checkClientId(
 }
 
 /** Returns the Keep Alive to enforce, in seconds. In MQTT 5.0 the server may override the client's value. */
-function keepAliveOf(packet: ConnectPacket, min: number, max: number): number {
+function keepAliveOf(packet: ConnectPacket, settings: ConnectionSettings): number {
+  const { keepAliveMin: min, keepAliveMax: max, strictKeepAlive } = settings;
   const wanted = packet.keepAlive;
-  // Before 5.0, CONNACK cannot carry a different value.
-  if (packet.version !== 5) return wanted;
-  if (wanted === 0) return max === 0xffff ? 0 : max;
+  // Before 5.0, CONNACK cannot carry a different value, and has no return code for this case. mosquitto uses this code.
+  if (packet.version !== 5) {
+    if (!strictKeepAlive || (wanted > 0 && wanted <= max)) return wanted;
+    const message = `a Keep Alive of ${wanted} seconds; max_keep_alive requires 1 to ${max}`;
+    throw new ProtocolError(ReasonCode.clientIdentifierNotValid, "3.1.2.10", message);
+  }
+  if (wanted === 0) return max === 0xffff && !strictKeepAlive ? 0 : max;
   return Math.min(Math.max(wanted, min), max);
 }
 
 /**
  * Validates the will of a CONNECT (MQTT 5.0 section 3.1.2.5) like a PUBLISH, and prepares it for publication.
+ * @returns null if the will is dropped
  * @throws ProtocolError if the CONNECT must be rejected
  */
-function armWill(connection: Connection, clientId: string, will: Will): ArmedWill {
+function armWill(connection: Connection, clientId: string, will: Will): ArmedWill | null {
   const { limits, context } = connection;
   const refuse = (reasonCode: ReasonCode, rule: string, message: string): never => {
     throw new ProtocolError(reasonCode, rule, message);
@@ -150,11 +160,17 @@ function armWill(connection: Connection, clientId: string, will: Will): ArmedWil
   if (will.retain && !limits.retainAvailable) {
     refuse(ReasonCode.retainNotSupported, "MQTT-3.2.2-13", "a will with RETAIN");
   }
+  const { willPayloadBytesMax } = context.settings;
+  if (will.payload.length > willPayloadBytesMax) {
+    refuse(ReasonCode.packetTooLarge, "3.1.3.4", `a will payload of more than ${willPayloadBytesMax} bytes`);
+  }
   if (!isTopicName(will.topic))
     return refuse(ReasonCode.topicNameInvalid, "MQTT-4.7.1-1", "the will topic is not valid");
   const name = Buffer.from(will.topic);
   const topic = findTopic(connection, name, 0, name.length);
   const refusal = refusalOf(connection, topic);
+  // A bridge with `/` in its client identifier has such a will, and must still connect.
+  if (refusal === strictDollarRefusal) return null;
   if (refusal !== null) refuse(ReasonCode.topicNameInvalid, "4.7.2", refusal.reason);
   const publication = new Publication({
     topic,

@@ -3,6 +3,7 @@ import type { Session, Statistics } from "../session/mod.ts";
 import type { Publication, RetainedCursor } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { LiveMessages } from "./live-messages.ts";
+import type { RetainedSourceCheck } from "./retained-source.ts";
 
 /** Topics scanned per message slot, so that a scan with few matches also yields. */
 const stepsPerMessage = 16;
@@ -19,8 +20,15 @@ export class PendingRetained {
   readonly #cursor: RetainedCursor;
   readonly #statistics: Statistics;
   readonly #droppedBefore: number;
+  readonly #sources: RetainedSourceCheck | null;
 
-  constructor(subscription: Subscription, cursor: RetainedCursor, statistics: Statistics) {
+  constructor(
+    subscription: Subscription,
+    cursor: RetainedCursor,
+    statistics: Statistics,
+    sources: RetainedSourceCheck | null,
+  ) {
+    this.#sources = sources;
     this.subscription = subscription;
     this.#cursor = cursor;
     this.#statistics = statistics;
@@ -44,7 +52,7 @@ export class PendingRetained {
       const first = this.#cursor.isNewer && live !== null ? live.firstRetained(newest.topic.name) : null;
       const message = first ?? newest;
       // [MQTT-3.3.2-5]
-      if (message.secondsLeft(now) === 0) continue;
+      if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) continue;
       if (
         first === null
           ? this.#cursor.isNewer && this.#isLive(message)

@@ -14,6 +14,15 @@ export interface ConnectionSettings {
   readonly keepAliveMin: number;
   /** Seconds. */
   readonly keepAliveMax: number;
+  /** Refuse 3.1 and 3.1.1 clients whose Keep Alive is 0 or above the maximum. */
+  readonly strictKeepAlive: boolean;
+  /** False: only QoS 2 messages that await PUBREL count against the Receive Maximum. */
+  readonly strictInflight: boolean;
+  /** Reserve all topics that begin with `$SYS` or `$share`, except for the state of bridges. */
+  readonly strictDollarTopics: boolean;
+  readonly willPayloadBytesMax: number;
+  /** Replay a retained message only while its publisher may publish to its topic. */
+  readonly checksRetainedSource: boolean;
   readonly sessionExpirySecondsMax: number;
   readonly clientIdBytesMax: number;
   /** Refuse client ids of more than 23 characters from 3.1 clients. */

@@ -87,10 +87,10 @@ export function subscribe(
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]; section 4.8.2: shared subscriptions get no retained messages.
   const wanted = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
   if (wanted && !shared && mayMatch(dependencies.retained, target.filter)) {
-    addPendingRetained(
-      connection,
-      new PendingRetained(subscription, dependencies.retained.match(target.filter), connection.context.statistics),
-    );
+    const { context } = connection;
+    const cursor = dependencies.retained.match(target.filter);
+    const sources = context.retainedSourceCheck();
+    addPendingRetained(connection, new PendingRetained(subscription, cursor, context.statistics, sources));
   }
   return qos;
 }

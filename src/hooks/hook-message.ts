@@ -221,7 +221,7 @@ export class HookMessage implements Message {
     if (!this.#changed) return source;
     const properties = this.#newProperties ?? propertiesOf(source);
     const name = this.routedTopic;
-    return new Publication({
+    const result = new Publication({
       topic: this.#topic === null ? source.topic : { name, bytes: Buffer.from(name) },
       payload: this.#newView ?? source.payload,
       properties: encodeForwardedProperties(properties),
@@ -232,6 +232,8 @@ export class HookMessage implements Message {
       publisherId: source.publisherId,
       userName: source.userName,
     });
+    if (name === source.topic.name) result.author = source.author;
+    return result;
   }
 
   /** False if the topic is too long together with the tenant's prefix. */

@@ -15,7 +15,7 @@ export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): Clien
     retainAvailable: config.retain_available,
     wildcardSubscriptionAvailable: config.wildcard_subscription_available,
     subscriptionIdentifierAvailable: config.subscription_id_available,
-    sharedSubscriptionAvailable: config.shared_subscription_available,
+    sharedSubscriptionAvailable: own.shared_subscription_available ?? config.shared_subscription_available,
     topicAliasMaximum: config.topic_alias_max,
     sendQuota: Math.min(inflight ?? Infinity, config.max_inflight_client),
     sendQuotaMax: inflight ?? 0xffff,

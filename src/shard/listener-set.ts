@@ -102,6 +102,7 @@ export class ListenerSet {
         return gate.limits;
       },
       limiter: gate.limiter,
+      protocolVersions: client.settings.protocol_versions,
       clientIds: clientIdRulesOf(client, config),
       ...namespaceOf(client),
     };

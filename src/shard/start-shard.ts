@@ -331,7 +331,11 @@ async function openFlows(
   const publish: FlowsDependencies["publish"] = (...given) => actions.publishInOrder(...given);
   const time = shard.journal.log?.time ?? new StoreTime(services.clock);
   const wallTimeOf = (timestamp: number): number => time.wallOf(timestamp);
-  const storage = { retained: shard.retained, commit: (work: () => void) => actions.commit(work) };
+  const storage = {
+    retained: shard.retained,
+    commit: (work: () => void) => actions.commit(work),
+    retainedSourceCheck: () => shard.context.retainedSourceCheck(),
+  };
   const dependencies = { directory, openClient, publish, sessions, storage, wallTimeOf, ...services };
   if (!isFirst && node !== null) return (await import("./cluster-flows.ts")).acceptFlows(shard, dependencies, node);
   let stop: StopFlows;

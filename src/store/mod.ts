@@ -58,3 +58,4 @@ export {
 export { formatVersion, ForwardedContentKind } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
 export { packValues } from "./packed-values.ts";
+export { decodeAuthor, encodeAuthor } from "./message-author.ts";

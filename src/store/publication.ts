@@ -76,6 +76,8 @@ export class Publication implements PublishBody {
   durable = true;
   /** The topic to which the message was published, if a `deliver` hook has changed {@link topic}; otherwise null. */
   publishedTopic: TopicName | null = null;
+  /** From `encodeAuthor`, for a retained message that `acl.check_retained_source` applies to; otherwise null. */
+  author: string | null = null;
   /** Distinguishes the successive messages that one {@link LivePublication} represents. */
   serial = 0;
 
@@ -138,7 +140,8 @@ export class Publication implements PublishBody {
     const properties =
       this.propertiesEnd - this.propertiesStart - (this.aliasAt < 0 ? 0 : 3) - (this.expiryAt < 0 ? 0 : 5);
     const topics = this.topic.bytes.length + (this.publishedTopic?.length ?? 0);
-    const own = topics + this.publisherId.length + (this.userName?.length ?? 0) + properties;
+    const own =
+      topics + this.publisherId.length + (this.userName?.length ?? 0) + (this.author?.length ?? 0) + properties;
     return own + this.payloadEnd - this.payloadStart + publicationOverhead;
   }
 
@@ -228,6 +231,7 @@ export class LivePublication extends Publication {
     this.receivedAt = now;
     this.publisherId = publisherId;
     this.userName = null;
+    this.author = null;
   }
 
   /** Changes the topic, QoS or retain flag. The result counts as a new message. */
@@ -235,6 +239,8 @@ export class LivePublication extends Publication {
     this.#kept = null;
     this.#received = null;
     this.serial++;
+    // The publisher's rights were checked for the old topic.
+    if (topic.name !== this.topic.name) this.author = null;
     this.topic = topic;
     this.qos = qos;
     this.retain = retain;
@@ -286,6 +292,7 @@ export class LivePublication extends Publication {
     });
     this.#kept.durable = this.durable;
     this.#kept.publishedTopic = this.publishedTopic;
+    this.#kept.author = this.author;
     return this.#kept;
   }
 
@@ -330,6 +337,7 @@ export class LivePublication extends Publication {
     });
     kept.durable = this.durable;
     kept.publishedTopic = this.publishedTopic;
+    kept.author = this.author;
     return kept;
   }
 }

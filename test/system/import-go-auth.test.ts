@@ -13,7 +13,9 @@ import { hashSync } from "bcryptjs";
 
 import { startBroker } from "../../src/broker/mod.ts";
 import { loadConfig } from "../../src/config/mod.ts";
+import { Mariadb } from "../kit/mariadb.ts";
 import { freePort, temporaryFolder } from "../kit/mod.ts";
+import { Postgresql } from "../kit/postgresql.ts";
 import { confFile, importConf, inputFile } from "./mosquitto-comparison.ts";
 import { everyPair } from "./mosquitto-probes.ts";
 import { scenario } from "./scenario.ts";
@@ -89,6 +91,47 @@ scenario("an SQL backend keeps its users, superusers and rules", async () => {
     "ann subscribes to w/a (QoS 1)",
     "ann > home/ann/t > bob",
   ]);
+});
+
+/** Imports the tables and queries of a typical installation on a database server. */
+async function checkServer(
+  run: (sql: string) => Promise<unknown>,
+  prefix: "pg" | "mysql",
+  login: Readonly<Record<string, string>>,
+): Promise<void> {
+  await run("CREATE TABLE device (id INT, username VARCHAR(99), password_hash VARCHAR(200), is_admin BOOLEAN)");
+  await run("CREATE TABLE device_acl (device_id INT, topic VARCHAR(200), rw INT)");
+  await run(`INSERT INTO device VALUES (1, 'ann', '${pbkdf2("ann")}', false), (2, 'bob', '${pbkdf2("bob")}', true)`);
+  await run("INSERT INTO device_acl VALUES (1, 'home/%u/#', 2), (1, 'w/#', 4), (1, 'w/#', 1)");
+  const [name, access] = prefix === "pg" ? ["$1", "$2"] : ["?", "?"];
+  const options = {
+    ...login,
+    host: "127.0.0.1",
+    password: "it's secret",
+    userquery: `select password_hash from device where username = ${name} limit 1;`,
+    superquery: `select count(*) from device where username = ${name} and is_admin = true`,
+    aclquery: `SELECT topic FROM device_acl, device WHERE username = ${name} AND device_id = id AND rw = ${access}`,
+  };
+  const prefixed = Object.entries(options).map(([option, value]) => [`${prefix}_${option}`, value] as const);
+  const found = await outcomes({ backends: prefix === "pg" ? "postgres" : "mysql", ...Object.fromEntries(prefixed) });
+  assert.deepEqual(matching(found, /connects/), ["ann connects", "bob connects"]);
+  assert.deepEqual(matching(found, /^ann (>|subscribes)/), [
+    "ann subscribes to w/# (QoS 1)",
+    "ann subscribes to w/a (QoS 1)",
+    "ann > home/ann/t > bob",
+  ]);
+}
+
+scenario("the backend postgres works with a PostgreSQL server", async () => {
+  await using server = await Postgresql.start();
+  const login = { port: String(server.port), dbname: "postgres", user: "guarded", sslmode: "disable" };
+  await checkServer((sql) => server.query(sql), "pg", login);
+});
+
+scenario("the backend mysql works with a MariaDB server", async () => {
+  await using server = await Mariadb.start();
+  const login = { port: String(server.port), dbname: "plant", user: "akasa", allow_native_passwords: "true" };
+  await checkServer((sql) => server.query(sql, "plant"), "mysql", login);
 });
 
 scenario("an SQL backend without an ACL query allows every topic", async () => {

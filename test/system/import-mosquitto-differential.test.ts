@@ -12,7 +12,15 @@ import type { ConnectionOptions } from "node:tls";
 import { freePort, SkipTest, temporaryFolder, TestAuthority, type TestCertificate } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { compare, importConf, inputFile, type Setup } from "./mosquitto-comparison.ts";
-import { bridgeProbe, type Entrance, everyPair, extremes, tryConnect, willsAndRetained } from "./mosquitto-probes.ts";
+import {
+  bridgeProbe,
+  defaultRestrictions,
+  type Entrance,
+  everyPair,
+  extremes,
+  tryConnect,
+  willsAndRetained,
+} from "./mosquitto-probes.ts";
 import { scenario } from "./scenario.ts";
 
 const dynamicSecurityPlugin = "/usr/lib/x86_64-linux-gnu/mosquitto_dynamic_security.so";
@@ -81,6 +89,8 @@ const withKey = (identity: string, hex: string, maxVersion: "TLSv1.2" | "TLSv1.3
   },
 });
 
+const noSharedBelowMountPoint = { outcome: /subscribes to \$share/, printed: /shared subscriptions are refused/ };
+
 const up = `${open}\nconnection up\naddress 127.0.0.1:PORT1`;
 
 const setups: Readonly<Record<string, Setup>> = {
@@ -93,6 +103,14 @@ const setups: Readonly<Record<string, Setup>> = {
     conf: open,
     probe: extremes,
     works: ["a 20 MB message", "150 topic levels", "a long client identifier", "a session for one year"],
+  },
+  "the default restrictions, with persistence and a payload limit": {
+    conf: [
+      `${open}\n${users("ann")}\nmessage_size_limit 100`,
+      `persistence true\npersistence_location ${temporaryFolder("data")}/`,
+    ].join("\n"),
+    probe: defaultRestrictions,
+    works: ["1000 queued messages", "connects with a will of 100 bytes", "connects with an empty user name"],
   },
   "a packet size limit and fewer topic aliases": {
     conf: `${open}\nmax_packet_size 1000\nmax_topic_alias 3`,
@@ -189,6 +207,7 @@ const setups: Readonly<Record<string, Setup>> = {
     conf: `${open}\n${listener(1)}\nmount_point guests/`,
     probe: everyPair(few, few),
     mountPoints: { 1: "guests/" },
+    lost: [noSharedBelowMountPoint],
     works: ["1:ann > guests/w/a > 0:ann", "1:ann > w/a > 1:ann"],
   },
   "two customers with mount points, and an ACL file": {
@@ -199,6 +218,7 @@ const setups: Readonly<Record<string, Setup>> = {
     ),
     probe: everyPair({}, few, few),
     mountPoints: { 0: "w/", 1: "secret/" },
+    lost: [noSharedBelowMountPoint],
     works: ["0:ann > w/a > 0:bob", "0:ann > w/w/a > 2:ann", "1:ann > secret/w/a > 2:ann"],
   },
   "a listener with a mount point that Akasa cannot express": {

@@ -234,3 +234,43 @@ export function bridgeProbe(traffic: Traffic): Pick<Setup, "prepare" | "probe"> 
   };
   return { prepare, probe };
 }
+
+/** Tries what mosquitto restricts by default, and a will of 101 bytes. The listener must allow anonymous clients. */
+export const defaultRestrictions: Probe = async ([port = 0]) => {
+  using cleanup = new DisposableStack();
+  const target = { host: "127.0.0.1", port, adopt: (client: RawClient): void => cleanup.defer(() => client.close()) };
+  const found: string[] = [];
+  const logins = {
+    "an empty user name": { userName: "" },
+    "a will of 100 bytes": { will: { topic: "will", payload: "w".repeat(100) } },
+    "a will of 101 bytes": { will: { topic: "will", payload: "w".repeat(101) } },
+    "a will for a nested bridge state": { will: { topic: "$SYS/broker/connection/a/b/state", payload: "0" } },
+  };
+  for (const [name, options] of Object.entries(logins)) {
+    const client = await tryConnect({ port }, options);
+    if (client !== null) found.push(`connects with ${name}`);
+    await client?.disconnect();
+  }
+  const publisher = await RawClient.open(target, 5);
+  found.push(`Receive Maximum ${String(property(await publisher.connect({}), prop.receiveMaximum))}`);
+  for (const topic of ["$SYS/broker/connection/a/state", "$SYS/broker/connection/a/b", "$SYSTEM", "$share/g/a"]) {
+    if ((await publisher.publishAcked(topic, "1")).reasonCode < 0x80) found.push(`publishes to ${topic}`);
+  }
+  const session = { clientId: "offline", cleanStart: false };
+  const leaving = await RawClient.connected(target, 4, session);
+  await leaving.subscribe("queue", { qos: 1 });
+  await leaving.disconnect();
+  // As MQTT.js does, the publisher ignores the Receive Maximum.
+  const count = 1100;
+  for (let sent = 0; sent < count; sent++) publisher.publish("queue", "m", { qos: 1 });
+  for (let acknowledged = 0; acknowledged < count; acknowledged++) await publisher.take("puback");
+  const returned = await RawClient.connected(target, 4, session);
+  // The queue may be sent in several parts, so a last message marks its end.
+  let queued = 0;
+  while ((await returned.receive()).payload.length > 0) {
+    if (++queued !== 100) continue;
+    await returned.ping();
+    publisher.publish("queue", "", { qos: 1 });
+  }
+  return [...found, `${queued} queued messages`];
+};

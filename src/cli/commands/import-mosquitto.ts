@@ -127,7 +127,7 @@ function summary({ sessions, subscriptions, queuedMessages, retainedMessages }: 
 
 /** Returns null if there is no database. */
 async function importData(file: string, conversion: Conversion, dataDir: string): Promise<ImportedCounts | null> {
-  const { database, pidFile, bridgeClients } = conversion;
+  const { database, pidFile, bridgeClients, listenerNames } = conversion;
   if (database === null) return null;
   const pid = runningMosquitto(file, pidFile);
   if (pid !== null) {
@@ -137,7 +137,7 @@ async function importData(file: string, conversion: Conversion, dataDir: string)
       `${cause}; stop it first, or import the configuration only with --no-data`,
     );
   }
-  return isMissing(database) ? null : importMosquitto(dataDir, database, bridgeClients);
+  return isMissing(database) ? null : importMosquitto(dataDir, database, bridgeClients, listenerNames);
 }
 
 function isMissing(file: string): boolean {

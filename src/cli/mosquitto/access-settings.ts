@@ -43,6 +43,7 @@ export class AccessConverter {
     const policies = this.#sections.listeners.map((listener) => this.#policy(listener, sources));
     const needsAuthentication = !policies.every(isOpen);
     if (needsAuthentication) for (const policy of policies) this.#authenticate(policy);
+    for (const policy of policies) this.#reportUncheckedRetained(policy);
     for (const policy of policies.filter(isOpen)) this.#trustUserNames(policy);
     const global = {
       auth: { enable: needsAuthentication },
@@ -122,15 +123,26 @@ export class AccessConverter {
     );
   }
 
+  /** Akasa asks a database or service only about connected clients. */
+  #reportUncheckedRetained({ listener, authorization }: Policy): void {
+    const line = this.#sections.global.line("check_retain_source");
+    if (line === undefined || !isTrue(line.value) || authorization?.goAuth?.isCached !== true) return;
+    const consequence = "retained messages would be delivered after the backend has revoked their publisher's right";
+    this.#findings.restrict(line, consequence, [listener]);
+  }
+
   /** Listeners with the same rules share the top-level `acl`. Otherwise each listener gets its own. */
   #authorize(policies: readonly Policy[]): Keys {
     const generated = new Map<string, string>();
     const sections = policies.map((policy) => this.#aclOf(policy, generated));
     const [first = null] = sections;
+    // mosquitto's manual gives true as the default, but the program checks only if the option is set.
+    const checksSource = this.#sections.global.isOn("check_retain_source");
+    const shared = checksSource ? { check_retained_source: true } : {};
     if (sections.every((acl) => JSON.stringify(acl) === JSON.stringify(first)))
-      return first === null ? {} : { acl: first };
+      return first === null ? {} : { acl: { ...first, ...shared } };
     for (const [index, { keys }] of policies.entries()) if (sections[index] !== null) keys["acl"] = sections[index];
-    return {};
+    return checksSource ? { acl: shared } : {};
   }
 
   /** @param generated paths of the access files that were written, by content */

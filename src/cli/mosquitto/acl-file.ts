@@ -11,8 +11,6 @@ export interface AclFile {
   readonly hasPlaceholder: boolean;
   /** A pattern contains `%c` or `%u` as part of a level, which only mosquitto 2.0 replaces. */
   readonly hasPlaceholderInsideLevel: boolean;
-  /** A line allows publishing below `$SYS`. */
-  readonly allowsSystemWrites: boolean;
 }
 
 /** @throws AkasaError `file_missing`, `file_unreadable` or `file_malformed` */
@@ -25,6 +23,5 @@ export function readAclFile(path: string): AclFile {
     path,
     hasPlaceholder: patterns.some((line) => /%[cu]/.test(line)),
     hasPlaceholderInsideLevel: patterns.some((line) => /[^/\s]%[cu]|%[cu][^/]/.test(line)),
-    allowsSystemWrites: lines.some((line) => /^(topic|pattern)\s+((read)?write\s+)?\$SYS\//.test(line)),
   };
 }

@@ -40,4 +40,6 @@ export interface Conversion {
   readonly pidFile: string | undefined;
   /** Client identifiers of the local sessions of the bridges. */
   readonly bridgeClients: ReadonlySet<string>;
+  /** The names that Akasa gives to the enabled listeners, by port. Null unless `check_retain_source` is set. */
+  readonly listenerNames: ReadonlyMap<number, string> | null;
 }

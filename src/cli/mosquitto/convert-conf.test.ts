@@ -151,7 +151,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
   });
 
   it("with the limits in its own words, and room for the topic beside the largest payload", () => {
-    const { config, notes } = converted(
+    const { config } = converted(
       "listener 1883\nallow_anonymous true\nmax_inflight_messages 0\nmax_queued_messages 500\n" +
         "persistent_client_expiration 2w\nmessage_size_limit 4096\nlog_type all\n",
     );
@@ -160,6 +160,8 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
       auth: { enable: false },
       ...mosquittoDefaults,
       max_inflight_client: 65_535,
+      max_inflight_server: 65_535,
+      max_will_payload_bytes: 4096,
       max_in_db_pending_messages: 0,
       max_in_mem_pending_messages: 500,
       max_session_expiry_interval: 1_209_600,
@@ -173,7 +175,6 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
       log_level: "debug",
       durability: "memory",
     });
-    assert.match(notes[0]?.text ?? "", /will messages/);
     assert.equal(converted("max_packet_size 5000\nmessage_size_limit 1\n").config["max_packet_size_server"], 5000);
   });
 
@@ -309,7 +310,7 @@ describe("the import writes a configuration that does not start", () => {
 
 describe("listeners", () => {
   it("that are disabled work as with the override once they are uncommented", () => {
-    const text = `listener 1883\naccept_protocol_versions 5\nlistener 1884\nlistener 8883\n${tls}tls_engine pkcs11\n`;
+    const text = `listener 1883\nproxy_protocol_v2_require_tls true\nlistener 1884\nlistener 8883\n${tls}tls_engine pkcs11\n`;
     const written = configText("mosquitto.conf", converted(text), {}).replaceAll(/^( {4})# (?!Disabled)/gm, "$1");
     const { listeners: got } = parse(written) as { listeners: Record<string, Keys[]> };
     const sorted = (list: Keys[]): string[] => list.map((keys) => JSON.stringify(keys)).toSorted();
@@ -497,25 +498,30 @@ it("values that restrict nothing disable nothing", () => {
   assert.deepEqual(converted(two + neutral.join("\n")).restrictions, []);
 });
 
-it("an explicit restriction that Akasa enforces only in part disables the listeners", () => {
-  for (const line of ["check_retain_source true", "max_keepalive 60"]) {
-    assert.equal(converted(line).hasListener, false, line);
-    assert.equal(converted(line, { allowUntranslated: true }).hasListener, true, line);
-  }
-  const harmless = ["check_retain_source false", "max_keepalive 0", "message_size_limit 100"];
-  for (const line of harmless) assert.equal(converted(line).hasListener, true, line);
+it("accept_protocol_versions becomes the versions of its listener", () => {
+  const conversion = converted("listener 1883\naccept_protocol_versions 5, 4\nlistener 1884\n");
+  assert.deepEqual(
+    listeners(conversion).map((keys) => keys["protocol_versions"]),
+    [[4, 5], undefined],
+  );
 });
 
-it("the report lists the more permissive defaults that apply, and no others", () => {
-  const reportOf = (options: string, rules: string): string =>
-    configText("mosquitto.conf", converted(`listener 1883\n${options}\nacl_file ${inputFile(rules)}\n`), {});
-  const all = reportOf(`allow_anonymous true\npassword_file ${users}`, "pattern read dev-%u\ntopic write $SYS/#\n");
-  const none = reportOf("check_retain_source false", "pattern read dev/%u\ntopic read $SYS/#\n");
-  for (const text of ["lost write access", "inside a topic level", "empty user name", "$SYS/broker/connection/"]) {
-    assert.ok(all.includes(text), text);
-    assert.ok(!none.includes(text), text);
-  }
-  assert.match(none, /may queue 10,000 messages/);
+it("max_keepalive applies to all protocol versions, unless it is 0", () => {
+  const { config } = converted("max_keepalive 60");
+  assert.deepEqual([config["max_keep_alive"], config["strict_keep_alive"]], [60, true]);
+  assert.equal(converted("max_keepalive 0").config["strict_keep_alive"], undefined);
+});
+
+it("a configuration with an option of mosquitto 2.1 gets the stricter defaults of that version", () => {
+  const text = `listener 1883\nlistener_allow_anonymous true\nacl_file ${inputFile("pattern read dev-%u\n")}\n`;
+  const { config, disabled } = converted(text);
+  assert.deepEqual([config["max_packet_size_server"], disabled], [2_000_000, ["listener 1883"]]);
+});
+
+it("a configuration without a database backend is not reported as more permissive", () => {
+  const rules = inputFile("pattern read dev-%u\ntopic write $SYS/#\n");
+  const text = `listener 1883\nmount_point a/\nallow_anonymous true\npassword_file ${users}\nacl_file ${rules}\n`;
+  assert.deepEqual(converted(text).permissiveDefaults, []);
 });
 
 describe("mosquitto-go-auth disables its listeners", () => {
@@ -527,12 +533,13 @@ describe("mosquitto-go-auth disables its listeners", () => {
     "with a missing database file": "backends sqlite\nsqlite_source /none\nsqlite_userquery SELECT ?",
     "with an invalid ACL file": `backends files\nfiles_acl_path ${inputFile("topic maybe a\n")}`,
     "with a database that only checks access": `backends files, sqlite\n${sqlite}\nsqlite_register acl`,
+    "with a database whose retained messages must be checked": `backends sqlite\n${sqlite}\ncheck_retain_source true`,
     "with prefixes for backends": `backends sqlite\n${sqlite}\ncheck_prefix true`,
     "with client identifiers as user names": `backends sqlite\n${sqlite}\nuse_clientid_as_username true`,
   };
   for (const [name, lines] of Object.entries(cases)) {
     it(name, () => {
-      const text = `listener 1883\nauth_plugin /go-auth.so\n${lines.replaceAll(/^/gm, "auth_opt_")}\n`;
+      const text = `listener 1883\nauth_plugin /go-auth.so\n${lines.replaceAll(/^(?!check_retain)/gm, "auth_opt_")}\n`;
       assert.deepEqual(converted(text).disabled, ["listener 1883"]);
     });
   }

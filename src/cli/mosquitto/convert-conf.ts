@@ -12,6 +12,7 @@ import { kindOf, listenerKeys, mergeDualStack, sharedLimitKeys } from "./listene
 import { permissiveDefaults } from "./permissive-defaults.ts";
 import type { ConfLine } from "./read-conf.ts";
 import { type Sections, sectionsOf } from "./sections.ts";
+import { reportVersionDifferences } from "./version-differences.ts";
 
 /**
  * Converts a mosquitto configuration into one that never grants more. A listener or bridge that would lose a
@@ -25,7 +26,7 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   const { global, listeners, bridges, plugins } = sections;
   const sources = new AccessSourceReader(sections, files, findings).read();
   const access = new AccessConverter(sections, files, findings).convert(sources);
-  const general = { ...generalKeys(global, findings), ...sharedLimitKeys(listeners) };
+  const general = { ...generalKeys(sections, findings), ...sharedLimitKeys(listeners) };
   const converted = listeners.map((listener) => ({
     listener,
     keys: { ...listenerKeys(listener, { ...options, sections, files, findings }), ...access.byListener.get(listener) },
@@ -33,15 +34,22 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   const bridgeConverter = new BridgeConverter(options, files, findings);
   for (const bridge of bridges) bridgeConverter.add(bridge);
   noteMissingTlsFiles(sections, findings);
+  reportVersionDifferences(sections, sources, findings);
   for (const { line } of sources.filter(authorizes)) {
     findings.note(line, "a client that may not publish its will is refused; mosquitto 2.0 drops the will instead");
   }
 
   const enabled: Record<string, Keys[]> = {};
   const disabledListeners: Record<string, Keys[]> = {};
+  const listenerNames = new Map<number, string>();
   for (const { listener, keys } of converted) {
     const target = findings.isEnabled(listener) ? enabled : disabledListeners;
-    (target[kindOf(listener)] ??= []).push(keys);
+    const kind = kindOf(listener);
+    const count = (target[kind] ??= []).push(keys);
+    // As in mosquitto's database, a port stands for the first listener that has it.
+    if (target === enabled && !listenerNames.has(listener.port)) {
+      listenerNames.set(listener.port, count === 1 ? kind : `${kind}-${count}`);
+    }
   }
   const hasListener = Object.keys(enabled).length > 0;
   const isPersistent = global.isOn("persistence", "retained_persistence");
@@ -67,12 +75,13 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
     hasListener,
     restrictions: findings.restrictions,
     notes: findings.notes,
-    permissiveDefaults: permissiveDefaults(sections, sources),
+    permissiveDefaults: permissiveDefaults(sources),
     flows: bridgeConverter.flows,
     files: files.contents,
     database: isPersistent ? database : null,
     pidFile: global.value("pid_file"),
     bridgeClients: bridgeConverter.localClients,
+    listenerNames: global.isOn("check_retain_source") ? listenerNames : null,
   };
 }
 

@@ -1,7 +1,8 @@
 /** Translates the global limits and logging options. */
 import type { Keys } from "./conversion.ts";
 import type { Findings } from "./findings.ts";
-import type { Section } from "./sections.ts";
+import type { Section, Sections } from "./sections.ts";
+import { needsVersion21 } from "./version-differences.ts";
 
 const uint32Max = 4_294_967_295;
 const tebibyte = 1_099_511_627_776;
@@ -37,6 +38,12 @@ export const mosquittoDefaults: Readonly<Keys> = {
   max_session_expiry_interval: uint32Max,
   max_packet_size_server: packetBytesMax,
   max_inflight_client: 20,
+  max_inflight_server: 20,
+  strict_inflight_server: false,
+  strict_dollar_topics: true,
+  max_in_mem_pending_messages: 1000,
+  // mosquitto's limit covers the whole queue.
+  max_in_db_pending_messages: 0,
   max_queued_bytes_per_session: tebibyte,
   max_subscriptions_per_session: 10_000_000,
   max_retained_messages: uint32Max,
@@ -64,19 +71,19 @@ const secondsByUnit: Readonly<Record<string, number>> = {
 };
 
 /** Returns Akasa's keys for the global options. Invalid values are skipped: the option table has reported them. */
-export function generalKeys(global: Section, findings: Findings): Keys {
+export function generalKeys(sections: Sections, findings: Findings): Keys {
+  const { global } = sections;
   const keys: Keys = { ...mosquittoDefaults, ...memoryKeys(global, findings) };
+  if (needsVersion21(sections)) keys["max_packet_size_server"] = 2_000_000;
   for (const [name, { key, min, max, unlimited }] of Object.entries(limits)) {
     const line = global.line(name);
     const value = Number(line?.value);
     if (line === undefined || !Number.isInteger(value)) continue;
     keys[key] = value <= 0 ? unlimited : Math.min(max, Math.max(min, value));
     if (value > 0 && value < min) findings.note(line, `raised to ${min}, the lowest value of ${key}`);
-    // mosquitto's limit covers the whole queue.
-    if (name === "max_queued_messages" && value > 0) keys["max_in_db_pending_messages"] = 0;
-    if (name === "max_keepalive" && value > 0 && value < max) {
-      findings.restrict(line, "MQTT 3.1 and 3.1.1 clients could use a longer Keep Alive", "all");
-    }
+    if (name === "max_queued_messages" && value <= 0) delete keys["max_in_db_pending_messages"];
+    if (name === "max_inflight_messages") keys["max_inflight_server"] = keys[key];
+    if (name === "max_keepalive" && value > 0) keys["strict_keep_alive"] = true;
   }
   const payloadBytes = Number(global.value("message_size_limit"));
   if (Number.isInteger(payloadBytes)) {
@@ -90,10 +97,7 @@ export function generalKeys(global: Section, findings: Findings): Keys {
     };
     if (payloadBytes > 0 && payloadBytes < 268_435_455) {
       keys["hooks"] = [{ module: "akasa:rule", options }];
-      if (Number(keys["max_packet_size_server"]) > payloadBytes) {
-        const consequence = "will messages could be up to 64 KiB larger, because only the packet size limits them";
-        findings.note(global.line("message_size_limit") ?? null, consequence);
-      }
+      if (payloadBytes < 65_535) keys["max_will_payload_bytes"] = payloadBytes;
     }
   }
   if (global.line("retain_available") !== undefined) keys["retain_available"] = global.isOn("retain_available");

@@ -63,7 +63,10 @@ export function listenerKeys(listener: Listener, conversion: ListenerConversion)
   const limits = {
     ...(connectionsMax > 0 ? { max_connections: Math.min(10_000_000, Math.trunc(connectionsMax)) } : {}),
     ...(qosMax === undefined ? {} : { max_qos: qosMax }),
+    ...("mount_point" in keys ? { shared_subscription_available: false } : {}),
   };
+  const versions = [3, 4, 5].filter((one) => options.value("accept_protocol_versions")?.includes(String(one)));
+  if (versions.length > 0) keys["protocol_versions"] = versions;
   if (Object.keys(limits).length > 0) keys["limits"] = limits;
   if (kindOf(listener).startsWith("ws")) {
     findings.note(listener.line, "WebSocket clients must use the path / or /mqtt; set path for another");
@@ -98,6 +101,8 @@ function interfaceKeys({ options, port }: Listener, findings: Findings): Keys {
 function mountKeys(listener: Listener, findings: Findings): Keys {
   const line = listener.options.line("mount_point");
   if (line === undefined || line.value === "") return {};
+  const remedy = "remove shared_subscription_available from the listener to use them";
+  findings.note(line, `shared subscriptions are refused, where mosquitto sends them no messages; ${remedy}`);
   if (!line.value.endsWith("/"))
     findings.note(line, "it does not end in /, so filters that begin with # or + are refused");
   if (/^[^$+#\p{Cc}][^+#\p{Cc}]{0,1023}$/u.test(line.value)) return { mount_point: line.value };

@@ -72,11 +72,7 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     allow_zero_length_clientid: translated("security", boolean),
     auto_id_prefix: harmless("security", generatedIds),
     psk_file: translated("security"),
-    check_retain_source: restricting(
-      "global",
-      "retained messages would still be delivered after their publisher has lost write access",
-      off,
-    ),
+    check_retain_source: translated("global", boolean),
     enable_control_api: harmless("global", "Akasa has no $CONTROL topics; use its HTTP API"),
 
     // Plugins. Any plugin that does not ship with mosquitto is a restriction, except for mosquitto-go-auth.
@@ -143,11 +139,7 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     max_topic_alias: translated("listener", /^\d+$/),
     websockets_origin: translated("listener"),
     enable_proxy_protocol: translated("listener", /^[12]$/),
-    accept_protocol_versions: restricting(
-      "listener",
-      "clients could connect with any MQTT version",
-      /^(?=.*3)(?=.*4)(?=.*5)[345,\s]+$/,
-    ),
+    accept_protocol_versions: translated("listener", /^[345]([,\s]+[345])*,?$/),
     bind_interface: translated("listener"),
     mount_point: translated("listener"),
     use_username_as_clientid: translated("listener", boolean),

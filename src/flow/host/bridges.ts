@@ -13,13 +13,15 @@ import { ownersOf, sessionsOf } from "./bridge-owners.ts";
 import { dropUnstored, type Enqueued, enqueueIncoming } from "./bridge-queues.ts";
 import type { FlowStatus } from "./flow.ts";
 import type { FlowsDependencies } from "./flows.ts";
-import { RetainedReplay } from "./retained-replay.ts";
+import { RetainedReplay, type RetainedReplayOptions } from "./retained-replay.ts";
 import { SessionRecords } from "./session-records.ts";
 import { StateTopics } from "./state-topics.ts";
 
 /** The parts of the shard's store that only bridges use. */
 export interface BridgeStorage {
   readonly retained: RetainedStore;
+  /** Returns the check for one replay of retained messages; null if all may be replayed. */
+  readonly retainedSourceCheck?: () => RetainedReplayOptions["sources"];
   /** Runs `work` in a turn. Resolves with true when its changes are committed, or with false if that fails. */
   readonly commit: (work: () => void) => Promise<boolean>;
 }
@@ -298,7 +300,9 @@ export class Bridges {
     for (const [key, { name, from }] of wanted) {
       if (replays.has(key)) continue;
       const filters = (from as readonly TopicFilter[]).flatMap(inAllTenants);
-      replays.set(key, new RetainedReplay({ ...shared, filters, queue: () => sessions.get(`$flow/${name}`) }));
+      const queue: RetainedReplayOptions["queue"] = () => sessions.get(`$flow/${name}`);
+      const sources = storage.retainedSourceCheck?.() ?? null;
+      replays.set(key, new RetainedReplay({ ...shared, filters, queue, sources }));
     }
   }
 

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from "../../base/mod.ts";
 import { filterCovers, localName, type TopicFilter } from "../../protocol/mod.ts";
 import type { LocalSession } from "../../session/mod.ts";
-import type { RetainedCursor, RetainedStore } from "../../store/mod.ts";
+import type { Publication, RetainedCursor, RetainedStore } from "../../store/mod.ts";
 import { syntheticSubscription } from "./dead-letters.ts";
 
 /** Settings and dependencies of a {@link RetainedReplay}. */
@@ -13,6 +13,8 @@ export interface RetainedReplayOptions {
   /** Messages from this publisher are left out. */
   readonly publisherId: string;
   readonly retained: RetainedStore;
+  /** Withholds messages whose publisher has lost the right to publish them. Null: no check. */
+  readonly sources: { allows(message: Publication): boolean } | null;
   /** Runs `work` in a turn, unless the store is failing. */
   readonly commit: (work: () => void) => Promise<boolean>;
   readonly clock: Clock;
@@ -51,7 +53,7 @@ export class RetainedReplay {
   }
 
   #step(): void {
-    const { filters, queue, retained, publisherId } = this.#options;
+    const { filters, queue, retained, publisherId, sources } = this.#options;
     const session = queue();
     if (session === undefined) return;
     const subscription = syntheticSubscription(session);
@@ -63,7 +65,7 @@ export class RetainedReplay {
       // A newer message has reached the queue by itself.
       if (message !== null && !cursor.isNewer && localName(message.publisherId) !== publisherId) {
         const isFirstMatch = filters.findIndex((one) => filterCovers(one, message.topic.name)) === this.#index;
-        if (isFirstMatch) session.takeOver(message, subscription);
+        if (isFirstMatch && sources?.allows(message) !== false) session.takeOver(message, subscription);
       }
       if (!cursor.done) continue;
       this.#cursor = null;

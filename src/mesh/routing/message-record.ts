@@ -11,6 +11,7 @@ import { PublisherNames } from "./publisher-names.ts";
 //
 //   flags       QoS in the low two bits, 4: RETAIN, 8: expires, 16: topic and publisher are those of the message before
 //               32: a deliver hook has changed the topic, 64: has a user name, 128: the user name is empty
+//   author      only with both flags 64 and 128: a byte with their real values, then length(4) bytes
 //   expiry      4 bytes seconds, 4 bytes milliseconds since it was received; only if it expires
 //   topic       length(2) bytes; not with flag 16
 //   publisher   length(2) bytes: its client id; not with flag 16
@@ -27,6 +28,7 @@ const sameSourceFlag = 16;
 const renamedFlag = 32;
 const namedFlag = 64;
 const anonymousFlag = 128;
+const authorFlags = namedFlag | anonymousFlag;
 const wordMax = 0xffff_ffff;
 
 /**
@@ -48,18 +50,24 @@ export function writeMessage(
     publisherId,
     userName,
     publishedTopic,
+    author,
   } = publication;
   const topic = publication.topic.bytes;
   const isSame =
     refers === "refers" && writer.topic === topic && writer.publisherId === publisherId && writer.userName === userName;
+  const nameFlags = userName === null ? 0 : userName === "" ? anonymousFlag : namedFlag;
   writer.byte(
     publication.qos |
       (publication.retain ? retainFlag : 0) |
       (expiry >= 0 ? expiryFlag : 0) |
       (isSame ? sameSourceFlag : 0) |
       (publishedTopic === null ? 0 : renamedFlag) |
-      (userName === null ? 0 : userName === "" ? anonymousFlag : namedFlag),
+      (author === null ? nameFlags : authorFlags),
   );
+  if (author !== null) {
+    writer.byte(nameFlags);
+    writeLongText(writer, author);
+  }
   if (expiry >= 0) {
     writer.word(expiry);
     writer.word(Math.min(wordMax, Math.max(0, Math.floor(now - publication.receivedAt))));
@@ -68,7 +76,7 @@ export function writeMessage(
     writer.short(topic.length);
     writer.copy(topic, 0, topic.length);
     writer.text(publisherId);
-    if (userName !== null && userName !== "") writeUserName(writer, userName);
+    if (userName !== null && userName !== "") writeLongText(writer, userName);
     writer.userName = userName;
     writer.topic = topic;
     writer.publisherId = publisherId;
@@ -84,10 +92,10 @@ export function writeMessage(
 }
 
 /** A user name from an authenticator or a hook is not bound by the two-byte length of MQTT. */
-function writeUserName(writer: BatchWriter, userName: string): void {
-  writer.reserve(4 + userName.length * 3);
+function writeLongText(writer: BatchWriter, text: string): void {
+  writer.reserve(4 + text.length * 3);
   const start = writer.at + 4;
-  writer.at = writeShortText(writer.bytes, start, userName);
+  writer.at = writeShortText(writer.bytes, start, text);
   writer.bytes.writeUInt32LE(writer.at - start, start - 4);
 }
 
@@ -107,7 +115,13 @@ export class MessageReader {
   read(reader: BatchReader, now: number): Topic {
     const frame = this.#frame;
     const { bytes } = reader;
-    const flags = reader.byte();
+    let flags = reader.byte();
+    let author: string | null = null;
+    if ((flags & authorFlags) === authorFlags) {
+      flags = (flags & ~authorFlags) | reader.byte();
+      const authorStart = reader.skip(reader.word());
+      author = this.#names.find(bytes, authorStart, reader.at);
+    }
     frame.bytes = bytes;
     frame.qos = (flags & 3) as Qos;
     frame.retain = (flags & retainFlag) !== 0;
@@ -132,6 +146,7 @@ export class MessageReader {
     this.publication.fill(frame, topic, reader.publisherId, receivedAt);
     this.publication.publishedTopic = publishedTopic;
     this.publication.userName = reader.userName;
+    this.publication.author = author;
     return topic;
   }
 

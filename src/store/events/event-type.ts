@@ -116,7 +116,15 @@ export const delayedMessageAt: number = eventHead + 2 + numberBytes * 2;
 export const lastForwardedAt: number = eventHead + 8 + numberBytes * 3;
 
 /** Bits of a message. */
-export const MessageBit = { qos: 3, retain: 4, expires: 8, renamed: 16, named: 32, anonymous: 64 } as const;
+export const MessageBit = {
+  qos: 3,
+  retain: 4,
+  expires: 8,
+  renamed: 16,
+  named: 32,
+  anonymous: 64,
+  author: 128,
+} as const;
 
 /** Bits of a queued event: QoS in the low two. */
 export const QueuedBit = { qos: 3, retain: 4, shared: 8, live: 16, asPublished: 32 } as const;

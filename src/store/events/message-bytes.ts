@@ -13,6 +13,7 @@ export function messageBytesMax(publication: Publication): number {
     publication.publisherId.length * 3 +
     (publication.publishedTopic === null ? 0 : 2 + publication.publishedTopic.length * 3) +
     (publication.userName === null ? 0 : 4 + publication.userName.length * 3) +
+    (publication.author === null ? 0 : 4 + publication.author.length * 3) +
     (publication.propertiesEnd - publication.propertiesStart) +
     (publication.payloadEnd - publication.payloadStart)
   );
@@ -25,12 +26,13 @@ export function messageBytesMax(publication: Publication): number {
 export function writeMessage(target: Buffer, at: number, publication: Publication, arrived: number): number {
   const { bytes: topic } = publication.topic;
   const expires = publication.messageExpiryInterval >= 0;
-  const { publishedTopic, userName } = publication;
+  const { publishedTopic, userName, author } = publication;
   target[at] =
     publication.qos |
     (publication.retain ? MessageBit.retain : 0) |
     (expires ? MessageBit.expires : 0) |
     (publishedTopic === null ? 0 : MessageBit.renamed) |
+    (author === null ? 0 : MessageBit.author) |
     (userName === null ? 0 : userName === "" ? MessageBit.anonymous : MessageBit.named);
   target.writeUInt32BE(expires ? publication.messageExpiryInterval : 0, at + layout.expiry);
   target.writeUIntBE(Math.max(0, Math.floor(arrived)), at + layout.arrived, 6);
@@ -42,17 +44,20 @@ export function writeMessage(target: Buffer, at: number, publication: Publicatio
     const length = target.write(publishedTopic, next + 2);
     next = target.writeUInt16BE(length, next) + length;
   }
-  if (userName !== null && userName !== "") {
-    // A user name from an authenticator or a hook is not bound by the two-byte length of MQTT.
-    const nameEnd = writeShortText(target, next + 4, userName);
-    target.writeUInt32BE(nameEnd - next - 4, next);
-    next = nameEnd;
-  }
+  if (userName !== null && userName !== "") next = writeLongText(target, next, userName);
+  if (author !== null) next = writeLongText(target, next, author);
   const propertiesEnd = copyForwarded(target, next, publication);
   target.writeUInt32BE(propertiesEnd - next, at + layout.propertiesLength);
   const length = publication.payloadEnd - publication.payloadStart;
   publication.bytes.copy(target, propertiesEnd, publication.payloadStart, publication.payloadEnd);
   return propertiesEnd + length;
+}
+
+/** A user name from an authenticator or a hook is not bound by the two-byte length of MQTT. */
+function writeLongText(target: Buffer, at: number, text: string): number {
+  const end = writeShortText(target, at + 4, text);
+  target.writeUInt32BE(end - at - 4, at);
+  return end;
 }
 
 /** Options of {@link readMessage}. */
@@ -98,10 +103,13 @@ export function readMessage(
   const renamedEnd = isRenamed ? publisherEnd + 2 + source.readUInt16BE(publisherEnd) : publisherEnd;
   const isNamed = (bits & MessageBit.named) !== 0;
   if (isNamed && renamedEnd + 4 > end) throw damaged("truncated message");
-  const propertiesStart = isNamed ? renamedEnd + 4 + source.readUInt32BE(renamedEnd) : renamedEnd;
+  const nameEnd = isNamed ? renamedEnd + 4 + source.readUInt32BE(renamedEnd) : renamedEnd;
+  const hasAuthor = (bits & MessageBit.author) !== 0;
+  if (hasAuthor && nameEnd + 4 > end) throw damaged("truncated message");
+  const propertiesStart = hasAuthor ? nameEnd + 4 + source.readUInt32BE(nameEnd) : nameEnd;
   const propertiesEnd = propertiesStart + source.readUInt32BE(at + layout.propertiesLength);
   if (propertiesEnd > end) throw damaged("truncated message");
-  if ((bits & MessageBit.qos) === 3 || bits >= MessageBit.named + MessageBit.anonymous) {
+  if ((bits & MessageBit.qos) === 3 || (isNamed && (bits & MessageBit.anonymous) !== 0)) {
     throw damaged("a message has unknown bits");
   }
   const withoutName = (bits & MessageBit.anonymous) === 0 ? null : "";
@@ -111,7 +119,7 @@ export function readMessage(
     messageExpiryInterval: (bits & MessageBit.expires) === 0 ? -1 : source.readUInt32BE(at + layout.expiry),
     receivedAt: monotonicOf(source.readUIntBE(at + layout.arrived, 6)),
     publisherId: source.toString("utf8", topicEnd, publisherEnd),
-    userName: isNamed ? source.toString("utf8", renamedEnd + 4, propertiesStart) : withoutName,
+    userName: isNamed ? source.toString("utf8", renamedEnd + 4, nameEnd) : withoutName,
   };
   let publication: Publication;
   if (topics === null) {
@@ -124,6 +132,7 @@ export function readMessage(
     publication = new Publication({ ...head, topic, payload: null, bytes: source, ...offsets });
   }
   if (isRenamed) publication.publishedTopic = topicOf(source, publisherEnd + 2, renamedEnd).name;
+  if (hasAuthor) publication.author = source.toString("utf8", nameEnd + 4, propertiesStart);
   return publication;
 }
 
