@@ -82,6 +82,7 @@ const causes: Sentences = {
   dropped: "下一条消息会送达，但 {seconds} 秒前的一条已被丢弃：{reason}。",
   refused: "规则和钩子放行的消息会送达，但 {publisherId} 在 {seconds} 秒前发布的一条被拦截。{reason}",
   notRetained: "此主题没有保留消息。",
+  retainedSourceDenied: "发布者已无权向此主题发布，因此不会发送这条保留消息（acl.check_retained_source）。",
   retainedToNoGroup: "这是共享订阅，不会收到保留消息。",
   retained: "该客户端每次订阅时都会收到保留消息，除非订阅时要求不发送（Retain Handling 为 2，或为 1 且订阅已存在）。",
   waits: "该客户端离线，重新连接后会以 QoS {qos} 收到消息。",

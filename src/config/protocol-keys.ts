@@ -72,7 +72,7 @@ export const protocolKeys = {
     type: "boolean",
     default: false,
     description: [
-      "Refuse messages and drop wills whose topic begins with `$SYS` or `$share`, except for",
+      "Refuse messages and drop wills whose topic begins with `$SYS`, `$CONTROL/` or `$share`, except for",
       "`$SYS/broker/connection/+/state`, as mosquitto does. false: only `$SYS` is reserved, except for all topics below",
       "`$SYS/broker/connection/`.",
     ],

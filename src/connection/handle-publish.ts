@@ -15,12 +15,12 @@ import { reportDenied } from "./report-denial.ts";
 const receiveMaximumOfV3 = 0xffff;
 
 /** The topics that `strict_dollar_topics` reserves. */
-const strictlyReserved = /^\$(?:share|SYS(?!\/broker\/connection\/[^/]*\/state$))/;
+const strictlyReserved = /^\$(?:share|CONTROL\/|SYS(?!\/broker\/connection\/[^/]*\/state$))/;
 
 /** The refusal of a topic that only `strict_dollar_topics` reserves. */
 export const strictDollarRefusal: TopicRefusal = {
   reasonCode: ReasonCode.notAuthorized,
-  reason: "topics that begin with $SYS or $share are reserved",
+  reason: "topics that begin with $SYS, $CONTROL or $share are reserved",
 };
 
 /** PUBLISH from a client (MQTT 5.0 section 3.3). */

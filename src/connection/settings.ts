@@ -18,7 +18,7 @@ export interface ConnectionSettings {
   readonly strictKeepAlive: boolean;
   /** False: only QoS 2 messages that await PUBREL count against the Receive Maximum. */
   readonly strictInflight: boolean;
-  /** Reserve all topics that begin with `$SYS` or `$share`, except for the state of bridges. */
+  /** Reserve all topics that begin with `$SYS`, `$CONTROL/` or `$share`, except for the state of bridges. */
   readonly strictDollarTopics: boolean;
   readonly willPayloadBytesMax: number;
   /** Replay a retained message only while its publisher may publish to its topic. */

@@ -267,7 +267,7 @@ export interface ApiSchemas {
     readonly allowed: boolean;
     readonly explanation: string;
     readonly filters?: readonly string[];
-    readonly cause?: "notSubscribed" | "almostSubscribed" | "denied" | "noLocal" | "offlineQos0" | "queueFull" | "slowReader" | "heldBack" | "receiveMaximum" | "sharedGroup" | "dropped" | "notRetained" | "retainedToNoGroup" | "retained" | "waits" | "sentIfOfOthers" | "sent" | "publisherDenied" | "refused" | "rules" | "authentication" | "hook" | "banned" | "bannedForNow" | "reconnects" | "clientId" | "noListener" | "maxConnections" | "listenerConnections" | "addressConnections" | "connectRate" | "maxSessions" | "maxMemory" | "loopDelay" | "maxQos" | "noRetained" | "badTopic" | "longFilter" | "noShared" | "noWildcards" | "subscriptions" | "subscriptionBytes" | "targetDenied";
+    readonly cause?: "notSubscribed" | "almostSubscribed" | "denied" | "noLocal" | "offlineQos0" | "queueFull" | "slowReader" | "heldBack" | "receiveMaximum" | "sharedGroup" | "dropped" | "notRetained" | "retainedToNoGroup" | "retainedSourceDenied" | "retained" | "waits" | "sentIfOfOthers" | "sent" | "publisherDenied" | "refused" | "rules" | "authentication" | "hook" | "banned" | "bannedForNow" | "reconnects" | "clientId" | "noListener" | "maxConnections" | "listenerConnections" | "addressConnections" | "connectRate" | "maxSessions" | "maxMemory" | "loopDelay" | "maxQos" | "noRetained" | "badTopic" | "longFilter" | "noShared" | "noWildcards" | "subscriptions" | "subscriptionBytes" | "targetDenied";
     readonly params?: Readonly<Record<string, string | number>>;
     readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers")[];
     /** @deprecated */

@@ -15,6 +15,7 @@ export const deliveryCauses = [
   "dropped",
   "notRetained",
   "retainedToNoGroup",
+  "retainedSourceDenied",
   "retained",
   "waits",
   "sentIfOfOthers",

@@ -147,14 +147,14 @@ function fullQueue(session: Session): Reason | null {
 }
 
 /** Retain Handling matters only during SUBSCRIBE and is not stored, so the explanation cannot check it. */
-function explainRetained(
-  { dependencies: { retained }, turn }: ConnectionContext,
-  matching: readonly Subscription[],
-  topic: TopicName,
-): Reason {
-  const message = retained.get(topic);
-  if (message === null || message.secondsLeft(turn.now) === 0) {
+function explainRetained(context: ConnectionContext, matching: readonly Subscription[], topic: TopicName): Reason {
+  const message = context.dependencies.retained.get(topic);
+  if (message === null || message.secondsLeft(context.turn.now) === 0) {
     return undelivered("notRetained", "no message is retained for this topic");
+  }
+  if (context.retainedSourceCheck()?.allows(message) === false) {
+    const text = "the retained message is withheld, because its publisher may no longer publish to this topic";
+    return undelivered("retainedSourceDenied", `${text} (acl.check_retained_source)`);
   }
   if (matching.every(({ group }) => group !== null)) {
     return undelivered(

@@ -381,20 +381,18 @@ scenario("imported dynamic security never allows more than the plugin", async ()
     acl("subscribePattern", "public/#"),
     acl("publishClientReceive", "w/#"),
   ]);
-  const noShared = { outcome: /^0:\S+ subscribes to \$share/, printed: /shared subscriptions are turned off/ };
   // The plugin can be loaded only once per process.
   await compare({
     conf: perListener("allow_anonymous true", expressible),
     probe: everyPair(few, {}),
     works: ["0:anonymous > w/a > 1:ann"],
-    lost: [noShared],
   });
   const shared = plugin({ publishClientReceive: true }, [acl("subscribePattern", "$share/g/w/#")]);
   await compare({
     conf: perListener("allow_anonymous true", shared),
     probe: everyPair(few, {}),
     works: ["1:ann connects"],
-    lost: [noShared, { outcome: /1:/, printed: /Disabled:\s+listener/ }],
+    lost: [{ outcome: /1:/, printed: /Disabled:\s+listener/ }],
     isIncomplete: true,
   });
 });

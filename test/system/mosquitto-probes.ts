@@ -256,6 +256,10 @@ export const defaultRestrictions: Probe = async ([port = 0]) => {
   for (const topic of ["$SYS/broker/connection/a/state", "$SYS/broker/connection/a/b", "$SYSTEM", "$share/g/a"]) {
     if ((await publisher.publishAcked(topic, "1")).reasonCode < 0x80) found.push(`publishes to ${topic}`);
   }
+  await publisher.subscribe("$CONTROL/#");
+  publisher.publish("$CONTROL/a", "command");
+  await publisher.ping();
+  if (publisher.drain().length > 0) found.push("receives a control command");
   const session = { clientId: "offline", cleanStart: false };
   const leaving = await RawClient.connected(target, 4, session);
   await leaving.subscribe("queue", { qos: 1 });

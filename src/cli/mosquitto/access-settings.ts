@@ -43,13 +43,15 @@ export class AccessConverter {
     const policies = this.#sections.listeners.map((listener) => this.#policy(listener, sources));
     const needsAuthentication = !policies.every(isOpen);
     if (needsAuthentication) for (const policy of policies) this.#authenticate(policy);
-    for (const policy of policies) this.#reportUncheckedRetained(policy);
+    for (const policy of policies) {
+      this.#reportUncheckedRetained(policy);
+      this.#limitSharedSubscriptions(policy);
+    }
     for (const policy of policies.filter(isOpen)) this.#trustUserNames(policy);
     const global = {
       auth: { enable: needsAuthentication },
       ...(needsAuthentication ? { authenticators: [...this.#authenticators.values()] } : {}),
       ...this.#authorize(policies),
-      ...this.#sharedSubscriptions(policies),
     };
     return { global, byListener: new Map(policies.map(({ listener, keys }) => [listener, keys])) };
   }
@@ -166,14 +168,11 @@ export class AccessConverter {
     return { file, default: authorization.goAuth.isOpen ? "allow" : "deny", allow_slash_in_names: true };
   }
 
-  #sharedSubscriptions(policies: readonly Policy[]): Keys {
-    const source = policies
-      .map(({ authorization }) => authorization)
-      .find((one) => one?.dynamicSecurity?.allowsSharedSubscriptions === false);
-    if (source === undefined) return {};
+  #limitSharedSubscriptions({ listener, authorization, keys }: Policy): void {
+    if (authorization?.dynamicSecurity?.allowsSharedSubscriptions !== false) return;
     const reason = "the roles deny them to some clients, and Akasa's rules cannot distinguish them from other filters";
-    this.#findings.note(source.line, `shared subscriptions are turned off on all listeners: ${reason}`);
-    return { shared_subscription_available: false };
+    this.#findings.note(authorization.line, `shared subscriptions are turned off on ${listener.label}: ${reason}`);
+    keys["limits"] = { shared_subscription_available: false };
   }
 }
 

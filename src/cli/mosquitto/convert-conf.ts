@@ -29,7 +29,7 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   const general = { ...generalKeys(sections, findings), ...sharedLimitKeys(listeners) };
   const converted = listeners.map((listener) => ({
     listener,
-    keys: { ...listenerKeys(listener, { ...options, sections, files, findings }), ...access.byListener.get(listener) },
+    keys: merged(listenerKeys(listener, { ...options, sections, files, findings }), access.byListener.get(listener)),
   }));
   const bridgeConverter = new BridgeConverter(options, files, findings);
   for (const bridge of bridges) bridgeConverter.add(bridge);
@@ -83,6 +83,12 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
     bridgeClients: bridgeConverter.localClients,
     listenerNames: global.isOn("check_retain_source") ? listenerNames : null,
   };
+}
+
+/** Merges two sets of a listener's keys, both of which can have `limits`. */
+function merged(first: Keys, second: Keys = {}): Keys {
+  const limits: Keys = Object.assign({}, first["limits"], second["limits"]);
+  return { ...first, ...second, ...(Object.keys(limits).length > 0 ? { limits } : {}) };
 }
 
 /** A missing TLS file grants nothing: the broker does not start, or the flow does not connect. */

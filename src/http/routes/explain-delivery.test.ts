@@ -40,6 +40,9 @@ const retained = async (api: TestApi): Promise<void> => {
 };
 const subscribed = (filter: string) => async (panel: RawClient) => void (await panel.subscribe(filter, { qos: 1 }));
 
+const sourceRules = join(temporaryFolder("source"), "acl");
+writeFileSync(sourceRules, "allow all #\n");
+
 const cases: readonly Case[] = [
   {
     name: "the client does not subscribe to the topic",
@@ -177,6 +180,20 @@ const cases: readonly Case[] = [
     retain: true,
     cause: "retainedToNoGroup",
     explanation: /^the subscription is shared, and shared subscriptions get no retained messages$/,
+  },
+  {
+    name: "the publisher of the retained message has lost the right to publish it",
+    settings: { acl: { file: sourceRules, check_retained_source: true } },
+    before: async (panel, api) => {
+      const meter = await RawClient.connected(api.admin, 5);
+      await meter.publishAcked(topic, "21", { retain: true });
+      writeFileSync(sourceRules, "allow subscribe,receive #\n");
+      await api.admin.broker.reload();
+      await panel.subscribe("plant/#");
+    },
+    retain: true,
+    cause: "retainedSourceDenied",
+    explanation: /^the retained message is withheld, because its publisher may no longer publish to this topic/,
   },
   {
     name: "its Retain Handling keeps the retained message away",
