@@ -50,15 +50,18 @@ test("a node that has lost its data meets one that starts later, which is to hav
     if (path !== "/v3/kv/txn") return { body: "{}" };
     const { compare, success } = JSON.parse(body) as {
       readonly compare?: object;
-      readonly success: readonly { readonly request_put?: { readonly value: string } }[];
+      readonly success: readonly { readonly request_put?: { readonly key: string; readonly value: string } }[];
     };
     if (compare !== undefined) {
-      own = Buffer.from(success[0]?.request_put?.value ?? "", "base64").toString();
-      entered.resolve((JSON.parse(own) as { readonly run: string }).run);
+      const { key = "", value = "" } = success[0]?.request_put ?? {};
+      if (atob(key) === "akasa/node/1") {
+        own = Buffer.from(value, "base64").toString();
+        entered.resolve((JSON.parse(own) as { readonly run: string }).run);
+      }
       return { body: JSON.stringify({ header, succeeded: true }) };
     }
     const running = [...(own === "" ? [] : [entryOf("node/1", own)]), ...(isThere ? [entryOf("node/0", later)] : [])];
-    const responses = [[entryOf("list", list)], running].map((kvs) => ({ response_range: { kvs } }));
+    const responses = [[entryOf("list", list)], running, []].map((kvs) => ({ response_range: { kvs } }));
     return { body: JSON.stringify({ header, responses }) };
   });
   const cluster = { nodes, node: nodes[1] ?? "", etcd: [etcd.url], lease_seconds: 10 };
@@ -93,7 +96,7 @@ test("a node whose disk has failed again and again does not join at once, and sa
   const about = localNodeInfo(systemClock);
   const other = JSON.stringify({ ...about, run: "other", isReady: true, unreached: [], lease: "8" });
   const list = JSON.stringify({ log: "1", nodes: nodes.map((name) => ({ name, hasLeft: false })) });
-  const entries = [[entryOf("list", list)], [entryOf("node/0", other)]];
+  const entries = [[entryOf("list", list)], [entryOf("node/0", other)], []];
   const responses = entries.map((kvs) => ({ response_range: { kvs } }));
   await using etcd = await startHttpServer(() => {
     return { body: JSON.stringify({ ID: "7", header: { cluster_id: "1", revision: "9" }, responses }) };
