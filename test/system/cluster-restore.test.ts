@@ -340,7 +340,9 @@ withEtcd("a node does not start after an interrupted restore, and the restore ca
 
   const source = folderOfFormat(1);
   const original = filesOf(source);
-  assert.match(await site.restore(0, source), /2 sessions, 3 subscriptions, 17 queued and 6 retained/);
+  const output = await site.restore(0, source);
+  assert.match(output, /2 sessions, 3 subscriptions, 17 queued and 6 retained/);
+  assert.ok(output.includes(`The data directory is ${site.dataOf(0)}.`), output);
   assert.deepEqual(filesOf(source), original);
   await assertFails(site.restoring(0, source), /is not empty: a restore never overwrites data/);
   await listening(site.start(0));
