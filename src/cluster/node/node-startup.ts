@@ -61,7 +61,8 @@ export async function connectNode<Node>(
       if (isRestored) await awaitRestoredMajority(member);
       const { index, servesOnly, unlisted } = await retryUntilAvailable(common, () => listedAs(name, client, cluster));
       if (unlisted.length > 0) {
-        const message = "cluster.nodes lists nodes that are not in the cluster; add them with akasa cluster join";
+        const message =
+          "cluster.nodes lists nodes that are not in the cluster; delete the entries, or run akasa cluster join";
         logger.warn(message, { others: unlisted.join(" ") });
       }
       if (servesOnly) logger.info("running as a stateless node");
