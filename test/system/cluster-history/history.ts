@@ -42,6 +42,8 @@ export class History {
   #rounds = 0;
   /** How often a client was made to move. */
   #turns = 0;
+  #phases: string[] = [];
+  #phaseStart = 0;
 
   private constructor(world: World) {
     this.#world = world;
@@ -87,6 +89,8 @@ export class History {
 
   /** Lets something go wrong at a machine, and puts it right; throws where a promise was broken. */
   async round(fault: Fault, machine: number): Promise<void> {
+    this.#phases = [];
+    this.#phaseStart = performance.now();
     const round = this.#rounds;
     const { machines } = this.#world;
     const will = { topic: `wills/${round}`, payload: Buffer.from("0"), qos: 2, retain: false } as const;
@@ -97,6 +101,7 @@ export class History {
     const writes = await OrderedWrites.begin({ round, machine, machines: machines.numbers }, connect, this.#changes);
     const healthy = await this.#healthyClients(fault, machine);
     const putRight = await fault.strike(this.#world, machine);
+    this.#endPhase("strike");
     await healthy?.connect();
     if (fault.goesOn !== false) {
       await this.#goOn();
@@ -105,8 +110,10 @@ export class History {
       await this.#visit({ clientId: "twin" }, others);
     }
     if (fault.goesOn !== false) await writes.duringFault();
+    this.#endPhase("fault");
     await putRight();
     await this.#comeBack();
+    this.#endPhase("restart");
     await healthy?.finish();
     if (mourned.state !== "closed") mourned.cut();
     this.#rounds++;
@@ -115,11 +122,25 @@ export class History {
       () => "the connection of a client that is elsewhere ends",
     );
     await this.#settle();
+    this.#endPhase("delivery");
     await writes.check();
     await this.#race(round);
+    this.#endPhase("race");
     await this.#agree();
     await this.#configuration.converges();
+    this.#endPhase("comparison");
     for (const publisher of this.#publishers) publisher.resume();
+  }
+
+  /** The completed phases of the latest round, with their durations in seconds. */
+  get phases(): string {
+    return this.#phases.join(", ");
+  }
+
+  #endPhase(name: string): void {
+    const now = performance.now();
+    this.#phases.push(`${name} ${((now - this.#phaseStart) / 1000).toFixed(1)}`);
+    this.#phaseStart = now;
   }
 
   async end(): Promise<void> {

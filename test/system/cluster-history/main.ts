@@ -19,7 +19,7 @@ const usage = `node test/system/cluster-history/main.ts [options]
 Machines with a node and a member of etcd, under load. In each round something goes wrong and is put right; then
 everything that was acknowledged has to be there. Ends at the first broken promise, with what it was.
 
-  --rounds N       (default 10)
+  --rounds N       (default 10); every fault occurs once before any is repeated
   --seed N         chooses what goes wrong, and where (default: another one each time; it is printed)
   --faults LIST    only these of: ${Object.keys(faults).join(", ")}
   --serving N      machines beside the three that store, which only serve clients (default 0)
@@ -103,6 +103,14 @@ function mayHaveOwnWorld(): boolean {
   return spawnSync("unshare", [...ownWorld, "ip", "link", "add", "n", "type", "bridge"]).status === 0;
 }
 
+/** Node.js writes its compile cache when a process exits, which a killed node never does. */
+function fillCompileCache(): void {
+  const root = new URL("../../../", import.meta.url);
+  process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL("node_modules/.cache/compiled", root));
+  const modules = ["cli/program", "cli/commands/start", "broker/mod", "cluster/mod", "threads/mod", "mesh/batch-mesh"];
+  spawnSync(process.execPath, [...modules.map((name) => `--import=${new URL(`src/${name}.ts`, root).href}`), "--eval=0"]);
+}
+
 /** Machines that store. */
 const stores = 3;
 
@@ -168,19 +176,23 @@ async function run(words: Words): Promise<number> {
   const possible = names
     .map((name) => faults[name] as Fault)
     .filter(({ needsSeparation }) => needsSeparation !== true || separate !== null);
+  // A generator of its own, because the history draws a timing-dependent number of values.
+  const plan = new SeededRandom(seed);
+  const unused: Fault[] = [];
   for (let round = 1; round <= rounds; round++) {
-    const fault = possible[random.below(possible.length)] as Fault;
-    const machine = random.below(machines.numbers.length);
+    if (unused.length === 0) unused.push(...possible);
+    const fault = unused.splice(plan.below(unused.length), 1)[0] as Fault;
+    const machine = plan.below(machines.numbers.length);
     const what = `round ${round} (seed ${seed}): ${fault.what.replace("N", `${machine}`)}`;
     const since = performance.now();
     try {
       await history.round(fault, machine);
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      process.stdout.write(`${what}\n${reason}\n${lastWords(logFolder)}\n`);
+      process.stdout.write(`${what} (${history.phases})\n${reason}\n${lastWords(logFolder)}\n`);
       return 1;
     }
-    process.stdout.write(`${what}: ${((performance.now() - since) / 1000).toFixed(1)} s\n`);
+    process.stdout.write(`${what}: ${((performance.now() - since) / 1000).toFixed(1)} s (${history.phases})\n`);
   }
   await history.end();
   return 0;
@@ -192,6 +204,7 @@ async function main(): Promise<number> {
     process.stdout.write(usage);
     return 0;
   }
+  if (words.inside === undefined) fillCompileCache();
   if (words.inside !== undefined) process.stdin.resume().on("end", () => process.exit(1));
   else if (mayHaveOwnWorld()) return runInside(words, temporaryFolder("history"));
   return run(words);
