@@ -3,6 +3,7 @@ import type { Random } from "../../../src/base/mod.ts";
 import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
+import { checkLogs } from "./crashes.ts";
 import type { Fault, World } from "./faults.ts";
 import { OrderedWrites } from "./retained-order.ts";
 import { HealthyClients } from "./healthy-clients.ts";
@@ -128,6 +129,7 @@ export class History {
     this.#endPhase("race");
     await this.#agree();
     await this.#configuration.converges();
+    checkLogs(machines);
     this.#endPhase("comparison");
     for (const publisher of this.#publishers) publisher.resume();
   }

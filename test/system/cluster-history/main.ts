@@ -183,7 +183,7 @@ async function run(words: Words): Promise<number> {
     if (unused.length === 0) unused.push(...possible);
     const fault = unused.splice(plan.below(unused.length), 1)[0] as Fault;
     const machine = plan.below(machines.numbers.length);
-    const what = `round ${round} (seed ${seed}): ${fault.what.replace("N", `${machine}`)}`;
+    const what = `round ${round} (seed ${seed}): ${fault.what.replace(/\bN\b/, `${machine}`)}`;
     const since = performance.now();
     try {
       await history.round(fault, machine);
