@@ -170,7 +170,9 @@ export class NodeRun {
   }
 
   #listen(slot: number): void {
-    if (this.homeSlots.includes(slot)) this.listeners.push((this.shards.get(slot) as RunningShard).listen());
+    // The shard is missing if the node was stopped while the shard started.
+    const running = this.shards.get(slot);
+    if (running !== undefined && this.homeSlots.includes(slot)) this.listeners.push(running.listen());
   }
 
   async #open(log: NodeLog): Promise<{ readonly writer: ReplicatedWriter; readonly store: StoreServer }> {
