@@ -39,7 +39,8 @@ export class History {
   readonly #away = new Judge("the one who was away");
   /** What it has of messages that it was getting when it left. */
   readonly #awayStore = new Store({ clean: false });
-  /** Rounds, each of which has a will. */
+  /** The topics of the wills of accepted connections, one per round. */
+  readonly #wills: string[] = [];
   #rounds = 0;
   /** How often a client was made to move. */
   #turns = 0;
@@ -94,9 +95,7 @@ export class History {
     this.#phaseStart = performance.now();
     const round = this.#rounds;
     const { machines } = this.#world;
-    const will = { topic: `wills/${round}`, payload: Buffer.from("0"), qos: 2, retain: false } as const;
-    const short = { sessionExpiryInterval: 30 };
-    const mourned = await this.#visit({ clientId: `mourned-${round}`, will, properties: short }, [machine]);
+    const mourned = await this.#connectWithWill(machine);
     const twin = await this.#visit({ clientId: "twin" }, [machine]);
     const connect = (options: IClientOptions, at: readonly number[]): Promise<Visit> => this.#visit(options, at);
     const writes = await OrderedWrites.begin({ round, machine, machines: machines.numbers }, connect, this.#changes);
@@ -151,6 +150,23 @@ export class History {
       ...this.#publishers.map((publisher) => publisher.end()),
       ...clients.map((client) => client.endAsync(true)),
     ]);
+  }
+
+  /** Each attempt has its own will, because a node may accept a connection that the client has given up. */
+  #connectWithWill(machine: number): Promise<Visit> {
+    let attempts = 0;
+    const attempt = async (): Promise<Visit | null> => {
+      const name = `${this.#rounds}-${attempts++}`;
+      const will = { topic: `wills/${name}`, payload: Buffer.from("0"), qos: 2, retain: false } as const;
+      const options = { clientId: `mourned-${name}`, will, properties: { sessionExpiryInterval: 30 } };
+      const client = new Visit(this.#world.machines.endpointOf(machine), options, this.#changes);
+      await this.#changes.until(() => client.state !== "asking", what);
+      if (client.state !== "open") return null;
+      this.#wills.push(will.topic);
+      return client;
+    };
+    const what = (): string => `a client with a will connects to node ${machine}`;
+    return this.#changes.attempts(attempt, what);
   }
 
   async #healthyClients({ isSingleNode }: Fault, victim: number): Promise<HealthyClients | null> {
@@ -218,7 +234,7 @@ export class History {
     await this.#changes.attempts(quiet, () => `the last message is acknowledged (${waiting()})`);
     const published = new Map(this.#publishers.map(({ topic, acknowledged }) => [topic, acknowledged]));
     const all = new Map(published);
-    for (let round = 0; round < this.#rounds; round++) all.set(`wills/${round}`, 1);
+    for (const topic of this.#wills) all.set(topic, 1);
     const judges = [...this.#receivers.map(({ judge }) => judge), this.#away];
     const missing = (): string[] => [
       ...judges.flatMap((judge) => judge.missing(all)),

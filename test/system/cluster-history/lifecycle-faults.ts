@@ -34,7 +34,8 @@ export function lifecycleFaults(startNode: (world: World, machine: number) => vo
         const [here, others] = [[world.machines.endpointOf(machine)], othersOf(world, machine)];
         const connect = (clientId: string, endpoints: typeof others): Promise<Visit> => {
           const will = { topic: "drained", payload: Buffer.from(clientId), qos: 1, retain: false } as const;
-          return visit(endpoints, { ...clean, clientId, will }, changes);
+          // An attempt that the client gives up would cause another will.
+          return visit(endpoints, { ...clean, clientId, will, connectTimeout: world.patienceSeconds * 1000 }, changes);
         };
         const watcher = await visit(others, { ...clean, clientId: "drain-watcher" }, changes);
         await watcher.client.subscribeAsync("drained", { qos: 1 });
