@@ -108,7 +108,10 @@ function fillCompileCache(): void {
   const root = new URL("../../../", import.meta.url);
   process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL("node_modules/.cache/compiled", root));
   const modules = ["cli/program", "cli/commands/start", "broker/mod", "cluster/mod", "threads/mod", "mesh/batch-mesh"];
-  spawnSync(process.execPath, [...modules.map((name) => `--import=${new URL(`src/${name}.ts`, root).href}`), "--eval=0"]);
+  spawnSync(process.execPath, [
+    ...modules.map((name) => `--import=${new URL(`src/${name}.ts`, root).href}`),
+    "--eval=0",
+  ]);
 }
 
 /** Machines that store. */
