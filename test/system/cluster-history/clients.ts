@@ -22,7 +22,8 @@ const lasting: IClientOptions = {
 /** A client that goes on at the next node, with its session, wherever it is let down. */
 export function wanderer(endpoints: readonly Endpoint[], clientId: string): MqttClient {
   const servers = endpoints.map(({ host, port }) => ({ host, port, protocol: "mqtt" as const }));
-  const again = { reconnectPeriod: 100, reconnectOnConnackError: true };
+  // With `resubscribe`, MQTT.js reports success for a repeated subscription without sending it.
+  const again = { reconnectPeriod: 100, reconnectOnConnackError: true, resubscribe: false };
   const client = connect({ ...lasting, ...again, servers, clientId });
   // Nodes end, hang and refuse here.
   client.on("error", () => {});
