@@ -254,7 +254,10 @@ describe("the configuration of a cluster", () => {
     await expectFlowOutput(1, "kept");
     // Node 0 returns with its old files, and node 3 is a new machine with the initial files.
     rmSync(pathOf(3, ""), { recursive: true });
+    const logins = readFileSync(pathOf(0, "logins"));
     for (const machine of [0, 3]) writeInitialFiles(machine);
+    // A file that only lacks an added login counts as edited by hand, and would rightly be reported as drift.
+    writeFileSync(pathOf(0, "logins"), logins);
     const statuses = new Set<number>();
     const probe = async (machine: number): Promise<void> => {
       const { status } = await api(machine, "GET /cluster", { key: oldKey.key });
