@@ -15,6 +15,7 @@ const reasons: ReadonlyMap<ReasonCode | null, string> = new Map<ReasonCode | nul
   [ReasonCode.notAuthorized, "not_authorized"],
   [ReasonCode.maximumConnectTime, "not_authorized"],
   [ReasonCode.serverShuttingDown, "server_shutdown"],
+  [ReasonCode.useAnotherServer, "server_shutdown"],
 ]);
 
 const routes = new Map(clientEventNames.map((event) => [event, eventRouteOf(event)]));
