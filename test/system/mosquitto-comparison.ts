@@ -1,6 +1,6 @@
 /** Runs one configuration on mosquitto and, after the import, on Akasa, and compares what the same clients can do. */
 import assert from "node:assert/strict";
-import { existsSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
 import { mock } from "node:test";
@@ -75,6 +75,15 @@ export async function runMosquitto(conf: string): Promise<RealClient> {
   return mosquitto;
 }
 
+/** Starts Akasa in this process, unless it has a memory limit, which would count the memory of all tests. */
+async function runImported(file: string): Promise<{ stop(): Promise<unknown> }> {
+  const { config } = loadConfig({ file, env: {} });
+  if (!readFileSync(file, "utf8").includes("max_memory_bytes:")) return startBroker(config);
+  const akasa = run(process.execPath, [join(import.meta.dirname, "../../src/cli/main.ts"), "start", "--config", file]);
+  await akasa.line(/listening/);
+  return akasa;
+}
+
 /** Fails if Akasa allows more than mosquitto, or lacks an outcome that the import did not report. */
 export async function compare(setup: Setup): Promise<void> {
   const { conf, probe, prepare, works, lost = [], mountPoints, isIncomplete = false } = setup;
@@ -94,7 +103,7 @@ export async function compare(setup: Setup): Promise<void> {
   const original = mountPoints === undefined ? observed : await withoutMountPoints(observed, mountPoints);
   assert.deepEqual(without(works, original), [], `mosquitto shows only:\n${original.join("\n")}`);
   assert.equal(result.exitCode, isIncomplete ? 78 : 0, result.output + result.errors);
-  const imported = await outcomesOn(() => startBroker(loadConfig({ file: result.config, env: {} }).config));
+  const imported = await outcomesOn(() => runImported(result.config));
   const missing = without(original, imported);
   const unreported = missing.filter((one) => !lost.some(({ outcome }) => outcome.test(one)));
   assert.deepEqual({ gained: without(imported, original), unreported }, { gained: [], unreported: [] });
