@@ -38,7 +38,7 @@ test("nodes of two versions run together as long as neither needs what the other
   const own = { index: 1, about };
   assert.equal(incompatibleIn(clusterWith({ newestFormat: about.format + 1 }), own), null);
   const older = clusterWith({ format: 1, newestFormat: about.format - 1 });
-  assert.match(incompatibleIn(older, own) ?? "", /is incompatible with mqtt-1 .*wire format 1\)/);
+  assert.match(incompatibleIn(older, own) ?? "", /is incompatible with mqtt-1 .*wire format 1 to \d+\)/);
 });
 
 test("a node with the wrong clock is told by how much, and which clock it was compared with", () => {
