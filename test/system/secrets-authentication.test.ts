@@ -108,7 +108,7 @@ scenario(
 );
 
 scenario(
-  "a mistake in the configuration, or in a file of users, is told without the secret beside it",
+  "an error in the configuration or in a user file is reported without the adjacent secret",
   async () => {
     const folder = temporaryFolder("secrets");
     const file = join(folder, "akasa.yaml");

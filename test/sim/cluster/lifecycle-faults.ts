@@ -33,7 +33,7 @@ export class SimulatedVersions {
       const raised = raise(this.#stored, this.#names, []);
       if (raised !== null) this.#note(`raised the versions to wire ${raised.wire} and log ${raised.log}`);
       this.#stored = raised ?? this.#stored;
-      if (!protocol.use(this.#stored)) throw new Error(`the versions were raised beyond those of node ${node}`);
+      if (!protocol.use(this.#stored)) throw new Error(`node ${node} does not support the raised versions`);
     };
     return { protocol, negotiate };
   }
