@@ -29,7 +29,7 @@ function quotesOldText(path: string): boolean {
 const checked = sourceFiles().filter(
   ({ path }) =>
     (path.endsWith(".md") && !quotesOldText(path)) ||
-    (/^(?:src|dashboard|bin|native\/src)\//.test(path) && !isTestCode(path)),
+    (/^(?:src|dashboard|demo|bin|native\/src)\//.test(path) && !isTestCode(path)),
 );
 
 for (const [pattern, term] of paraphrases) {
