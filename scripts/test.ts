@@ -8,6 +8,7 @@ import { parseArgs } from "node:util";
 import { ClusterMachines, loopbackMachines } from "../test/kit/cluster-machines.ts";
 import { SkipTest } from "../test/kit/skip-test.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
+import { buildDashboard } from "./build-dashboard.ts";
 import { provideDebianPrograms } from "./debian-programs.ts";
 import { provideNativeTransport } from "./native-transport.ts";
 import { extendedGroups, isTestGroup, quickGroups, testFilesOf, testGroups } from "./test-groups.ts";
@@ -47,7 +48,7 @@ const fixedShardTests = [
   "bridge",
   "cluster",
   "container-memory",
-  "dashboard-proxy",
+  "dashboard",
   "flow-client-events",
   "flow-database-url",
   "flow-packages",
@@ -119,6 +120,8 @@ async function main(): Promise<boolean> {
   if (files.length === 0) throw new Error(`--without-quick needs --all\n\n${usage}`);
   if (values.all) provideDebianPrograms();
   provideNativeTransport();
+  // Building here saves each of the concurrent test files from building.
+  if (files.some((file) => file.includes("system/dashboard"))) await buildDashboard();
   // Tests that start `akasa` and are not about durability leave no data folder behind.
   process.env["AKASA_DURABILITY"] ??= "memory";
   // $SYS messages would change the message counts that tests check.

@@ -1,12 +1,20 @@
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
+import { after, before } from "node:test";
 import { type Browser, chromium, type Page } from "playwright-core";
+import { buildDashboard } from "../../scripts/build-dashboard.ts";
 import { SkipTest } from "./skip-test.ts";
 
 const program = "/usr/bin/chromium";
 /** Names that end in .test lead to this machine, without the privileges that browsers give to localhost. */
 const args = ["--host-resolver-rules=MAP *.test 127.0.0.1", "--no-proxy-server"];
 const checker = createRequire(import.meta.url).resolve("axe-core/axe.min.js");
+
+const clickCounter = `{
+  const clicks = (globalThis.clicks = { count: 0 });
+  addEventListener("pointerdown", () => clicks.count++, true);
+  addEventListener("change", ({ target }) => { if (target.matches("select")) clicks.count += 2; }, true);
+}`;
 
 /** What axe-core finds wrong. */
 interface Violation {
@@ -21,6 +29,11 @@ export interface DashboardPage extends AsyncDisposable {
   readonly errors: readonly string[];
   /** Faults of accessibility on the page as it is now. */
   faults(): Promise<string[]>;
+  /**
+   * Starts to count mouse clicks, and returns a function that reads the count. Choosing an option of a `select` counts
+   * as two clicks. The count ends when the page is reloaded.
+   */
+  countClicks(): Promise<() => Promise<number>>;
 }
 
 /** Debian's Chromium, started when the first page is opened. Each page has its own cookies. */
@@ -51,6 +64,10 @@ export class DashboardBrowser implements AsyncDisposable {
         const violations = (await page.evaluate("axe.run().then(({ violations }) => violations)")) as Violation[];
         return violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html ?? ""}`);
       },
+      async countClicks() {
+        await page.evaluate(clickCounter);
+        return () => page.evaluate<number>("clicks.count");
+      },
       [Symbol.asyncDispose]: () => context.close(),
     };
   }
@@ -58,6 +75,35 @@ export class DashboardBrowser implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await (await this.#browser)?.close();
   }
+}
+
+/** Builds the dashboard before the tests of a file, and returns a browser that closes after them. */
+export function dashboardBrowser(): DashboardBrowser {
+  const browser = new DashboardBrowser();
+  // The HTTP listener serves the files that exist when it opens.
+  before(buildDashboard);
+  after(() => browser[Symbol.asyncDispose]());
+  return browser;
+}
+
+/** Logs in with an API key, and waits until the login form is gone. */
+export async function logIn(page: Page, key: string): Promise<void> {
+  await page.getByLabel("API key", { exact: true }).fill(key);
+  await page.getByRole("button", { name: "Log in" }).click();
+  await page.locator(".shell").waitFor();
+}
+
+/** Opens a page through the sidebar. On a phone, it opens the menu first. */
+export async function goTo(page: Page, name: string): Promise<void> {
+  await page.locator(".shell").waitFor();
+  const link = page.locator(".shell-sidebar").getByRole("link", { name, exact: true });
+  if (!(await link.isVisible())) await page.locator(".shell-menu").click();
+  await link.click();
+}
+
+/** Clicks a button of the topmost dialog. */
+export async function confirmDialog(page: Page, button: string): Promise<void> {
+  await page.getByRole("dialog").last().getByRole("button", { name: button, exact: true }).click();
 }
 
 async function scriptOf(path: string): Promise<string> {

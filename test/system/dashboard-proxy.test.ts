@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { after } from "node:test";
 import { startTestApi } from "../kit/api-under-test.ts";
-import { DashboardBrowser } from "../kit/dashboard-page.ts";
+import { dashboardBrowser } from "../kit/dashboard-page.ts";
 import { startNginx } from "../kit/nginx.ts";
 import { RawClient } from "../kit/raw-client.ts";
 import { scenario } from "./scenario.ts";
 
-const browser = new DashboardBrowser();
-after(() => browser[Symbol.asyncDispose]());
+const browser = dashboardBrowser();
 
 const guide = readFileSync(new URL("../../docs/guide/http-api.md", import.meta.url), "utf8");
 

@@ -1,0 +1,100 @@
+import assert from "node:assert/strict";
+import { startTestApi } from "../../kit/api-under-test.ts";
+import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { oneMachine, TestCluster } from "../cluster-processes.ts";
+import { scenario } from "../scenario.ts";
+
+const browser = dashboardBrowser();
+
+scenario("a page that does not learn what the broker is set up for says so, and asks again", async () => {
+  await using api = await startTestApi();
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  await page.getByLabel("API key").fill(api.keys.admin);
+  // The first page asks as well.
+  const answered = page.waitForResponse("**/api/v1/node");
+  await page.getByRole("button", { name: "Log in" }).click();
+  await answered;
+  for (const [name, text] of [
+    ["Nodes", "This broker is not part of a cluster."],
+    ["Access", "set this configuration key: acl.file"],
+  ] as const) {
+    const detail = "too much is to be done";
+    await page.route("**/api/v1/node", (route) => route.fulfill({ status: 503, json: { detail } }), { times: 1 });
+    await page.getByRole("link", { name }).click();
+    await page.getByRole("alert").getByText(detail).waitFor();
+    await page.getByText(text).waitFor();
+  }
+});
+
+scenario("the dashboard shows the nodes of a cluster, what to do about each, and what a new one needs", async () => {
+  await using api = await startTestApi();
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  const common = { lag: 0, version: "1.2.3", clockAheadSeconds: 0, isReachable: true, role: "storage" };
+  const answer = {
+    node: "mqtt-1",
+    unreadyReason: "cutOff",
+    drift: [{ node: "mqtt-1", document: "access", reason: "the file differs from other nodes" }],
+    leader: "http://mqtt-1:2379",
+    nodes: [
+      { ...common, name: "mqtt-1", state: "running", ownedSlots: ["mqtt-1", "192.0.2.102:7883"], clients: 17 },
+      {
+        ...common,
+        name: "192.0.2.102:7883",
+        state: "gone",
+        ownedSlots: [],
+        clients: 0,
+        version: null,
+        isReachable: false,
+        role: "stateless",
+      },
+    ],
+    refused: [{ name: "mqtt-3", host: "<b>box</b>", reason: "its clock is wrong", time: "2026-01-01T00:00:00Z" }],
+  };
+  await page.route("**/api/v1/node", (route) => route.fulfill({ json: { features: ["cluster"], listeners: [] } }));
+  await page.route("**/api/v1/cluster", (route) => route.fulfill({ json: answer }));
+  const addresses = { nodes: ["mqtt-1", "192.0.2.102:7883", "mqtt-4"], etcd: ["http://mqtt-1:2379"], newOwner: null };
+  await page.route("**/api/v1/cluster/nodes", (route) => route.fulfill({ json: addresses }));
+  await logIn(page, api.keys.admin);
+  await goTo(page, "Nodes");
+  await page.getByRole("cell", { name: "mqtt-1, 192.0.2.102:7883" }).waitFor();
+  await page.getByText("akasa cluster leave 192.0.2.102:7883").waitFor();
+  await page.getByText("Down, stateless").waitFor();
+  await page.getByText("Configuration drift: mqtt-1, access").waitFor();
+  const lines = await page.getByRole("rowheader", { name: "192.0.2.102:7883" }).evaluate((cell) => {
+    const range = cell.ownerDocument.createRange();
+    range.selectNodeContents(cell);
+    return range.getClientRects().length;
+  });
+  assert.equal(lines, 1);
+  await page.getByText("Could not join: <b>box</b> (mqtt-3)").waitFor();
+  await page.getByLabel("Cluster address of the new node").fill("mqtt-4");
+  await page.getByRole("button", { name: "Add node" }).click();
+  await page.getByText('node: "mqtt-4"').waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
+  await page.getByRole("button", { name: "中文" }).click();
+  await page.getByRole("cell", { name: "未运行" }).waitFor();
+  await page.getByText("mqtt-1: 此节点无法连接 etcd。").waitFor();
+});
+
+scenario(
+  "the dashboard of a cluster that runs shows a node's death, and has that node leave",
+  async () => {
+    const site = await oneMachine(3);
+    await using nodes = await TestCluster.start(site, 10);
+    await using dashboard = await browser.open(`http://${site.http}`);
+    const { page } = dashboard;
+    const row = page.getByRole("row").filter({ has: page.getByRole("rowheader", { name: site.nodes[1] ?? "" }) });
+    await logIn(page, nodes.key);
+    await goTo(page, "Nodes");
+    await row.getByText("Running").waitFor();
+    await nodes.kill(1);
+    await row.getByText("Down").waitFor();
+    page.once("dialog", (dialog) => void dialog.accept());
+    await row.getByRole("button").click();
+    await row.waitFor({ state: "detached" });
+    assert.deepEqual(await page.getByRole("rowheader").allTextContents(), site.nodes.toSpliced(1, 1));
+  },
+  { within: 180_000 },
+);
