@@ -69,6 +69,7 @@ export {
   withLineFeeds,
 } from "./text-file.ts";
 export { TimerWheel, type WheelEntry } from "./timer-wheel.ts";
+export { formatDuration, formatRate, formatSize } from "./units.ts";
 export { WatchedFile, type WatchedFileOptions, type WatchedFileDependencies } from "./watched-file.ts";
 export { AkasaError, type AkasaErrorCode } from "./akasa-error.ts";
 export { afterDeadline, DeadlineGuard } from "./standstill.ts";

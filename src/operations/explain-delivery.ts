@@ -1,3 +1,4 @@
+import { formatDuration } from "../base/mod.ts";
 import { type ConnectionContext, type ClientStatus, clientStatusOf } from "../connection/mod.ts";
 import { filterCovers, type Qos, type TopicName } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
@@ -199,7 +200,7 @@ function lastDrop(context: ConnectionContext, clientId: string, topic: TopicName
   const passed = context.turn.now - drop.receivedAt;
   if (passed > droppedWithinMilliseconds) return null;
   const seconds = Math.round(passed / 1000);
-  const explanation = `the next message will be delivered, but a message from ${seconds} s ago was dropped: ${text}`;
+  const explanation = `the next message will be delivered, but a message from ${formatDuration(seconds)} ago was dropped: ${text}`;
   return {
     delivered: true,
     cause: "dropped",
@@ -224,7 +225,7 @@ function explainSuccess({ turn }: ConnectionContext, { online, endsAt }: Session
     };
   }
   const seconds = endsAt === Infinity ? null : Math.max(0, Math.round((endsAt - turn.now) / 1000));
-  const end = seconds === null ? "" : ` within ${seconds} s`;
+  const end = seconds === null ? "" : ` within ${formatDuration(seconds)}`;
   const explanation = `the client is offline and receives the message with QoS ${qos} if it reconnects${end}`;
   return { delivered: true, cause: "waits", explanation, about: { qos, ...(seconds === null ? {} : { seconds }) } };
 }

@@ -1,6 +1,6 @@
 // Predicts the outcome of a CONNECT, PUBLISH or SUBSCRIBE by repeating the broker's checks without side effects.
 import type { AccessAnswer, AuthenticationResult, Verdict } from "../auth/mod.ts";
-import { type Peer, peerText } from "../base/mod.ts";
+import { formatDuration, type Peer, peerText } from "../base/mod.ts";
 import {
   checkClientId,
   checkListenerRules,
@@ -206,7 +206,7 @@ async function explainConnect(
   const banned = admission.banLeft("flapping", clientId, context.turn.now);
   if (banned > 0) {
     const seconds = secondsIn(banned);
-    const text = `the client is banned for ${seconds} s, because it reconnected too often`;
+    const text = `the client is banned for ${formatDuration(seconds)}, because it reconnected too often`;
     return denied("reconnects", text, { seconds });
   }
   const session = sessions.get(clientId);
@@ -273,7 +273,10 @@ function checkAdmission(
   const banned = admission.banLeft("logins", address, turn.now);
   if (banned === 0) return null;
   const seconds = secondsIn(banned);
-  return denied("bannedForNow", `${address} is banned for ${seconds} s after failed logins`, { address, seconds });
+  return denied("bannedForNow", `${address} is banned for ${formatDuration(seconds)} after failed logins`, {
+    address,
+    seconds,
+  });
 }
 
 /** Runs the hooks and the listener's authenticators as CONNECT does, but a failure does not count towards a ban. */

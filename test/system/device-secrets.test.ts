@@ -57,7 +57,7 @@ scenario("the API generates secrets, from JSON and from CSV", async () => {
 scenario("check-config and the startup log estimate a slow reconnect", async () => {
   const auth = { enable: true, password_file: fileWith(stormUsers(5000, [16_384, 8, 5]).join("\n")) };
   const { output: stdout } = await akasa("check-config", fileWith(JSON.stringify({ auth }))).finished;
-  assert.match(stdout, /a full reconnect takes about \d+ \w+ \(users: 5000, with slow hashes: 5000\).*--generate/);
+  assert.match(stdout, /a full reconnect takes about (?:\d+ \w+ )+\(users: 5000, with slow hashes: 5000\).*--generate/);
   await using broker = await startRunningBroker({ auth });
   const line = (await broker.logged()).find(({ message }) => message === "estimated time for a full reconnect");
   assert.equal(line?.level, "warn");

@@ -1,4 +1,5 @@
 import { Argument, type Command, InvalidArgumentError } from "commander";
+import { formatDuration } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
 import { tableLines } from "../safe-text.ts";
@@ -48,7 +49,12 @@ async function listBans(options: ApiOptions): Promise<void> {
   for await (const item of listItems<BanItem>(options, "/bans", {})) {
     const { cause, name, tenant, endsInSeconds } = item;
     if (options.json === true) process.stdout.write(`${JSON.stringify(item)}\n`);
-    else rows.push([cause, nameWithTenant(name, tenant), endsInSeconds === null ? "never" : `${endsInSeconds} s`]);
+    else
+      rows.push([
+        cause,
+        nameWithTenant(name, tenant),
+        endsInSeconds === null ? "never" : formatDuration(endsInSeconds),
+      ]);
   }
   if (options.json !== true) process.stdout.write(`${tableLines(rows).join("\n")}\n`);
 }

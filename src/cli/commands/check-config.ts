@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { formatDuration } from "../../base/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
@@ -23,7 +24,7 @@ async function checkConfig(file: string): Promise<void> {
   // Loaded on demand, so that `akasa --help` does not load the broker.
   const { problemsInFiles } = await import("../../broker/mod.ts");
   const inFiles = await problemsInFiles(config, logger, ({ authenticator, users, slowUsers, seconds, advice }) => {
-    const time = seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
+    const time = formatDuration(seconds);
     const counts = `users: ${users}, with slow hashes: ${slowUsers}`;
     const remedy = advice === undefined ? "" : `; to shorten it, ${advice}`;
     process.stdout.write(`${authenticator}: a full reconnect takes about ${time} (${counts})${remedy}\n`);

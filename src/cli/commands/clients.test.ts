@@ -45,7 +45,7 @@ describe("commands that ask a running broker", () => {
     await client.subscribe("t/#", { qos: 1 });
     await client.disconnect();
     await api.admin.broker.publish({ topic: "t/1", payload: "x\ny", qos: 1 });
-    assert.match(await akasa("--state", "offline"), /^CLIENT .*\nmeter +offline +1 +1 +\d+ +0 +\S[^\n]*\n$/);
+    assert.match(await akasa("--state", "offline"), /^CLIENT .*\nmeter +offline +1 +1 +\d+ B +0 +in 30 d\n$/);
     const shown = await akasa("show", "meter", "--payloads");
     assert.match(shown, /^FILTER +QOS\nt\/# +1\n\nTOPIC .*\nt\/1 +1 +waiting +x\\u000ay\n$/);
     assert.equal(await akasa("end", "meter"), "the session of meter has ended\n");

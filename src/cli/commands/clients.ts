@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { nameInPath } from "../../base/mod.ts";
+import { formatSize, nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { printItems } from "../output/print-items.ts";
@@ -66,6 +66,14 @@ async function listTenants(options: ApiOptions): Promise<void> {
     json: options.json,
     head: ["TENANT", "CLIENTS", "SESSIONS", "QUEUED BYTES", "RETAINED BYTES", "RECEIVED", "SENT"],
     rowOf: ({ tenant, clients, sessions, queuedBytes, retainedBytes, messagesReceived, messagesSent }) =>
-      [tenant, clients, sessions, queuedBytes, retainedBytes, messagesReceived, messagesSent].map(String),
+      [
+        tenant,
+        clients,
+        sessions,
+        formatSize(queuedBytes),
+        formatSize(retainedBytes),
+        messagesReceived,
+        messagesSent,
+      ].map(String),
   });
 }

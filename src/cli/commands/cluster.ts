@@ -1,6 +1,7 @@
 // `akasa cluster`: shows the status of the nodes, and adds or removes nodes through the HTTP API.
 
 import type { Command } from "commander";
+import { formatDuration } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import type { DrainOptions } from "./drain-node.ts";
@@ -154,7 +155,7 @@ function adviceFor(node: ClusterResponse["nodes"][number], cluster: ClusterRespo
   const skewSeconds = clockAheadSeconds ?? 0;
   if (Math.abs(skewSeconds) > clockSecondsMax) {
     advice.push(
-      `synchronize its clock (NTP): it is ${Math.abs(skewSeconds)} s ${skewSeconds > 0 ? "ahead" : "behind"}`,
+      `synchronize its clock (NTP): it is ${formatDuration(Math.abs(skewSeconds))} ${skewSeconds > 0 ? "ahead" : "behind"}`,
     );
   }
   return advice;

@@ -45,7 +45,7 @@ With --config, checks the rules in the file with the same code as the broker. Ru
 authenticator supplies for a client come before them, and are not included here.
 
   akasa explain connect --client panel-7 --address 192.0.2.7
-  denied: 192.0.2.7 is banned for 240 s after failed logins
+  denied: 192.0.2.7 is banned for 4 min after failed logins
 
 Without --config, queries a running broker, which also checks bans, limits, hooks and authentication. A connected client
 is evaluated with its actual identity, unless --user, --group, --address or --listener override it. receive reports

@@ -1,5 +1,6 @@
 import { type Command, InvalidArgumentError } from "commander";
 
+import { formatDuration, formatSize } from "../../base/mod.ts";
 import { inspectFolder, type FolderSummary, type SessionSummary } from "../../archive/mod.ts";
 import { Progress } from "../output/progress.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";
@@ -37,11 +38,11 @@ function table(summary: FolderSummary, sessionsMax: number): string {
   const queued = sessions.reduce((sum, { queuedMessages }) => sum + queuedMessages, 0);
   const queuedBytes = sessions.reduce((sum, session) => sum + session.queuedBytes, 0);
   const lines = [
-    `store      ${size(summary.storeBytes)}`,
+    `store      ${formatSize(summary.storeBytes)}`,
     `sessions   ${sessions.length}`,
-    `queued     ${queued} messages, ${size(queuedBytes)}`,
-    `retained   ${summary.retainedMessages} messages, ${size(summary.retainedBytes)}`,
-    `delayed    ${summary.delayedMessages} messages, ${size(summary.delayedBytes)}`,
+    `queued     ${queued} messages, ${formatSize(queuedBytes)}`,
+    `retained   ${summary.retainedMessages} messages, ${formatSize(summary.retainedBytes)}`,
+    `delayed    ${summary.delayedMessages} messages, ${formatSize(summary.delayedBytes)}`,
   ];
   const shown = sessions.slice(0, sessionsMax);
   if (shown.length > 0) {
@@ -55,10 +56,10 @@ function table(summary: FolderSummary, sessionsMax: number): string {
 function cells(session: SessionSummary): readonly string[] {
   return [
     String(session.queuedMessages),
-    size(session.queuedBytes),
+    formatSize(session.queuedBytes),
     String(session.subscriptions),
     session.hasWill ? "yes" : "no",
-    session.expirySeconds === never ? "never" : `${session.expirySeconds} s`,
+    session.expirySeconds === never ? "never" : formatDuration(session.expirySeconds),
     session.offlineSince === null ? "connected" : new Date(session.offlineSince).toISOString(),
     // JSON-quoted, because a client identifier can contain terminal control characters.
     JSON.stringify(session.clientId),
@@ -69,15 +70,4 @@ const widths = [9, 10, 13, 5, 14, 25];
 
 function row(texts: readonly string[]): string {
   return texts.map((text, index) => text.padEnd(widths[index] ?? 0)).join(" ");
-}
-
-function size(bytes: number): string {
-  const units = ["B", "KB", "MB", "GB", "TB"];
-  let unit = 0;
-  let value = bytes;
-  while (value >= 1000 && unit < units.length - 1) {
-    value /= 1000;
-    unit++;
-  }
-  return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
 }

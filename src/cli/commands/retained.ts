@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { Progress } from "../output/progress.ts";
@@ -36,7 +37,7 @@ async function retained(filter: string, options: RetainedOptions): Promise<void>
   }
   for await (const item of listItems<RetainedItem>(options, "/retained", { filter, payloads })) {
     const { topic, tenant, payloadBytes, payload } = item;
-    const shown = payload === null ? `${payloadBytes} bytes` : safeText(payload);
+    const shown = payload === null ? formatSize(payloadBytes) : safeText(payload);
     process.stdout.write(
       options.json === true ? `${JSON.stringify(item)}\n` : `${nameWithTenant(topic, tenant)}  ${shown}\n`,
     );

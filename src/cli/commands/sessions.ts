@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { nameInPath } from "../../base/mod.ts";
+import { formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
 import { printItems } from "../output/print-items.ts";
@@ -54,7 +54,7 @@ function listSessions({ state, search, ...options }: ListOptions): Promise<void>
     head: ["CLIENT", "STATE", "SUBSCRIPTIONS", "QUEUED", "BYTES", "UNACKNOWLEDGED", "ENDS"],
     rowOf(item) {
       const { clientId, connected, subscriptions, queuedMessages, queuedBytes, inflightMessages } = item;
-      const numbers = [subscriptions, queuedMessages, queuedBytes, inflightMessages].map(String);
+      const numbers = [subscriptions, queuedMessages, formatSize(queuedBytes), inflightMessages].map(String);
       return [nameWithTenant(clientId, item.tenant), connected ? "connected" : "offline", ...numbers, endOf(item)];
     },
   });
@@ -62,8 +62,8 @@ function listSessions({ state, search, ...options }: ListOptions): Promise<void>
 
 function endOf({ connected, sessionExpirySeconds: seconds, endsInSeconds }: SessionItem): string {
   if (seconds === null) return "never";
-  if (!connected) return `in ${endsInSeconds ?? seconds} s`;
-  return seconds === 0 ? "with the connection" : `${seconds} s after the connection`;
+  if (!connected) return `in ${formatDuration(endsInSeconds ?? seconds)}`;
+  return seconds === 0 ? "with the connection" : `${formatDuration(seconds)} after the connection`;
 }
 
 async function showSession(clientId: string, options: ApiOptions & { readonly payloads?: boolean }): Promise<void> {
@@ -78,7 +78,7 @@ async function showSession(clientId: string, options: ApiOptions & { readonly pa
   }
   const filters = subscriptions.map(({ filter, qos }) => [safeText(filter), String(qos)]);
   const messages = queue.items.map(({ topic, qos, state = "", payloadBytes, payload }) => {
-    return [safeText(topic), String(qos), state, payload === null ? `${payloadBytes} bytes` : safeText(payload)];
+    return [safeText(topic), String(qos), state, payload === null ? formatSize(payloadBytes) : safeText(payload)];
   });
   const lines = [
     ...tableLines([["FILTER", "QOS"], ...filters]),

@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, nameWithTenant } from "../api-connection.ts";
 import { tableLines } from "../safe-text.ts";
@@ -41,7 +42,8 @@ async function showTop(options: TopOptions): Promise<void> {
     ["CLIENT", clients],
     ["TOPIC", topics],
   ] as const) {
-    const rows = hitters.map(({ name, tenant, count }) => [nameWithTenant(name, tenant), String(count)]);
+    const format = options.by.startsWith("bytes") ? formatSize : String;
+    const rows = hitters.map(({ name, tenant, count }) => [nameWithTenant(name, tenant), format(count)]);
     process.stdout.write(`${tableLines([[title, options.by.toUpperCase()], ...rows]).join("\n")}\n`);
   }
 }

@@ -1,3 +1,4 @@
+import { formatSize } from "../../base/mod.ts";
 import type { ExportReports } from "../../archive/mod.ts";
 
 /**
@@ -5,5 +6,5 @@ import type { ExportReports } from "../../archive/mod.ts";
  * start.
  */
 export const reportInterrupted: NonNullable<ExportReports["onInterrupted"]> = ({ file, bytes }) => {
-  process.stderr.write(`akasa: ${file}: the last write was interrupted and is ignored (${bytes} bytes)\n`);
+  process.stderr.write(`akasa: ${file}: the last write was interrupted and is ignored (${formatSize(bytes)})\n`);
 };

@@ -69,7 +69,10 @@ describe("/api/v1/explain", () => {
     assert.match(await explanationOf(api, connect), /^denied: authentication: /);
     const client = await RawClient.open(api.admin, 5);
     assert.notEqual((await client.connect({ clientId: "c", userName: "ann", password: "wrong" })).reasonCode, 0);
-    assert.match(await explanationOf(api, connect), /^denied: 127\.0\.0\.1 is banned for \d+ s after failed logins$/);
+    assert.match(
+      await explanationOf(api, connect),
+      /^denied: 127\.0\.0\.1 is banned for (?:\d+ s|1 min) after failed logins$/,
+    );
   });
 
   it("says of a message that may be published what became of the last one, or that nobody would get it", async () => {
