@@ -42,7 +42,8 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["retained", async () => (await import("./commands/retained.ts")).addRetained],
   ],
   Monitoring: [
-    ["status watch", async () => (await import("./commands/watch.ts")).addWatch],
+    ["status", async () => (await import("./commands/status.ts")).addStatus],
+    ["watch", async () => (await import("./commands/watch.ts")).addWatch],
     ["health", async () => (await import("./commands/health.ts")).addHealth],
     ["top", async () => (await import("./commands/top.ts")).addTop],
   ],

@@ -57,6 +57,7 @@ export const tenantSums = [
   "messagesSent",
   "payloadBytesSent",
   "messagesDropped",
+  "messagesLost",
   "quotaRejections",
 ] as const;
 

@@ -1,7 +1,7 @@
 import { HookMessage, type HookRunner } from "../hooks/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import { clientFields } from "../protocol/mod.ts";
-import { DropReason, dropReasonNames, type Statistics } from "./statistics.ts";
+import { DropReason, dropReasonNames, isIntendedDrop, type Statistics } from "./statistics.ts";
 
 /** Where dropped messages are counted and reported. */
 export interface DropReports {
@@ -23,6 +23,7 @@ export function dropMessage(
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + 1;
   const tenant = statistics.tenants.of(clientId ?? publication.topic.name);
   if (tenant !== null) tenant.messagesDropped++;
+  if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost++;
   if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);
   const { logger, dropped } = hooks;
   if (logger.debugEnabled !== false) {
@@ -58,6 +59,7 @@ function countUnread({ statistics, hooks }: DropReports, reason: DropReason, cli
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + count;
   const tenant = statistics.tenants.of(clientId);
   if (tenant !== null) tenant.messagesDropped += count;
+  if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost += count;
   const { dropped } = hooks;
   const name = dropReasonNames[reason] as string;
   if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);

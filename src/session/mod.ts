@@ -33,6 +33,7 @@ export {
   deniedActionNames,
   DropReason,
   dropReasonNames,
+  isIntendedDrop,
   Limit,
   limitNames,
   Statistics,

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "../base/mod.ts";
-import { type MetricValues, metricValues } from "./metric-values.ts";
+import { type MetricValues, metricValues, sumOf } from "./metric-values.ts";
 import type { Reading } from "./snapshot.ts";
 
 /** The metrics that the history records, named as in /metrics. Metrics are summed over their labels. */
@@ -34,6 +34,11 @@ export interface Series {
   /** Time of the first sample, in milliseconds since the Unix epoch. */
   readonly from: number;
   readonly stepMilliseconds: number;
+  /**
+   * When each sample was taken, which is anywhere within its interval. Rates have to be computed from these times. Null
+   * if there is no sample.
+   */
+  readonly times: readonly (number | null)[];
   /** A value is null if there is no sample. */
   readonly values: Readonly<Record<string, readonly (number | null)[]>>;
 }
@@ -92,22 +97,22 @@ class Ring {
   readonly step: number;
   readonly slots: number;
   readonly #values: Float64Array;
-  /** For each slot, the number of the step (since the Unix epoch) in which it was written. */
-  readonly #steps: Float64Array;
+  /** For each slot, when it was written, in milliseconds since the Unix epoch. */
+  readonly #times: Float64Array;
 
   constructor(step: number, slots: number) {
     this.step = step;
     this.slots = slots;
     this.#values = new Float64Array(slots * historyNames.length);
-    this.#steps = new Float64Array(slots);
+    this.#times = new Float64Array(slots);
   }
 
   record(time: number, values: MetricValues): void {
     const step = Math.floor(time / this.step);
     const slot = step % this.slots;
-    this.#steps[slot] = step;
+    this.#times[slot] = time;
     for (const [index, name] of historyNames.entries()) {
-      this.#values[slot * historyNames.length + index] = valueOf(values, name);
+      this.#values[slot * historyNames.length + index] = sumOf(values, name);
     }
   }
 
@@ -115,25 +120,19 @@ class Ring {
     const stride = Math.max(1, Math.ceil(wanted / this.step));
     const first = Math.ceil(from / this.step / stride) * stride;
     const last = Math.floor(to / this.step);
+    const times: (number | null)[] = [];
+    for (let step = first; step <= last; step += stride) {
+      const time = this.#times[step % this.slots] as number;
+      times.push(Math.floor(time / this.step) === step ? time : null);
+    }
     const values: Record<string, (number | null)[]> = {};
     for (const name of names) {
       const index = (historyNames as readonly string[]).indexOf(name);
-      const list: (number | null)[] = [];
-      for (let step = first; step <= last; step += stride) {
-        const slot = step % this.slots;
-        const known = this.#steps[slot] === step;
-        list.push(known ? (this.#values[slot * historyNames.length + index] as number) : null);
-      }
-      values[name] = list;
+      values[name] = times.map((time, at) => {
+        const slot = (first + at * stride) % this.slots;
+        return time === null ? null : (this.#values[slot * historyNames.length + index] as number);
+      });
     }
-    return { from: first * this.step, stepMilliseconds: stride * this.step, values };
+    return { from: first * this.step, stepMilliseconds: stride * this.step, times, values };
   }
-}
-
-function valueOf(values: MetricValues, name: string): number {
-  const value = values[name];
-  if (value !== undefined) return value;
-  let sum = 0;
-  for (const [key, each] of Object.entries(values)) if (key.startsWith(`${name}{`)) sum += each;
-  return sum;
 }

@@ -33,6 +33,15 @@ export function metricValues(reading: Reading): MetricValues {
   return values;
 }
 
+/** Returns a metric's value, summed over its labels. */
+export function sumOf(values: MetricValues, name: string): number {
+  const value = values[name];
+  if (value !== undefined) return value;
+  let sum = 0;
+  for (const [key, each] of Object.entries(values)) if (key.startsWith(`${name}{`)) sum += each;
+  return sum;
+}
+
 function labelText(labels: Readonly<Record<string, string>>): string {
   return Object.entries(labels)
     .map(([name, value]) => `${name}=${JSON.stringify(value)}`)

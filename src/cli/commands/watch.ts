@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { addApiOptions, addTenantOptions, type ApiOptions, callApi, readChunks } from "../api-connection.ts";
+import { addTenantOptions, type ApiOptions, callApi, readChunks } from "../api-connection.ts";
 import { safeText } from "../safe-text.ts";
 
 const examples = `
@@ -15,10 +15,8 @@ interface WatchOptions extends ApiOptions {
   readonly topic?: string;
 }
 
-/** `akasa status` and `akasa watch` */
+/** `akasa watch` */
 export function addWatch(program: Command): void {
-  const status = program.command("status").description("Show the status and versions of a running broker.");
-  addApiOptions(status).action(showStatus);
   const watch = program
     .command("watch")
     .description("Stream the events of a running broker until Ctrl-C.")
@@ -27,22 +25,6 @@ export function addWatch(program: Command): void {
     .option("--topic <filter>", "trace the messages that match this filter")
     .addHelpText("after", examples);
   addTenantOptions(watch).action(watchEvents);
-}
-
-async function showStatus(options: ApiOptions): Promise<void> {
-  const node = (await (await callApi(options, "/node")).json()) as Readonly<Record<string, unknown>>;
-  if (options.json === true) {
-    process.stdout.write(`${JSON.stringify(node)}\n`);
-    return;
-  }
-  const { listeners, ...values } = node as {
-    readonly listeners: readonly { readonly name: string; readonly address: string }[];
-  };
-  for (const [name, value] of Object.entries(values)) {
-    const text = Array.isArray(value) ? value.join(", ") : String(value);
-    if (text !== "") process.stdout.write(`${name.padEnd(14)} ${text}\n`);
-  }
-  for (const { name, address } of listeners) process.stdout.write(`listener       ${name} ${address}\n`);
 }
 
 async function watchEvents(options: WatchOptions): Promise<void> {

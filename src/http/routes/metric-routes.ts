@@ -21,6 +21,10 @@ const historyQuery = Type.Object(
 const Series = Type.Object({
   from: Type.String({ description: "Time of the first value." }),
   stepSeconds: Type.Number(),
+  times: Type.Array(orNull(Type.Number()), {
+    description:
+      "When each value was sampled within its step, in milliseconds since the Unix epoch. Use these times for rates.",
+  }),
   values: Type.Record(Type.String(), Type.Array(orNull(Type.Number())), {
     description: "Values by metric name. Null if there is no sample, for example before startup.",
   }),
@@ -49,6 +53,7 @@ export function addMetricRoutes(api: FastifyInstance, history: MetricHistory, cl
       return {
         from: new Date(series.from).toISOString(),
         stepSeconds: series.stepMilliseconds / 1000,
+        times: series.times,
         values: series.values,
       };
     },

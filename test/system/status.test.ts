@@ -1,0 +1,63 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import type { ApiSchemas } from "../../src/http/mod.ts";
+import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
+import { RawClient } from "../kit/raw-client.ts";
+import { run } from "../kit/real-clients.ts";
+import { shardsUnderTest } from "../kit/shards-under-test.ts";
+import { temporaryFolder } from "../kit/temporary-folder.ts";
+
+const main = join(import.meta.dirname, "../../src/cli/main.ts");
+
+async function status(api: TestApi, ...options: string[]): Promise<string> {
+  const words = [main, "status", "--url", api.admin.url, "--key", api.keys.viewer, ...options];
+  const { exitCode, output, errors } = await run(process.execPath, words).finished;
+  assert.equal(exitCode, 0, errors);
+  return output;
+}
+
+async function untilDropped(api: TestApi, reason: string, count: number): Promise<void> {
+  for (let attempt = 0; attempt < 1000; attempt++) {
+    if ((await api.admin.metric("akasa_messages_dropped_total", { reason })) === count) return;
+  }
+  assert.fail(`${count} messages were not dropped as ${reason}`);
+}
+
+it("akasa status shows clients and rates, and an intended deny receive is no problem", async () => {
+  const file = join(temporaryFolder("status"), "access.acl");
+  writeFileSync(file, "deny receive secret/#\nallow all #\n");
+  await using api = await startTestApi({ acl: { file }, shards: shardsUnderTest() });
+  const client = await RawClient.connected(api.admin, 5, { clientId: "guest" });
+  await client.subscribe("#");
+  await client.publishAcked("secret/code", "1234");
+  await untilDropped(api, "denied", 1);
+  const output = await status(api);
+  assert.match(output, /^clients +1 connected, 0 offline$/m);
+  assert.match(output, /^messages +[\d.]+\/s in, [\d.]+\/s out$/m);
+  assert.match(output, /^problems +none$/m);
+});
+
+it("akasa status reports lost messages as text and as JSON, and still exits with 0", async () => {
+  await using api = await startTestApi({ max_in_mem_pending_messages: 1, shards: shardsUnderTest() });
+  const panel = await RawClient.connected(api.admin, 4, { clientId: "panel", cleanStart: false });
+  await panel.subscribe("plant/#", { qos: 1 });
+  await panel.disconnect();
+  while ((await api.admin.metric("akasa_sessions_offline")) === 0);
+  for (const payload of ["1", "2", "3"]) await api.admin.broker.publish({ topic: "plant/hall", payload, qos: 1 });
+  await untilDropped(api, "queue_full", 2);
+  assert.match(await status(api), /^ {2}critical +messages are being dropped: queue_full \(2 in \d+ s\)$/m);
+  const json = JSON.parse(await status(api, "--json")) as ApiSchemas["Node"] & ApiSchemas["Status"];
+  assert.deepEqual([json.state, json.offlineSessions, json.alerts[0]?.count], ["running", 1, 2]);
+});
+
+it("the status has the message rates of the last seconds", async () => {
+  await using api = await startTestApi({}, { manualClock: true });
+  await api.admin.advance(10_000);
+  await api.json("/status");
+  const client = await RawClient.connected(api.admin, 5, { clientId: "meter" });
+  for (let count = 0; count < 30; count++) await client.publishAcked("a", "1");
+  await api.admin.advance(6000);
+  assert.equal((await api.json("/status"))["messagesInPerSecond"], 5);
+});
