@@ -31,7 +31,7 @@ async function startFlood(simulation: Simulation, scale: Scale): Promise<void> {
   });
 }
 
-/** The consumer starts with a backlog and is only as fast as the publisher, so its queue neither empties nor overflows. */
+/** The consumer starts with a backlog and is only as fast as the publisher, so its queue keeps its length. */
 async function startSlowConsumer(simulation: Simulation): Promise<void> {
   const { clientId, topic } = scene.slowConsumer;
   const consumer = await simulation.connect(clientId, "factory", {

@@ -333,6 +333,24 @@ export interface ApiSchemas {
     readonly heldBackMilliseconds: number;
     readonly tenant?: string;
   };
+  readonly Alert: {
+    readonly kind: "storeFailing" | "noLeader" | "nodeDown" | "messagesDropped" | "flowQueueFull" | "flowRetrying" | "flowInvalid" | "flowOrphaned" | "hookErrors" | "eventLoopLate" | "certificateExpiring" | "clientIdConflict" | "connectionsRefused";
+    readonly severity: "critical" | "warning";
+    readonly subject: string;
+    readonly tenant?: string;
+    readonly since: string;
+    readonly count?: number;
+    readonly message: string;
+  };
+  readonly Status: {
+    readonly clients: number;
+    readonly offlineSessions: number;
+    readonly subscriptions: number;
+    readonly queuedBytes: number;
+    readonly messagesInPerSecond: number;
+    readonly messagesOutPerSecond: number;
+    readonly alerts: readonly ApiSchemas["Alert"][];
+  };
   readonly Rule: {
     readonly name: string;
     readonly filters: readonly string[];

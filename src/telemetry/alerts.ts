@@ -24,7 +24,7 @@ export type AlertKind = (typeof alertKinds)[number];
 /** A current problem that needs an operator. */
 export interface Alert {
   readonly kind: AlertKind;
-  /** The affected flow, node, listener, hook point or client, or the reason of dropped messages. Empty if there is none. */
+  /** The affected flow, node, listener, hook point or client, or the reason of dropped messages. May be empty. */
   readonly subject: string;
   /** The tenant of the affected client. */
   readonly tenant?: string;
@@ -53,7 +53,10 @@ export class AlertDetector {
 
   /** The problems as of the last sample. */
   get alerts(): Alert[] {
-    return Array.from(this.#alerts.values(), ({ lastAt: _, ...alert }) => alert);
+    return Array.from(this.#alerts.values(), (entry) => {
+      const { lastAt: _, ...alert } = entry;
+      return alert;
+    });
   }
 
   /** @param time milliseconds since the Unix epoch */
