@@ -85,7 +85,7 @@ export async function startBroker(peer: Peer, options: StartOptions = {}): Promi
   const [certificate, key] = [join(directory, "certificate.pem"), join(directory, "key.pem")];
   if ([peer.config, ...peer.command].some((text) => text.includes("{certificate}"))) makeCertificate(certificate, key);
   const data = options.dataFolder ?? join(directory, "data");
-  const values = { port: String(port), config, data, node: process.execPath, certificate, key };
+  const values = { port: String(port), config, data, folder: directory, node: process.execPath, certificate, key };
   const fill = (text: string): string =>
     Object.entries(values).reduce((filled, [name, value]) => filled.replaceAll(`{${name}}`, value), text);
   writeFileSync(config, fill(peer.config));

@@ -8,6 +8,8 @@ const carrierNumbers = { tls: 1, ws: 2 } as const;
 
 /** Warm-up lets the JIT compiler optimize the code before the measurement. */
 const warmupSeconds = 2;
+/** A broker without a JIT compiler only has to grow its buffers. */
+const compiledWarmupSeconds = 0.5;
 
 async function runOnce(
   workload: Workload,
@@ -27,13 +29,16 @@ async function runOnce(
 }
 
 function derive(measured: Measurement, unit: Workload["unit"]): Measurement {
-  const units = (unit === "connection" ? measured["connections"] : undefined) ?? measured["delivered"] ?? 0;
   const seconds = measured["seconds"] ?? 0;
+  const count = (unit === "connection" ? measured["connections"] : undefined) ?? measured["delivered"] ?? 0;
+  const units = unit === "second" ? seconds : count;
+  const wakeups = measured["wakeups"];
   return {
     ...measured,
     cpu_us: (measured["broker_cpu_us"] ?? 0) / units,
     generator_us: (measured["generator_cpu_us"] ?? 0) / units,
     ...(measured["delivered"] === undefined ? {} : { rate: units / seconds }),
+    ...(wakeups === undefined ? {} : { wakeups_per_second: wakeups / seconds }),
     broker_busy: (measured["broker_cpu_us"] ?? 0) / 1e6 / seconds,
     generator_busy: (measured["generator_cpu_us"] ?? 0) / 1e6 / seconds,
   };
@@ -41,7 +46,8 @@ function derive(measured: Measurement, unit: Workload["unit"]): Measurement {
 
 /** Runs one workload against one peer, with a new broker for each run. */
 export async function measure(workload: Workload, peer: Peer, seconds: number): Promise<Measurement> {
-  const options = { milliseconds: seconds * 1000, warmup: warmupSeconds * 1000, ...workload.options };
+  const warmup = peer.compiled === true ? compiledWarmupSeconds : warmupSeconds;
+  const options = { milliseconds: seconds * 1000, warmup: warmup * 1000, ...workload.options };
   if (workload.baseline === undefined) return derive(await runOnce(workload, options, peer), workload.unit);
   const baseline = await runOnce(workload, { ...options, ...workload.baseline }, peer);
   const measured = await runOnce(workload, options, peer);

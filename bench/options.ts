@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { findPeer, namedPeer, peers, type Peer } from "./peers.ts";
+import { findPeer, flashmqPeer, namedPeer, peers, type Peer } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
 import type { Workload } from "./workload.ts";
 
@@ -19,9 +19,10 @@ const defaultPeers = [...peers.values()]
 
 const usage = `npm run bench -- [options]
 
-  --workloads LIST  names, * patterns or groups (default, all), comma separated; --list shows them
+  --workloads LIST  names, * patterns or groups (default, summary, all), comma separated; --list shows them
   --peers LIST      ${[...peers.keys()].join(", ")} (default: ${defaultPeers}),
                     akasa@FOLDER, akasa-epoll@FOLDER, ...: another checkout, with its packages installed
+  --flashmq PATH    add FlashMQ, by the path of its executable
   --peer 'NAME=COMMAND'  add a broker by its command line; repeatable (see bench/README.md)
   --repeat N        runs per case; the median is reported (default 3)
   --seconds N       measured time of one run (default 3)
@@ -51,6 +52,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
     options: {
       workloads: { type: "string", default: "default" },
       peers: { type: "string", default: defaultPeers },
+      flashmq: { type: "string" },
       peer: { type: "string", multiple: true, default: [] },
       repeat: { type: "string", default: "3" },
       seconds: { type: "string", default: "3" },
@@ -67,7 +69,11 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
   }
   return {
     workloads: selectWorkloads(values.workloads),
-    peers: [...selectPeers(values.peers), ...values.peer.map(namedPeer)],
+    peers: [
+      ...selectPeers(values.peers),
+      ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
+      ...values.peer.map(namedPeer),
+    ],
     repeat: Math.ceil(positive(values.repeat, "repeat")),
     seconds: positive(values.seconds, "seconds"),
     record: values.record,

@@ -3,7 +3,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
-import { findPeer, namedPeer } from "./peers.ts";
+import { findPeer, flashmqPeer, namedPeer, peerFor } from "./peers.ts";
+import { selectWorkloads } from "./select-workloads.ts";
 
 test("a broker is named by its command line", () => {
   const { name, command, config } = namedPeer("nano=nanomq start  --url nmq-tcp://127.0.0.1:{port}");
@@ -30,4 +31,19 @@ test("a broker that would not know its port is refused, and so is a name that is
   assert.throws(() => namedPeer("other=broker --port 1883"), /\{port\}/);
   assert.throws(() => namedPeer("mosquitto=mosquitto -p {port}"), /taken/);
   assert.throws(() => namedPeer("mosquitto"), /NAME=COMMAND/);
+});
+
+test("a workload with two threads gives Akasa two shards on disk, and leaves mosquitto on one core", () => {
+  const [workload] = selectWorkloads("persistent-shards");
+  const [akasa, mosquitto] = ["akasa", "mosquitto"].map((name) => findPeer(name));
+  assert.ok(workload !== undefined && akasa !== undefined && mosquitto !== undefined);
+  const sharded = peerFor(akasa, workload);
+  assert.equal(sharded?.onAllCores, true);
+  assert.match(sharded.config, /^shards: 2$/m);
+  assert.doesNotMatch(sharded.config, /durability/);
+  assert.equal(peerFor(mosquitto, workload), mosquitto);
+});
+
+test("a path to FlashMQ that cannot be run is refused before any measurement", () => {
+  assert.throws(() => flashmqPeer(join(temporaryFolder("peer"), "missing")), /--flashmq: cannot run .*missing/);
 });

@@ -1,12 +1,12 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import type { Carrier } from "./workload.ts";
+import type { Carrier, Workload } from "./workload.ts";
 
 /**
  * A broker to measure. `command` and `config` may contain these placeholders: `{port}` is the loopback port, `{config}`
- * the path of a file that contains `config`, `{data}` the data directory, `{node}` the Node.js binary that runs the
- * benchmark, and `{certificate}` and `{key}` the TLS files.
+ * the path of a file that contains `config`, `{data}` the data directory, `{folder}` an existing temporary directory,
+ * `{node}` the Node.js binary that runs the benchmark, and `{certificate}` and `{key}` the TLS files.
  */
 export interface Peer {
   readonly name: string;
@@ -20,6 +20,10 @@ export interface Peer {
   readonly variant?: boolean;
   /** The broker uses all cores instead of only the first. */
   readonly onAllCores?: boolean;
+  /** Returns the configuration for several threads. Absent if the broker has a fixed number of threads. */
+  readonly withThreads?: (config: string, count: number) => string;
+  /** The broker is compiled ahead of time, so a short warm-up is enough. */
+  readonly compiled?: boolean;
 }
 
 /** Debian installs servers outside a regular user's PATH. */
@@ -66,6 +70,7 @@ function akasa(name: string, line = ""): Peer {
     },
     version: () => packageVersion("../package.json"),
     variant: name !== "akasa",
+    withThreads: (text, count) => (/^shards:/m.test(text) ? text : `${text}shards: ${count}\n`),
   };
 }
 
@@ -73,10 +78,51 @@ const mosquittoConfig = `listener {port} 127.0.0.1
 allow_anonymous true
 persistence false
 max_queued_messages 0
-max_inflight_messages 100
+max_inflight_messages 128
 set_tcp_nodelay true
 log_dest none
 `;
+
+/** The limits are raised so that no message of a measurement is dropped. Without `storage_dir`, nothing is stored. */
+const flashmqConfig = (...listener: readonly string[]): string => `thread_count 1
+allow_anonymous true
+log_level error
+max_qos_msg_pending_per_client 65535
+max_qos_bytes_pending_per_client 67108864
+client_max_write_buffer_size 67108864
+listen {
+  inet_protocol ip4
+  inet4_bind_address 127.0.0.1
+  port {port}
+  tcp_nodelay true
+  ${listener.join("\n  ")}
+}
+`;
+
+/** FlashMQ, which Debian does not package, from the path of its executable. Throws if the executable does not run. */
+export function flashmqPeer(path: string): Peer {
+  const executable = resolve(path);
+  let banner: string;
+  try {
+    banner = execFileSync(executable, ["--version"], { encoding: "utf8" });
+  } catch (error) {
+    throw new Error(`--flashmq: cannot run ${executable}`, { cause: error });
+  }
+  return {
+    name: "flashmq",
+    // FlashMQ allows one instance per home directory.
+    command: ["env", "HOME={folder}", executable, "--config-file", "{config}"],
+    config: flashmqConfig("protocol mqtt"),
+    protocols: [4, 5],
+    carriers: {
+      tls: { config: flashmqConfig("protocol mqtt", "fullchain {certificate}", "privkey {key}") },
+      ws: { config: flashmqConfig("protocol websockets") },
+    },
+    version: () => /Version (\S+)/.exec(banner)?.[1] ?? "unknown",
+    withThreads: (config, count) => config.replace("thread_count 1", `thread_count ${count}`),
+    compiled: true,
+  };
+}
 
 /** MQTT requires JetStream, which writes QoS 1 messages to files. The NATS client port is chosen at random. */
 const natsConfig = (more = ""): string => `server_name: bench
@@ -115,6 +161,7 @@ const table: readonly Peer[] = [
     // read the key.
     carriers: { tls: { config: `${mosquittoConfig}user root\ncertfile {certificate}\nkeyfile {key}\n` } },
     version: mosquittoVersion,
+    compiled: true,
   },
   {
     name: "nats",
@@ -143,6 +190,13 @@ export function peerOver(peer: Peer, carrier: Carrier | undefined): Peer | undef
   if (carrier === undefined) return peer;
   const different = peer.carriers?.[carrier];
   return different === undefined ? undefined : { ...peer, ...different };
+}
+
+/** Returns the peer's variant for a workload, or undefined if the peer cannot run the workload. */
+export function peerFor(peer: Peer, { protocol, carrier, threads }: Workload): Peer | undefined {
+  const variant = peer.protocols.includes(protocol) ? peerOver(peer, carrier) : undefined;
+  if (variant?.withThreads === undefined || threads === undefined) return variant;
+  return { ...variant, config: variant.withThreads(variant.config, threads), onAllCores: true };
 }
 
 /** All known brokers, by name. To add a broker, add an entry. */

@@ -21,6 +21,7 @@ const columns = [
   ["p99 us", "latency_p99_us"],
   ["p99.9 us", "latency_p99_9_us"],
   ["max us", "latency_max_us"],
+  ["wakeups/s", "wakeups_per_second"],
   ["RSS MB", "rss_mb"],
   ["gen us", "generator_us"],
 ] as const;

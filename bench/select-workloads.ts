@@ -1,13 +1,21 @@
+import { summaryWorkloads } from "./summary.ts";
 import type { Workload } from "./workload.ts";
+import { deploymentWorkloads } from "./workloads/deployment.ts";
 import { flowWorkloads } from "./workloads/flow.ts";
 import { memoryWorkloads } from "./workloads/memory.ts";
 import { stallWorkloads } from "./workloads/stall.ts";
 
-const workloads: readonly Workload[] = [...flowWorkloads, ...memoryWorkloads, ...stallWorkloads];
+const workloads: readonly Workload[] = [
+  ...flowWorkloads,
+  ...deploymentWorkloads,
+  ...memoryWorkloads,
+  ...stallWorkloads,
+];
 
 function matches(workload: Workload, word: string): boolean {
   if (word === "all") return true;
   if (word === "default") return workload.byDefault;
+  if (word === "summary") return summaryWorkloads.some(({ name }) => name === workload.name);
   const [first = "", ...rest] = word.split("*");
   if (rest.length === 0) return workload.name === word;
   const last = rest.pop() ?? "";

@@ -13,8 +13,10 @@ export interface Workload {
   readonly protocol: 4 | 5;
   /** Defaults to TCP. Only peers that support the transport are measured. */
   readonly carrier?: Carrier;
+  /** Brokers that can use several threads get this number of threads, on all cores. Defaults to one thread. */
+  readonly threads?: number;
   /** The unit for CPU time and rate. */
-  readonly unit: "message" | "connection" | "subscription";
+  readonly unit: "message" | "connection" | "subscription" | "second";
   /** Runs with `npm run bench` without `--workloads`. */
   readonly byDefault: boolean;
   /** Options for a baseline run on a fresh broker. This workload's p99 is compared with the baseline's p99. */

@@ -8,7 +8,7 @@
 #include "measure.h"
 #include "steady.h"
 
-enum { DRAIN_SECONDS = 20, PAYLOAD_STAMP = 0, PAYLOAD_PUBLISHER = 8, PAYLOAD_SEQUENCE = 12 };
+enum { OPENING_MAX = 64, DRAIN_SECONDS = 20, PAYLOAD_STAMP = 0, PAYLOAD_PUBLISHER = 8, PAYLOAD_SEQUENCE = 12 };
 
 static struct flow flow;
 
@@ -20,6 +20,7 @@ static void *allocate(size_t count, size_t size) {
 
 static bool may_send(const struct publisher *publisher) {
   if (flow.stopped) return false;
+  if (flow.options->backlog && publisher->sent >= publisher->due) return false;
   if (flow.options->rate == 0) return publisher->awaiting[publisher->sent % (uint64_t)flow.options->window] == 0;
   if (publisher->sent >= publisher->due) return false;
   return flow.options->qos == 0 || publisher->sent - publisher->acknowledged < publisher->connection.receive_maximum;
@@ -54,7 +55,8 @@ static void before_flush(struct connection *connection) {
   uint64_t now = clock_now();
   do {
     if (flow.options->rate == 0) {
-      publisher->awaiting[publisher->sent % (uint64_t)flow.options->window] = flow.copies + (flow.options->qos > 0);
+      uint32_t deliveries = flow.options->backlog ? 0 : flow.copies;
+      publisher->awaiting[publisher->sent % (uint64_t)flow.options->window] = deliveries + (flow.options->qos > 0);
       send_one(publisher, now);
     } else {
       send_one(publisher, due_time(publisher));
@@ -77,11 +79,27 @@ static void on_publisher_packet(struct connection *connection, const struct pack
     case PUBCOMP:
       /* [MQTT-4.6.0-2] acknowledgements keep the order of the messages. */
       if (wire_get16(packet->body) != publisher->acknowledged % 65535 + 1) fatal("acknowledgement out of order");
+      flow.acknowledged++;
       step(publisher, publisher->acknowledged++);
       break;
     default:
       break;
   }
+}
+
+/* Returns false for a duplicate. Members of a shared subscription are read in any order, so a gap is not yet a loss. */
+static bool check_sequence(struct publisher *publisher, uint64_t *expected, uint64_t sequence) {
+  if (sequence < *expected) return false;
+  uint64_t ahead = sequence - *expected;
+  if (!flow.options->shared || ahead >= 64) {
+    flow.gaps += ahead;
+    *expected = sequence + 1;
+    publisher->early = 0;
+    return true;
+  }
+  if (publisher->early >> ahead & 1) return false;
+  for (publisher->early |= 1ull << ahead; publisher->early & 1; publisher->early >>= 1) ++*expected;
+  return true;
 }
 
 static void on_delivery(struct connection *connection, const struct packet *packet) {
@@ -99,13 +117,12 @@ static void on_delivery(struct connection *connection, const struct packet *pack
   if (publication.payload_length != (uint32_t)flow.options->payload || from >= (uint32_t)flow.options->publishers)
     fatal("a message that nobody sent");
   uint64_t *expected = &flow.expected[flow.fan_out ? connection->index : from];
-  if (sequence < *expected) {
+  if (!check_sequence(&flow.publishers[from], expected, sequence)) {
     flow.duplicates++;
     return;
   }
-  flow.gaps += sequence - *expected;
-  *expected = sequence + 1;
   flow.delivered++;
+  if (flow.options->backlog) return;
   if (flow.options->rate)
     steady_record(loop.now - stamp);
   else
@@ -136,10 +153,11 @@ static void prepare_publisher(struct publisher *publisher, const char *topic) {
   publisher->connection.before_flush = before_flush;
 }
 
-/* As many publishers as subscribers: pairs, a topic each. Otherwise one topic for all. */
+/* Pairs (as many publishers as subscribers) and a shared subscription have a topic per publisher. Otherwise there is
+ * one topic for all. */
 static void topic_of(char *topic, size_t size, uint32_t index) {
-  bool pairs = flow.options->publishers == flow.options->subscribers;
-  snprintf(topic, size, "bench/flow/device-%u/temperature", pairs ? index : 0);
+  bool own = flow.options->shared || flow.options->publishers == flow.options->subscribers;
+  snprintf(topic, size, "bench/flow/device-%u/temperature", own ? index : 0);
 }
 
 static void connect_all(void) {
@@ -154,7 +172,8 @@ static void connect_all(void) {
   connection_open_all(flow.subscribers, &plan);
   for (uint32_t i = 0; i < subscribers; i++) {
     topic_of(topic, sizeof topic, i);
-    connection_subscribe(&flow.subscribers[i], topic, options->qos);
+    const char *filter = options->shared ? "$share/backend/bench/flow/+/temperature" : topic;
+    connection_subscribe(&flow.subscribers[i], filter, options->qos);
   }
   uint64_t wanted = subscribers;
   loop_until(&loop.subscribed, wanted, "subscriptions");
@@ -167,8 +186,9 @@ static void connect_all(void) {
     snprintf(client_id, sizeof client_id, "publisher-%u", i);
     flow.stopped = true;
     connection_open(&flow.publishers[i].connection, client_id, true);
-    loop_until(&loop.connected, connected + i + 1, "publishers");
+    if (i + 1 >= OPENING_MAX) loop_until(&loop.connected, connected + i + 1 - OPENING_MAX, "publishers");
   }
+  loop_until(&loop.connected, connected + publishers, "publishers");
   flow.stopped = false;
 }
 
@@ -229,8 +249,50 @@ static int64_t pause_length(uint64_t now, uint64_t end) {
   return next > now ? (int64_t)(next - now) : 0;
 }
 
+/* Waits until all messages that were sent are complete. Returns false if some are still missing at the timeout. */
+static bool await_complete(void) {
+  uint64_t deadline = clock_now() + DRAIN_SECONDS * 1000000000ull;
+  while (flow.delivered < flow.sent * flow.copies || (flow.options->qos > 0 && flow.acknowledged < flow.sent)) {
+    if (clock_now() >= deadline) return false;
+    loop_turn(10000000);
+  }
+  return true;
+}
+
+/* The broker closes the connection after DISCONNECT, which proves that it has read all acknowledgements. */
+static void disconnect_subscribers(void) {
+  uint64_t closed = loop.closed + (uint64_t)flow.options->subscribers;
+  for (long i = 0; i < flow.options->subscribers; i++) {
+    struct connection *subscriber = &flow.subscribers[i];
+    memcpy(connection_reserve(subscriber, 2), "\xe0\x00", 2);
+    subscriber->out_length += 2;
+    subscriber->may_close = true;
+    connection_mark(subscriber);
+  }
+  loop_until(&loop.closed, closed, "disconnections");
+  for (long i = 0; i < flow.options->subscribers; i++) flow.subscribers[i].may_close = false;
+}
+
+static void backlog_cycle(void) {
+  const struct options *options = flow.options;
+  struct connect_plan plan = {"subscriber", (uint32_t)options->subscribers, false};
+  uint64_t total = flow.sent + (uint64_t)(options->publishers * options->backlog);
+  disconnect_subscribers();
+  for (long i = 0; i < options->publishers; i++) {
+    flow.publishers[i].due += (uint64_t)options->backlog;
+    connection_mark(&flow.publishers[i].connection);
+  }
+  loop_until(&flow.acknowledged, total, "acknowledgements");
+  connection_open_all(flow.subscribers, &plan);
+  if (!await_complete()) fatal("%lu of %lu queued messages were lost", total - flow.delivered, total);
+}
+
 static void turn_until(uint64_t end) {
   for (uint64_t now = clock_now(); now < end; now = clock_now()) {
+    if (flow.options->backlog) {
+      backlog_cycle();
+      continue;
+    }
     if (flow.options->rate) {
       steady_tick(now, &flow.latency);
       offer(now);
@@ -238,17 +300,6 @@ static void turn_until(uint64_t end) {
     if (flow.options->bulk) bulk_tick(now);
     connection_flush_dirty();
     loop_turn(pause_length(clock_now(), end));
-  }
-}
-
-static void drain(void) {
-  uint64_t deadline = clock_now() + DRAIN_SECONDS * 1000000000ull;
-  flow.stopped = true;
-  while (clock_now() < deadline) {
-    uint64_t acknowledged = 0;
-    for (long i = 0; i < flow.options->publishers; i++) acknowledged += flow.publishers[i].acknowledged;
-    if (flow.delivered >= flow.sent * flow.copies && (flow.options->qos == 0 || acknowledged == flow.sent)) return;
-    loop_turn(10000000);
   }
 }
 
@@ -299,7 +350,8 @@ void flow_run(const struct options *given) {
   sent = flow.sent - sent;
   delivered = flow.delivered - delivered;
 
-  drain();
+  flow.stopped = true;
+  await_complete();
   result_begin();
   report(sent, delivered);
   result_usage(&from, &to);

@@ -4,6 +4,8 @@
  * Closed loop: a publisher has `window` messages under way and sends the next when one is complete.
  * Offered rate: message k is due at start + k / rate, whatever happened to those before; its latency counts from that
  * moment, so a broker that falls behind cannot hide it.
+ * Backlog: in each cycle the subscribers disconnect, each publisher sends `backlog` messages in a closed loop that
+ * waits only for acknowledgements, and the subscribers reconnect and receive the messages.
  * Rules: each subscriber checks the sequence of each publisher, a gap is loss, a step back a duplicate.
  */
 #ifndef FLOW_H
@@ -18,7 +20,8 @@ struct publisher {
   struct template message;
   uint64_t sent;
   uint64_t acknowledged;
-  uint64_t due;       /* offered rate: messages whose time has come */
+  uint64_t due;       /* offered rate and backlog: messages whose time has come */
+  uint64_t early;     /* shared subscription: bit n is set if message `expected + n` has arrived */
   uint32_t *awaiting; /* closed loop: by sequence modulo window, how many events complete it */
 };
 
@@ -33,6 +36,7 @@ struct flow {
   uint64_t started; /* of the offered rate */
   uint64_t offered;
   uint64_t sent;
+  uint64_t acknowledged;
   uint64_t delivered;
   uint64_t earlier; /* empty messages, of before */
   uint64_t gaps;

@@ -29,6 +29,21 @@ static void add(struct connection *connections, const char *name, const struct o
   settle((uint64_t)options->milliseconds);
 }
 
+/* CPU time and wake-ups of a broker whose `count` clients send nothing. */
+void quiet_run(const struct options *options) {
+  struct options warmup = *options;
+  struct connection *connections = calloc((size_t)options->count, sizeof *connections);
+  if (!connections) fatal("out of memory");
+  warmup.milliseconds = options->warmup;
+  add(connections, "quiet", &warmup, (uint32_t)options->count);
+  struct usage from = measure_usage();
+  settle((uint64_t)options->milliseconds);
+  struct usage to = measure_usage();
+  result_begin();
+  result_usage(&from, &to);
+  result_end();
+}
+
 void idle_run(const struct options *options) {
   uint32_t count = (uint32_t)options->count, others = (uint32_t)options->before;
   struct connection *connections = calloc(count + others, sizeof *connections);

@@ -14,7 +14,9 @@ static const struct {
 } workloads[] = {
     {"flow", flow_run},
     {"idle", idle_run},
+    {"quiet", quiet_run},
     {"connect-storm", connect_storm_run},
+    {"reconnect-storm", reconnect_storm_run},
     {"sessions", sessions_run},
     {"crowd", crowd_run},
     {"retained-storm", retained_storm_run},

@@ -1,5 +1,6 @@
 #include "measure.h"
 
+#include <dirent.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -51,6 +52,26 @@ static void read_ticks(struct usage *usage) {
     fatal("cannot read %s", path);
 }
 
+/* A thread that blocks makes one voluntary context switch, so their number is the number of wake-ups. */
+static uint64_t read_wakeups(void) {
+  char path[320], line[256];
+  unsigned long sum = 0, switches;
+  snprintf(path, sizeof path, "/proc/%ld/task", broker.pid);
+  DIR *threads = opendir(path);
+  if (!threads) fatal("the broker process has gone");
+  for (struct dirent *thread; (thread = readdir(threads));) {
+    if (thread->d_name[0] == '.') continue;
+    snprintf(path, sizeof path, "/proc/%ld/task/%s/status", broker.pid, thread->d_name);
+    FILE *file = fopen(path, "r");
+    if (!file) continue; /* the thread has ended */
+    while (fgets(line, sizeof line, file))
+      if (sscanf(line, "voluntary_ctxt_switches: %lu", &switches) == 1) sum += switches;
+    fclose(file);
+  }
+  closedir(threads);
+  return sum;
+}
+
 static uint64_t read_machine_ticks(void) {
   unsigned long user = 0, nice = 0, system = 0, irq = 0, softirq = 0, steal = 0;
   FILE *file = fopen("/proc/stat", "r");
@@ -64,6 +85,7 @@ struct usage measure_usage(void) {
   struct usage usage = {0};
   if (broker.pid) {
     read_ticks(&usage);
+    usage.broker_wakeups = read_wakeups();
     usage.broker_cpu = read_clock(broker.clock);
   }
   usage.machine_ticks = read_machine_ticks();
@@ -107,6 +129,8 @@ void result_usage(const struct usage *from, const struct usage *to) {
   result_number("seconds", (double)(to->now - from->now) / 1e9);
   result_number("broker_cpu_us", (double)(to->broker_cpu - from->broker_cpu) / 1e3);
   result_number("broker_user_share", user + system > 0 ? user / (user + system) : 0);
+  if (to->broker_wakeups >= from->broker_wakeups) /* a thread that ends takes its count with it */
+    result_number("wakeups", (double)(to->broker_wakeups - from->broker_wakeups));
   result_number("generator_cpu_us", (double)(to->generator_cpu - from->generator_cpu) / 1e3);
   result_number("others_cores", others_share(from, to));
   result_number("rss_bytes", (double)measure_rss_bytes());

@@ -15,6 +15,7 @@ struct usage {
   uint64_t machine_ticks; /* all processes, all cores */
   uint64_t broker_user_ticks;
   uint64_t broker_system_ticks;
+  uint64_t broker_wakeups; /* voluntary context switches of all threads */
 };
 
 __attribute__((noreturn, format(printf, 1, 2))) void fatal(const char *format, ...);

@@ -31,6 +31,8 @@ static const struct {
     {"bulk", offsetof(struct options, bulk), 0},
     {"alias", offsetof(struct options, alias), 0},
     {"apart", offsetof(struct options, apart), 0},
+    {"shared", offsetof(struct options, shared), 0},
+    {"backlog", offsetof(struct options, backlog), 0},
     {"before", offsetof(struct options, before), 2000},
     {"clean", offsetof(struct options, clean), 1},
     {"subscribe", offsetof(struct options, subscribe), 1},

@@ -24,6 +24,8 @@ struct options {
   long alias;            /* MQTT 5: a topic alias and two user properties */
   long apart;            /* each subscriber has had another number of messages before; durable-write: sessions are on
                             another node than who writes for them */
+  long shared;           /* each publisher has its own topic, and the subscribers share one wildcard subscription */
+  long backlog;          /* messages that each publisher sends while its subscriber is offline, per cycle */
   long before;           /* idle connections that are there before the measured ones */
   long clean;            /* clean session */
   long subscribe;        /* idle connections and sessions have one subscription; durable-write makes sessions */

@@ -5,7 +5,9 @@
 #include "options.h"
 
 void idle_run(const struct options *options);
+void quiet_run(const struct options *options);
 void connect_storm_run(const struct options *options);
+void reconnect_storm_run(const struct options *options);
 void sessions_run(const struct options *options);
 void crowd_run(const struct options *options);
 void retained_storm_run(const struct options *options);

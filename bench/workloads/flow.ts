@@ -21,7 +21,7 @@ const shapes: readonly Shape[] = [
     options: { publishers: 1000, subscribers: 1000, rate: 50_000 },
     byDefault: [0],
   },
-  ...[5, 10, 20, 35].map((thousands) => ({
+  ...[1, 5, 10, 20, 35].map((thousands) => ({
     name: `offered-${thousands}k`,
     title: `500 pairs, ${thousands},000 messages per second offered`,
     options: { publishers: 500, subscribers: 500, rate: thousands * 1000 },

@@ -1,0 +1,70 @@
+import type { Workload } from "../workload.ts";
+
+function flow(name: string, title: string, options: Workload["options"]): Workload {
+  return { name, title, generator: "flow", options, protocol: 4, unit: "message", byDefault: false };
+}
+
+const window = { publishers: 50, subscribers: 50, window: 32, qos: 1 };
+const persistent = { ...window, clean: 0 };
+const kilobyte = { payload: 1024 };
+const largePayload = { payload: 65_536, window: 4 };
+
+/** Loads that are typical of deployments: persistent sessions, moderate rates, fleets of devices, and no traffic. */
+export const deploymentWorkloads: readonly Workload[] = [
+  { ...flow("persistent", "50 pairs, 32 in flight, QoS 1, persistent subscribers", persistent), byDefault: true },
+  {
+    ...flow("persistent-5000", "500 pairs, 5,000 messages per second, QoS 1, persistent subscribers", {
+      publishers: 500,
+      subscribers: 500,
+      rate: 5000,
+      qos: 1,
+      clean: 0,
+    }),
+    byDefault: true,
+  },
+  flow("persistent-qos2", "50 pairs, 32 in flight, QoS 2, persistent subscribers", { ...persistent, qos: 2 }),
+  {
+    ...flow("persistent-tls", "50 pairs, 32 in flight, QoS 1, persistent subscribers, over TLS 1.3", persistent),
+    carrier: "tls",
+  },
+  {
+    ...flow("persistent-shards", "50 pairs, 32 in flight, QoS 1, persistent subscribers, two shards", persistent),
+    threads: 2,
+  },
+  flow("persistent-1kb", "50 pairs, 32 in flight, QoS 1, persistent subscribers, 1 KB", { ...persistent, ...kilobyte }),
+  flow("persistent-64kb", "50 pairs, 4 in flight, QoS 1, persistent subscribers, 64 KB", {
+    ...persistent,
+    ...largePayload,
+  }),
+  flow("payload-1kb", "50 pairs, 32 in flight, QoS 1, 1 KB", { ...window, ...kilobyte }),
+  flow("payload-64kb", "50 pairs, 4 in flight, QoS 1, 64 KB", { ...window, ...largePayload }),
+  flow("shared-10000", "10,000 devices, a message per second each, to a wildcard subscription shared by 4, QoS 1", {
+    publishers: 10_000,
+    subscribers: 4,
+    rate: 10_000,
+    qos: 1,
+    shared: 1,
+  }),
+  flow("offline-pipelined", "50 publishers, 32 in flight, QoS 1, to offline sessions that reconnect for 500 messages", {
+    ...persistent,
+    backlog: 500,
+  }),
+  {
+    name: "reconnect-storm",
+    title: "5,000 devices with persistent sessions lose their connections, reconnect and subscribe",
+    generator: "reconnect-storm",
+    options: { count: 5000, clean: 0 },
+    protocol: 4,
+    unit: "connection",
+    byDefault: false,
+  },
+  {
+    name: "idle-wakeups",
+    title: "100 subscribers and no traffic: wake-ups of all threads",
+    generator: "quiet",
+    options: { count: 100 },
+    protocol: 4,
+    unit: "second",
+    byDefault: false,
+  },
+];
