@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import mqtt from "mqtt";
-import { packets, prop, RawClient, type Target } from "../../test/kit/mod.ts";
+import { fence, packets, prop, RawClient, type Target } from "../../test/kit/mod.ts";
 import {
   createBroker,
   type ConfigSettings,
@@ -110,7 +110,7 @@ describe("another configuration, applied while clients are connected", () => {
     await client.endAsync();
   });
 
-  it("counts the connections of a listener that is opened anew, over all shards", async () => {
+  it("counts the connections of a listener that is reopened, over all shards", async () => {
     const limited = (handshake_timeout_seconds: number): ConfigSettings => ({
       listeners: { mqtt: { addr: "127.0.0.1:0", handshake_timeout_seconds, limits: { max_connections: 6 } } },
       shards: 2,
@@ -125,11 +125,21 @@ describe("another configuration, applied while clients are connected", () => {
       );
     };
     const clients: RawClient[] = [];
-    for (let count = 0; count < 6; count++) clients.push((await enter()) ?? assert.fail("refused"));
+    const fill = async (): Promise<void> => {
+      // Shards exchange their counts asynchronously. A slot that was just freed may still count on the other shard.
+      for (let attempt = 0; clients.length < 6; attempt++) {
+        assert.ok(attempt < 1000, "the listener rejects clients below its limit");
+        const client = await enter();
+        if (client !== null) clients.push(client);
+      }
+      // Counts travel in order with messages, so after the fences each shard has the other shard's count.
+      for (const client of clients) await fence(client, ...clients);
+    };
+    await fill();
     await apply(broker, limited(20));
     for (let count = 0; count < 6; count++) assert.equal(await enter(), null);
     for (const client of clients.splice(0, 3)) await client.disconnect();
-    for (let count = 0; count < 3; count++) clients.push((await enter()) ?? assert.fail("refused"));
+    await fill();
     for (let count = 0; count < 6; count++) assert.equal(await enter(), null);
     for (const client of clients) client.close();
   });
