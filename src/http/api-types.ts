@@ -450,4 +450,80 @@ export interface ApiSchemas {
       readonly log: readonly string[];
     }[];
   };
+  readonly MetricsEvent: {
+    readonly time: string;
+    readonly values: Readonly<Record<string, number | null>>;
+  };
+  readonly ClientsEvent: {
+    readonly time: string;
+    readonly event: "connected" | "disconnected";
+    readonly clientId: string;
+    readonly tenant?: string;
+    readonly userName: string | null;
+    readonly listener: string;
+    readonly address: string;
+    readonly protocolVersion: number;
+    readonly reasonCode?: number | null;
+    readonly reason?: string | null;
+  };
+  readonly DroppedEvent: {
+    readonly time: string;
+    readonly clientId: string | null;
+    readonly tenant?: string;
+    readonly reason: string;
+    readonly count: number;
+    readonly topic: string | null;
+  };
+  readonly DeniedEvent: {
+    readonly time: string;
+    readonly action: "connect" | "publish" | "subscribe";
+    readonly clientId: string | null;
+    readonly tenant?: string;
+    readonly address: string;
+    readonly listener: string;
+    readonly reason: string;
+    readonly reasonCode: number | null;
+    readonly topic?: string;
+  };
+  readonly FlowsEvent: {
+    readonly time: string;
+    readonly flow: string;
+    readonly state: string;
+    readonly error: string;
+    readonly almostFull: boolean;
+  };
+  readonly LogEvent: {
+    readonly time: string;
+    readonly level: "debug" | "info" | "warn" | "error";
+    readonly message: string;
+    readonly fields: Readonly<Record<string, unknown>>;
+  };
+  readonly TraceEvent: {
+    readonly time: string;
+    readonly event: "connected" | "disconnected" | "subscribed" | "unsubscribed" | "refused" | "published" | "sent" | "dropped" | "denied";
+    readonly clientId: string | null;
+    readonly tenant?: string;
+    readonly userName?: string | null;
+    readonly listener?: string;
+    readonly address?: string;
+    readonly protocolVersion?: number;
+    readonly sessionPresent?: boolean;
+    readonly action?: "connect" | "publish" | "subscribe";
+    readonly reason?: string | null;
+    readonly reasonCode?: number | null;
+    readonly count?: number;
+    readonly filter?: string;
+    readonly topic?: string | null;
+    readonly publisherId?: string;
+    readonly qos?: number;
+    readonly retain?: boolean;
+    readonly payload?: string;
+    readonly encoding?: "text" | "base64";
+    readonly payloadBytes?: number;
+  };
+  readonly GapEvent: {
+    readonly events: number;
+  };
+  readonly StoppingEvent: {
+  };
 }

@@ -6,7 +6,7 @@ import { type LogFeed, type Logger, randomToken, AkasaError } from "../base/mod.
 import type { Broker } from "../broker/mod.ts";
 import { AllowedMethods } from "./allowed-methods.ts";
 import { ApiAccess, type AccessDependencies } from "./auth/api-access.ts";
-import { apiDocument } from "./api-document.ts";
+import { apiDocument } from "./document/api-document.ts";
 import { AuditLog } from "./auth/audit-log.ts";
 import { addBackupRoutes } from "./routes/backup-routes.ts";
 import { addBanRoutes } from "./routes/ban-routes.ts";
@@ -130,9 +130,10 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       api.addHook("onRoute", addTenantParameter);
       offerListFiles(api);
       api.addSchema(ProblemSchema);
-      api.get("/openapi.json", { config: { role: "viewer", tenants: "shared" }, schema: { hide: true } }, async () =>
-        app.swagger(),
-      );
+      api.get("/openapi.json", { config: { role: "viewer", tenants: "shared" }, schema: { hide: true } }, async () => {
+        const { completeDocument } = await import("./document/complete-document.ts");
+        return completeDocument(app.swagger());
+      });
       api.get(
         "/problems",
         {

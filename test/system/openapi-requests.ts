@@ -225,6 +225,7 @@ export class Requests {
     const { type, minimum, maximum, maxLength, properties = {}, required = [], items } = schema;
     const here = (...values: readonly unknown[]) => fc.constantFrom(...values).map((value) => ({ value, place: "" }));
     if (schema.enum !== undefined) return here("nonsense");
+    if (schema.anyOf?.[0]?.type === "array") return this.#forbidden(schema.anyOf[0]);
     if (schema.anyOf !== undefined) {
       return schema.anyOf.every((one) => one.enum !== undefined || one.type === "integer") ? here("nonsense") : null;
     }

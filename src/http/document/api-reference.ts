@@ -1,8 +1,9 @@
 import { fastify } from "fastify";
-import { silentLogger, systemClock } from "../base/mod.ts";
-import type { Broker } from "../broker/mod.ts";
-import { addApi } from "./api.ts";
-import { BrowserSessions } from "./auth/browser-sessions.ts";
+import { silentLogger, systemClock } from "../../base/mod.ts";
+import type { Broker } from "../../broker/mod.ts";
+import { addApi } from "../api.ts";
+import { BrowserSessions } from "../auth/browser-sessions.ts";
+import { completeDocument } from "./complete-document.ts";
 
 /** Generates the OpenAPI document for docs/reference/openapi.json. */
 export async function apiReference(): Promise<object> {
@@ -25,7 +26,7 @@ export async function apiReference(): Promise<object> {
     sessions: new BrowserSessions(systemClock, { secure: true }),
   });
   await app.ready();
-  const document = app.swagger();
+  const document = completeDocument(app.swagger());
   await app.close();
   return document;
 }

@@ -1,0 +1,21 @@
+/** Example JSON request bodies, by operation ID. */
+export const requestExamples: Readonly<Record<string, unknown>> = {
+  postSession: { userName: "ann", password: "correct horse battery staple" },
+  postClusterDrain: { clientsPerSecond: 200 },
+  postClusterNodes: { name: "node-4.example.com" },
+  postMessages: { topic: "home/kitchen/light/set", payload: '{"state":"ON"}', qos: 1 },
+  postFlowsByFlowMove: { to: "readings" },
+  postRulesByRuleTry: { text: "refuse_unless: topic != 'legacy/status'\n" },
+  postFlowsByFlowTry: { text: `from: ["sensors/#"]\nto: { topic: "'archive/' + topic" }\n` },
+  putRetainedByTopic: { payload: "closed", qos: 1 },
+  postExplain: { clientId: "panel", topic: "home/kitchen/temperature", qos: 1 },
+  putBans: { name: "192.0.2.0/24", cause: "address", endsInSeconds: 3600 },
+  postUsers: { users: [{ userName: "meter-1" }, { userName: "meter-2", tenant: "acme" }] },
+  putUsersByUserName: { password: "correct horse battery staple" },
+  putRatesByScopeByName: { messagesIn: 100, bytesIn: 65_536 },
+};
+
+/** Example JSON response bodies, by operation ID. */
+export const responseExamples: Readonly<Record<string, unknown>> = {
+  postMessages: { items: [{ outcome: "matched" }] },
+};
