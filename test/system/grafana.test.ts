@@ -5,11 +5,23 @@ import { startTestAdmin } from "../kit/admin-under-test.ts";
 
 interface Dashboard {
   readonly panels: readonly { readonly title: string; readonly targets?: readonly { readonly expr: string }[] }[];
+  readonly templating: { readonly list: readonly Readonly<Record<string, unknown>>[] };
 }
 
+const file = new URL("../../docs/reference/grafana-dashboard.json", import.meta.url);
+const { panels, templating } = JSON.parse(readFileSync(file, "utf8")) as Dashboard;
+
+test('"All" in the Grafana dashboard selects only processes that export akasa_build_info', () => {
+  const variables = templating.list.filter(({ includeAll }) => includeAll === true);
+  assert.equal(variables.length, 2);
+  for (const { definition, allValue } of variables) {
+    assert.match(String(definition), /^label_values\(akasa_build_info\b/);
+    // Without a custom value, Grafana expands "All" to the results of the query.
+    assert.equal(allValue, undefined);
+  }
+});
+
 test("every metric and label that the Grafana dashboard asks for is in /metrics", async () => {
-  const file = new URL("../../docs/reference/grafana-dashboard.json", import.meta.url);
-  const { panels } = JSON.parse(readFileSync(file, "utf8")) as Dashboard;
   const expressions = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
   assert.ok(expressions.length > 20);
   await using admin = await startTestAdmin();
