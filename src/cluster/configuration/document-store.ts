@@ -8,6 +8,7 @@ import {
   type EtcdEntry,
   type EtcdRange,
   type EtcdTransaction,
+  Prefix,
   putOf,
   valueOf,
 } from "../etcd/etcd-keys.ts";
@@ -18,7 +19,7 @@ import { mergeEntries } from "./entries.ts";
 
 /** Heads and reports share a prefix, so that one request finds all updates. */
 const indexPrefix = "akasa/config/";
-const headPrefix = `${indexPrefix}head/`;
+const headPrefix = Prefix.configHead;
 const reportPrefix = `${indexPrefix}report/`;
 /** `<document> <segment> <number>`, with the document ID URL-encoded. */
 const partPrefix = "akasa/config-part/";
@@ -73,6 +74,11 @@ export class DocumentStore {
 
   constructor(options: DocumentStoreOptions) {
     this.#options = options;
+  }
+
+  /** The etcd revision that the cache reflects. */
+  get revision(): number {
+    return this.#revision;
   }
 
   /** Updates the cache with a linearizable read, which fails without a quorum. */

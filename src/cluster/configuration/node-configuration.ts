@@ -87,6 +87,11 @@ export class NodeConfiguration {
     this.#serving = this.#serveRequests();
   };
 
+  /** See {@link ReplicatedConfiguration.noteRevision}. */
+  noteRevision(revision: number): void {
+    this.#replicated.noteRevision(revision);
+  }
+
   /** The drift among the nodes that are running. */
   driftAmong(nodes: readonly NodeStatus[]): readonly ConfigurationDrift[] {
     return this.#replicated.driftAmong(nodes.flatMap(({ name, state }) => (state === "gone" ? [] : [name])));

@@ -57,6 +57,10 @@ export class ReplicatedConfiguration {
   /** Serializes this node's changes. An edit can be slow, so it must not hold up the changes of other nodes. */
   #changes: Promise<unknown> = Promise.resolve();
   #scannedAt = -Infinity;
+  /** When {@link noteRevision} was last called. */
+  #notedAt = -Infinity;
+  /** Ends the current pause between two polls. */
+  #pollNow: () => void = () => {};
   /** True from a change to a file until the broker has loaded it. */
   #needsReload = false;
   /** The current drift by node and document, each with the time at which to log it; Infinity once it is logged. */
@@ -84,8 +88,24 @@ export class ReplicatedConfiguration {
       } catch (error) {
         logger.debug("configuration replication failed", { error: String(error) });
       }
-      await pause(clock, pollMilliseconds);
+      const isNotified = clock.now() - this.#notedAt < scanMilliseconds;
+      const untilScan = isNotified ? Math.ceil(this.#scannedAt + scanMilliseconds - clock.now()) + 1 : 0;
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const timer = clock.after(Math.max(pollMilliseconds, untilScan), resolve);
+      this.#pollNow = resolve;
+      await promise;
+      timer.cancel();
     }
+  }
+
+  /**
+   * Takes the revision of the latest change from a read that the node makes anyway. While these calls arrive, etcd is
+   * polled only after a change and for each scan of the files.
+   */
+  noteRevision(revision: number): void {
+    this.#notedAt = this.#options.clock.now();
+    const isBehind = [...this.#documents.values()].some((local) => local.isBehind);
+    if (revision > this.#store.revision || isBehind) this.#pollNow();
   }
 
   close(): void {

@@ -31,6 +31,8 @@ export const Prefix = {
   contender: "akasa/contender/",
   /** `refused/<name> <host>`: a machine that failed to join; see `Refusal`. */
   refused: "akasa/refused/",
+  /** `config/head/<document>`: the current version of a replicated configuration file; see `Head`. */
+  configHead: "akasa/config/head/",
 } as const;
 
 /** Encodes a key or value for etcd's JSON gateway. */

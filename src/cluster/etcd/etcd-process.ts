@@ -42,8 +42,9 @@ const tuning = {
   ETCD_QUOTA_BACKEND_BYTES: `${8 * 1024 ** 3}`,
   // Files of 64 MB that are kept although a snapshot covers them. Default: 5.
   ETCD_MAX_WALS: "2",
-  // By default, Go lets the heap grow to twice its live size, which is mostly Raft entries.
-  GOGC: "50",
+  // Go collects a small heap rarely, and a heap that is full of Raft entries as often as the limit requires.
+  GOGC: "200",
+  GOMEMLIMIT: "256MiB",
   ETCD_LOG_LEVEL: "warn",
 } as const;
 

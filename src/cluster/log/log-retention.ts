@@ -42,6 +42,9 @@ export type SpaceProblem = "logFull" | "alarm" | Exclude<AlarmOutcome, "cleared"
 /** Interval between checks of etcd's size. */
 const checkMilliseconds = 250;
 
+/** The same interval while the log does not grow and has room. */
+const idleCheckMilliseconds = 1000;
+
 /** Interval between progress reports, normally and while the log exceeds its budget. */
 const reportMilliseconds = { normal: 5000, urgent: 500 } as const;
 
@@ -84,6 +87,8 @@ export class LogRetention {
   #isMaintainer = false;
   #shrunkAt = -Infinity;
   #logged: SpaceProblem | null = null;
+  /** The time of the latest successful check, and the replica's position before it. */
+  #checked = { time: -Infinity, position: 0 };
   #closed = false;
 
   constructor(options: LogRetentionOptions) {
@@ -107,7 +112,9 @@ export class LogRetention {
   async run(): Promise<void> {
     const { clock, logger } = this.#options;
     while (!this.#closed) {
-      await this.#check().catch((error: unknown) => logger.debug("log retention failed", { error: String(error) }));
+      if (this.#isCheckDue()) {
+        await this.#check().catch((error: unknown) => logger.debug("log retention failed", { error: String(error) }));
+      }
       await pause(clock, checkMilliseconds);
     }
   }
@@ -116,14 +123,23 @@ export class LogRetention {
     this.#closed = true;
   }
 
+  #isCheckDue(): boolean {
+    const { usage, replica } = this;
+    if (usage === null || usage.hasAlarm || usage.usedBytes > budgetBytes(usage)) return true;
+    const { time, position } = this.#checked;
+    return replica?.position !== position || this.#options.clock.now() - time >= idleCheckMilliseconds;
+  }
+
   async #check(): Promise<void> {
     const { space, log, clock, onAlarm } = this.#options;
+    const position = this.replica?.position ?? 0;
     const usage = await space.usage().catch((error: unknown) => {
       this.hasChecked = true;
       throw error;
     });
     if (this.#closed) return;
     this.usage = usage;
+    this.#checked = { time: clock.now(), position };
     this.hasChecked = true;
     log.setRoom(roomBytes(usage));
     this.#fullSince = roomBytes(usage) > 0 ? null : (this.#fullSince ?? clock.now());

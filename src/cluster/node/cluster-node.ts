@@ -344,6 +344,7 @@ export class ClusterNode implements ClusterPeers {
     const { index } = this.#options;
     const state = await run.membership.read();
     this.#latest = state;
+    this.configuration.noteRevision(state.configRevision ?? 0);
     const own = state.nodes.get(index);
     if (own?.run !== run.membership.run) return this.#lost("dead", "node is no longer registered in etcd");
     if (!isListed(state, this.#options)) return this.#removed();

@@ -85,6 +85,8 @@ export interface ClusterState {
   readonly log: bigint;
   /** Revision of the latest change to the bans; 0 if there was none. */
   readonly bansRevision: number;
+  /** Revision of the latest change to the replicated configuration. Absent if there was none. */
+  readonly configRevision?: number | undefined;
   /** The versions in use, with the revision of their latest change. Absent until a node has negotiated them. */
   readonly versions?: (ClusterVersions & { readonly revision: number }) | undefined;
   /** Recent join failures, each with the revision at which it was reported. */
@@ -324,6 +326,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     { ...allWith(Prefix.log), ...newest },
     { key: encoded(bansKey), keys_only: true },
     allWith(Prefix.busy),
+    { ...allWith(Prefix.configHead), ...newest },
     { key: encoded(versionsKey) },
   ];
   const success = ranges.map((range) => ({ request_range: range }));
@@ -332,6 +335,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
   const [list = [], nodes = [], slots = [], progress = [], refusals = [], log = [], bans = [], busy = []] =
     responses.map(({ response_range }) => response_range?.kvs ?? []);
   if (list[0] === undefined) return null;
+  const config = responses.at(-2)?.response_range?.kvs?.[0];
   const versions = responses.at(-1)?.response_range?.kvs?.[0];
   const whole = valueOf(list[0]) as NodeList;
   return {
@@ -355,6 +359,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     end: Number(log[0]?.mod_revision ?? 0),
     log: BigInt(whole.log),
     bansRevision: Number(bans[0]?.mod_revision ?? 0),
+    configRevision: config && Number(config.mod_revision),
     versions: versions && { ...(valueOf(versions) as ClusterVersions), revision: Number(versions.mod_revision) },
     refusals: refusals.map((entry) => ({ ...(valueOf(entry) as Refusal), revision: Number(entry.mod_revision) })),
   };
