@@ -49,9 +49,12 @@ export class ApiError extends Error {
   readonly status: number;
   /** A problem type from GET /api/v1/problems. Empty if the response did not come from the API. */
   readonly kind: string;
+  /** The invalid fields, for the `problems` of a form. */
+  readonly errors: NonNullable<ErrorBody["errors"]>;
 
-  constructor(status: number, { detail, type = "" }: ErrorBody) {
+  constructor(status: number, { detail, type = "", errors = [] }: ErrorBody) {
     super(detail);
+    this.errors = errors;
     this.status = status;
     this.kind = type.split("#")[1] ?? "";
   }
