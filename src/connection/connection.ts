@@ -424,9 +424,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   #respond(ack: PendingAck): void {
     if (ack.ticket <= this.context.dependencies.journal.committed && this.#acks === null) return this.#write(ack);
-    this.#acks ??= new PendingAcks();
-    this.#acks.add(ack);
-    this.context.waitingForCommit.add(this);
+    if (this.#acks === null) this.context.waitingForCommit.add(this);
+    (this.#acks ??= new PendingAcks()).add(ack);
     return undefined;
   }
 

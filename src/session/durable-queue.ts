@@ -1,6 +1,6 @@
 import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
-import type { EventLog, Journal, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
+import type { EventLog, Journal, KeptMessage, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
@@ -154,7 +154,14 @@ export class DurableQueue implements Reader {
     // QoS 2 is always recorded: after a crash, a packet identifier that the client holds must not be reused.
     entry.awaited = publication.durable || entry.qos === 2;
     this.pass(outbox);
-    if (entry.awaited || storeOnly) this.#record(outbox, publication, options);
+    if (entry.awaited || storeOnly) this.#record(outbox, publication, options, null);
+  }
+
+  /** Like {@link record}, for a QoS 1 message that is sent immediately and stays in the outbox as `kept`. */
+  recordSent(outbox: Outbox, publication: Publication, options: DeliveryOptions, kept: KeptMessage): void {
+    this.log.entry.awaited = publication.durable;
+    this.pass(outbox);
+    if (publication.durable) this.#record(outbox, publication, options, kept);
   }
 
   /** Assigns the next sequence number without recording the message, which will not be needed again. */
@@ -164,7 +171,12 @@ export class DurableQueue implements Reader {
     outbox.name.body = 0;
   }
 
-  #record(outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
+  #record(
+    outbox: Pick<Outbox, "name">,
+    publication: Publication,
+    options: DeliveryOptions,
+    kept: KeptMessage | null,
+  ): void {
     const { log } = this;
     const { entry } = log;
     entry.session = this.session;
@@ -173,7 +185,7 @@ export class DurableQueue implements Reader {
     entry.identifiers = options.identifiers;
     entry.shared = options.group === null ? "" : `$share/${options.group.shareName}/${options.group.filter}`;
     entry.storedBytes = publication.queuedBytes(options.identifiers);
-    outbox.name.handle = log.queued(publication);
+    outbox.name.handle = log.queued(publication, kept);
     outbox.name.body = log.lastBody;
   }
 

@@ -120,6 +120,11 @@ export class LocalSession extends Session {
     return publication.keepBriefly(this.#slab);
   }
 
+  /** The client reads each message from the outbox, so packing it would only add a copy. */
+  protected override keepSent(publication: Publication): Publication {
+    return this.keep(publication);
+  }
+
   override deliver(routed: Publication, subscription: Subscription, retain: boolean): void {
     const isEvent = isEventRoute(routed.topic.name);
     const publication = isEvent ? withEventTopic(routed) : routed;

@@ -1,7 +1,7 @@
 import { assert } from "../base/mod.ts";
 import { ProtocolError, type Qos, ReasonCode } from "../protocol/mod.ts";
 import type { DeliveryOptions } from "../router/mod.ts";
-import { messageMemoryBytes, type Publication } from "../store/mod.ts";
+import { type KeptMessage, messageMemoryBytes, type Publication } from "../store/mod.ts";
 import { type StoredName, StoredSlots } from "./stored-slots.ts";
 import type { SavedMessage } from "./session-state.ts";
 
@@ -58,7 +58,7 @@ export class Outbox {
   #mask = initialSlots - 1;
   /** Packet identifier, state, QoS and RETAIN in one number: {@link wordOf}. */
   #words: number[] = [0, 0, 0, 0];
-  #publications: (Publication | null)[] = [null, null, null, null];
+  #publications: (KeptMessage | null)[] = [null, null, null, null];
   #options: (DeliveryOptions | null)[] = [null, null, null, null];
   /** Position of the oldest message that is not done. */
   #head = 0;
@@ -105,7 +105,7 @@ export class Outbox {
   }
 
   /** Adds a message that is sent immediately, and returns its packet identifier. The queue has to be empty. */
-  begin(publication: Publication | null, options: DeliveryOptions, qos: Qos, retain: boolean): number {
+  begin(publication: KeptMessage | null, options: DeliveryOptions, qos: Qos, retain: boolean): number {
     assert(this.#waiting === 0, "a message must not overtake queued messages");
     const slot = this.#push(publication, options, qos, retain);
     this.#sentEnd = this.#tail;
@@ -233,7 +233,7 @@ export class Outbox {
   }
 
   publication(position: number): Publication | null {
-    return this.#publications[position & this.#mask] as Publication | null;
+    return this.#publications[position & this.#mask]?.keep() ?? null;
   }
 
   subscription(position: number): DeliveryOptions {
@@ -273,12 +273,12 @@ export class Outbox {
     for (let position = this.#head; position < this.#tail; position++) {
       const state = this.state(position);
       if (state === OutState.done) continue;
-      const publication = this.publication(position);
-      if (publication === null || state === OutState.awaitsPubcomp || !wanted(position)) {
+      const message = this.#publications[position & this.#mask] ?? null;
+      if (message === null || state === OutState.awaitsPubcomp || !wanted(position)) {
         kept.push(position);
         continue;
       }
-      taken.push({ publication, subscription: this.subscription(position) });
+      taken.push({ publication: message.keep(), subscription: this.subscription(position) });
       if (state === OutState.queued) this.#queuedBytes -= this.#bytesAt(position & this.#mask);
       if (position < this.#sentEnd) this.#inflight--;
       else this.#waiting--;
@@ -344,7 +344,7 @@ export class Outbox {
     else this.#makeTable();
   }
 
-  #push(publication: Publication | null, options: DeliveryOptions, qos: Qos, retain: boolean): number {
+  #push(publication: KeptMessage | null, options: DeliveryOptions, qos: Qos, retain: boolean): number {
     if (this.#tail - this.#head > this.#mask) this.#makeRoom();
     const slot = this.#tail & this.#mask;
     this.#tail++;
@@ -395,7 +395,7 @@ export class Outbox {
   }
 
   #bytesAt(slot: number): number {
-    return this.#publications[slot]?.queuedBytes((this.#options[slot] as DeliveryOptions).identifiers) ?? 0;
+    return this.publication(slot)?.queuedBytes((this.#options[slot] as DeliveryOptions).identifiers) ?? 0;
   }
 
   #has(position: number, packetId: number): boolean {
@@ -437,7 +437,7 @@ export class Outbox {
     for (const [index, position] of positions.entries()) {
       const slot = position & this.#mask;
       words[index] = this.#words[slot] as number;
-      publications[index] = this.#publications[slot] as Publication | null;
+      publications[index] = this.#publications[slot] as KeptMessage | null;
       options[index] = this.#options[slot] as DeliveryOptions | null;
       if (this.#stored !== null) stored?.copy(index, this.#stored, slot);
       if (position < this.#sentEnd) sent++;
@@ -493,12 +493,12 @@ function idOf(sequence: number): number {
 
 function emptyArrays(slots: number): {
   words: number[];
-  publications: (Publication | null)[];
+  publications: (KeptMessage | null)[];
   options: (DeliveryOptions | null)[];
 } {
   return {
     words: new Array<number>(slots).fill(0),
-    publications: new Array<Publication | null>(slots).fill(null),
+    publications: new Array<KeptMessage | null>(slots).fill(null),
     options: new Array<DeliveryOptions | null>(slots).fill(null),
   };
 }

@@ -2,7 +2,7 @@ import type { Permissions, ReceiveGate } from "../auth/mod.ts";
 import type { TimerWheel } from "../base/mod.ts";
 import { isFailure, type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
-import { type Publication, durableHandle, type StoredMessage } from "../store/mod.ts";
+import { type KeptMessage, type Publication, durableHandle, type StoredMessage } from "../store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
 import { dropDamaged, dropMessage } from "./drop-message.ts";
@@ -147,6 +147,11 @@ export class Session implements Receiver {
     return publication.keep();
   }
 
+  /** Like {@link keep}, for a message that is sent immediately. A network client needs it again only for a resend. */
+  protected keepSent(publication: Publication): KeptMessage {
+    return publication.pack();
+  }
+
   /** Remaining queue capacity, in messages. */
   get room(): number {
     return Math.max(0, this.#queuedMessagesMax - this.queued);
@@ -271,12 +276,12 @@ export class Session implements Receiver {
       return;
     }
     // Keep the message only if it may be resent, redelivered to a shared group or passed to a hook.
-    const kept = this.#mustKeep(subscription) ? this.keep(publication) : null;
+    const kept = this.#mustKeep(subscription) ? this.keepSent(publication) : null;
     if (durable !== null) {
       // Publishers of QoS 0 messages do not wait for the commit, so their writes can be batched.
       durable.describe(qos, retain, publication.qos === 0 || this.acknowledgesQuickly);
       if (kept === null) durable.pass(outbox);
-      else durable.record(outbox, publication, subscription, false);
+      else durable.recordSent(outbox, publication, subscription, kept);
       durable.sentTo = durable.lastSequence;
       durable.loadedTo = durable.lastSequence;
     }
@@ -539,6 +544,7 @@ export class Session implements Receiver {
     const taken = outbox.extract((position) => {
       const group = outbox.subscription(position).group;
       if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
+      this.durable?.log.requireWrite();
       this.durable?.finished(outbox, position);
       return true;
     });

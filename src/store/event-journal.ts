@@ -17,9 +17,6 @@ export interface JournalClocks {
   readonly time?: StoreTime;
 }
 
-/** Milliseconds for which a commit is delayed: if the subscriber acknowledges in time, the write is unnecessary. */
-const liveMilliseconds = 2;
-
 /** Milliseconds for which lazy events may stay unwritten. Losing one only causes a redelivery. */
 const lazyMilliseconds = 100;
 
@@ -52,7 +49,8 @@ export class EventJournal implements Journal {
   #closing = false;
   #timer: Timer | null = null;
   #timerDue = 0;
-  #waitingSince = -1;
+  /** Monotonic milliseconds since which lazy events have waited; -1 if there are none. */
+  #lazySince = -1;
   #idle: () => void = () => {};
   readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
   /** Number of segments submitted to the sink. */
@@ -165,20 +163,27 @@ export class EventJournal implements Journal {
       if (log.bytes > 0) this.#startFlushInterval();
       return;
     }
-    if (log.live === 0 && log.promised > this.committed) {
-      // Every awaited event has been cancelled, so there is nothing to write.
-      this.committed = log.skipTicket();
-      this.onCommitted();
-    }
-    if (log.live === 0 && log.lazy === 0) {
-      this.#waitingSince = -1;
-      return;
-    }
+    if (log.promised > this.committed) this.#skipCancelled();
+    this.#writeWhenDue();
+  }
+
+  #writeWhenDue(): void {
+    const { log } = this;
+    // Releasing acknowledgements can record events, and even start a write.
+    if (this.#writing !== null || log.awaited + log.live.size + log.lazy === 0) return;
     const now = this.#pace.now();
-    if (this.#waitingSince < 0) this.#waitingSince = now;
-    const due = this.#waitingSince + (log.live > 0 ? liveMilliseconds : lazyMilliseconds);
-    if (now >= due || log.bytes > lazyBytesMax) this.#write();
+    if (log.lazy > 0 && this.#lazySince < 0) this.#lazySince = now;
+    const due = Math.min(log.live.dueAt(now), log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity);
+    if (now >= due || log.awaited > 0 || log.encodedBytes > lazyBytesMax) this.#write();
     else this.#wakeAt(due, now);
+  }
+
+  /** Completes the tickets whose messages all subscribers have acknowledged, so that there is nothing to write. */
+  #skipCancelled(): void {
+    const ticket = this.log.skipTickets();
+    if (ticket <= this.committed) return;
+    this.committed = ticket;
+    this.onCommitted();
   }
 
   async close(): Promise<void> {
@@ -220,7 +225,7 @@ export class EventJournal implements Journal {
     const events = this.log.seal();
     this.#segments++;
     this.#writing = events;
-    this.#waitingSince = -1;
+    this.#lazySince = -1;
     this.#isFlushDue = false;
     this.#sink.write(events.bytes, fsync);
   }
@@ -228,7 +233,7 @@ export class EventJournal implements Journal {
   #needsFsync(): boolean {
     const { log } = this;
     if (this.#policy === null || this.#isFlushDue || log.isUrgent) return true;
-    return this.#policy.fsyncsAcknowledged && (log.isReliedOn || log.live > 0);
+    return this.#policy.fsyncsAcknowledged && (log.isReliedOn || log.live.size > 0);
   }
 
   /** Makes the next commit fsync all events recorded so far, unless each was already submitted with an fsync. */

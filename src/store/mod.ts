@@ -41,6 +41,7 @@ export {
 export { StoreTime } from "./store-time.ts";
 export { StoredPage } from "./stored-page.ts";
 export {
+  type KeptMessage,
   LivePublication,
   messageMemoryBytes,
   Publication,

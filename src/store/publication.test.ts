@@ -4,8 +4,9 @@ import fc from "fast-check";
 import { SpareBuffers } from "../base/mod.ts";
 import { decodeForwardedProperties, decodePublish, encodePacket, PublishFrame } from "../codec/mod.ts";
 import { type Properties, type PublishPacket, topicName } from "../protocol/mod.ts";
+import { messageBytesMax, writeMessage } from "./events/message-bytes.ts";
 import { MessageSlab } from "./message-slab.ts";
-import { LivePublication, Publication } from "./publication.ts";
+import { type KeptMessage, LivePublication, PackedPublication, Publication } from "./publication.ts";
 
 const topic = { name: topicName("a/b"), bytes: Buffer.from("a/b") };
 
@@ -42,6 +43,37 @@ test("a kept message owns its bytes: the receive area may be written over", () =
   assert.equal(kept.payload.toString(), "hello");
   const { contentType } = decodeForwardedProperties(kept.bytes, kept.propertiesStart, kept.propertiesEnd);
   assert.equal(contentType, "text");
+});
+
+function stored(message: KeptMessage): Buffer {
+  const bytes = Buffer.alloc(messageBytesMax(message));
+  return bytes.subarray(0, writeMessage(bytes, 0, message, 5));
+}
+
+test("a packed message keeps every field, and does not depend on the receive area", () => {
+  const { publication, bytes } = live({ retain: true, properties: { contentType: "text", messageExpiryInterval: 9 } });
+  Object.assign(publication, { userName: "änn", author: "author", publishedTopic: "old", durable: false });
+  const packed = publication.pack();
+  const kept = publication.keep();
+  bytes.fill(0xee);
+  assert.ok(packed instanceof PackedPublication);
+  assert.deepEqual(packed.keep(), kept);
+  assert.deepEqual(stored(packed), stored(kept));
+});
+
+test("subscribers share one packed message, and the next message gets its own", () => {
+  const { publication } = live({});
+  const first = publication.pack();
+  assert.equal(publication.pack(), first);
+  publication.replacePayload(Buffer.from("next"), 0, 4);
+  assert.deepEqual(
+    [first.keep().payload.toString(), publication.pack().keep().payload.toString()],
+    ["payload", "next"],
+  );
+});
+
+test("a large message is not packed onto the JavaScript heap", () => {
+  assert.ok(live({ payload: Buffer.alloc(3000) }).publication.pack() instanceof Publication);
 });
 
 /** The packet as it came in memory that is used again. */
@@ -187,7 +219,10 @@ test("a kept message has every property but alias and expiry, in their order, wh
       decodePublish(frame, 0x30, body, 0, body.length, 5);
       const publication = new LivePublication(topic);
       publication.fill(frame, topic, "p", 0);
+      const packed = publication.pack();
       const kept = publication.keep();
+      assert.deepEqual(packed.keep(), kept);
+      assert.deepEqual(stored(packed), stored(kept));
       const wanted = Buffer.from(list.filter((bytes) => bytes !== alias && bytes !== expiry).flat());
       assert.deepEqual(kept.bytes.subarray(kept.propertiesStart, kept.propertiesEnd), wanted);
       assert.deepEqual(kept.payload, Buffer.from(payload));

@@ -130,6 +130,11 @@ export class Publication implements PublishBody {
     return this;
   }
 
+  /** Like {@link keep}, for a message that has been sent and will probably never be read again. */
+  pack(): KeptMessage {
+    return this;
+  }
+
   /** The size that byte limits count. */
   get storedBytes(): number {
     return this.keptBytes;
@@ -176,6 +181,71 @@ export class Publication implements PublishBody {
   }
 }
 
+/** A message in a form that stays valid after the turn. `keep()` returns it as a {@link Publication}. */
+export type KeptMessage = Publication | PackedPublication;
+
+/** Larger messages get a buffer, so that the messages in flight cannot fill the JavaScript heap. */
+const packedBytesMax = 2048;
+
+/**
+ * A small message whose bytes are held in Latin-1 strings. A buffer would cost a `malloc`, a `free` and a visit by the
+ * garbage collector's sweeper, which is more than all other work for a message. Unlike a range of a slab, a string
+ * keeps no other memory alive, however long its subscriber takes to acknowledge it.
+ */
+export class PackedPublication {
+  readonly topicName: TopicName;
+  /** The forwarded properties, one byte per character. */
+  readonly properties: string;
+  /** One byte per character. */
+  readonly payload: string;
+  readonly qos: Qos;
+  readonly retain: boolean;
+  readonly messageExpiryInterval: number;
+  readonly receivedAt: number;
+  readonly publisherId: string;
+  readonly userName: string | null;
+  readonly durable: boolean;
+  readonly publishedTopic: TopicName | null;
+  readonly author: string | null;
+  #kept: Publication | null = null;
+
+  constructor(source: Publication, properties: string) {
+    this.topicName = source.topic.name;
+    this.properties = properties;
+    this.payload = source.bytes.toString("latin1", source.payloadStart, source.payloadEnd);
+    this.qos = source.qos;
+    this.retain = source.retain;
+    this.messageExpiryInterval = source.messageExpiryInterval;
+    this.receivedAt = source.receivedAt;
+    this.publisherId = source.publisherId;
+    this.userName = source.userName;
+    this.durable = source.durable;
+    this.publishedTopic = source.publishedTopic;
+    this.author = source.author;
+  }
+
+  /** Unpacks the message, once for all callers. */
+  keep(): Publication {
+    if (this.#kept !== null) return this.#kept;
+    const { topicName, qos, retain, messageExpiryInterval, receivedAt, publisherId, userName } = this;
+    const kept = new Publication({
+      topic: { name: topicName, bytes: Buffer.from(topicName) },
+      payload: Buffer.from(this.payload, "latin1"),
+      properties: Buffer.from(this.properties, "latin1"),
+      qos,
+      retain,
+      messageExpiryInterval,
+      receivedAt,
+      publisherId,
+      userName,
+    });
+    kept.durable = this.durable;
+    kept.publishedTopic = this.publishedTopic;
+    kept.author = this.author;
+    return (this.#kept = kept);
+  }
+}
+
 const noBytes = Buffer.alloc(0);
 
 /** A larger payload stays in its receive buffer, because copying 10 MB would block the event loop. */
@@ -192,7 +262,10 @@ export class LivePublication extends Publication {
   /** The pool that owns the receive buffers of large messages. If null, large messages are copied too. */
   memory: SpareBuffers | null = null;
   #kept: Publication | null = null;
+  #packed: PackedPublication | null = null;
   #received: PublishFrame | null = null;
+  /** Collects the forwarded properties for {@link pack}. */
+  #properties: Buffer | null = null;
 
   constructor(topic: PublicationTopic) {
     super({
@@ -214,6 +287,7 @@ export class LivePublication extends Publication {
   /** Points this object at a received PUBLISH, whose user name is unknown until the caller sets it. */
   fill(frame: PublishFrame, topic: PublicationTopic, publisherId: string, now: number): void {
     this.#kept = null;
+    this.#packed = null;
     this.#received = frame;
     this.serial++;
     this.topic = topic;
@@ -237,6 +311,7 @@ export class LivePublication extends Publication {
   /** Changes the topic, QoS or retain flag. The result counts as a new message. */
   redirect(topic: PublicationTopic, qos: Qos, retain: boolean): void {
     this.#kept = null;
+    this.#packed = null;
     this.#received = null;
     this.serial++;
     // The publisher's rights were checked for the old topic.
@@ -252,6 +327,7 @@ export class LivePublication extends Publication {
    */
   replaceBody(bytes: Buffer, payloadStart: number, messageExpiryInterval: number): void {
     this.#kept = null;
+    this.#packed = null;
     this.#received = null;
     this.serial++;
     this.bytes = bytes;
@@ -277,12 +353,14 @@ export class LivePublication extends Publication {
       this.#kept = this.#viewOf(this.bytes, this);
       return this.#kept;
     }
-    const properties = Buffer.allocUnsafe(this.propertiesEnd - this.propertiesStart);
+    const { propertiesStart, propertiesEnd } = this;
+    const properties =
+      propertiesEnd === propertiesStart ? noBytes : Buffer.allocUnsafe(propertiesEnd - propertiesStart);
     const length = copyForwarded(properties, 0, this);
     this.#kept = new Publication({
       topic: this.topic,
       payload: this.payload,
-      properties: properties.subarray(0, length),
+      properties: length === properties.length ? properties : properties.subarray(0, length),
       qos: this.qos,
       retain: this.retain,
       messageExpiryInterval: this.messageExpiryInterval,
@@ -304,6 +382,18 @@ export class LivePublication extends Publication {
     const propertiesEnd = copyForwarded(bytes, propertiesStart, this);
     const payloadEnd = copyBytes(bytes, propertiesEnd, this.bytes, this.payloadStart, this.payloadEnd);
     return this.#viewOf(bytes, { propertiesStart, propertiesEnd, payloadEnd });
+  }
+
+  override pack(): KeptMessage {
+    const propertiesBytes = this.propertiesEnd - this.propertiesStart;
+    if (this.#kept !== null || propertiesBytes + this.payloadEnd - this.payloadStart > packedBytesMax)
+      return this.keep();
+    return (this.#packed ??= new PackedPublication(this, propertiesBytes === 0 ? "" : this.#packedProperties()));
+  }
+
+  #packedProperties(): string {
+    const bytes = (this.#properties ??= Buffer.allocUnsafeSlow(packedBytesMax));
+    return bytes.toString("latin1", 0, copyForwarded(bytes, 0, this));
   }
 
   /** Takes ownership of the receive buffer if the message is large and needs no properties removed. */

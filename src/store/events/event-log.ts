@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/mod.ts";
 import type { Qos } from "../../protocol/mod.ts";
-import type { Publication } from "../publication.ts";
+import type { KeptMessage, Publication } from "../publication.ts";
 import { StoreTime } from "../store-time.ts";
 import { EventBytes } from "./event-bytes.ts";
 import {
@@ -14,6 +14,7 @@ import {
   queuedLayout,
   forwardedLayout,
 } from "./event-type.ts";
+import { LiveEntries, LiveEntry, type StoredFields } from "./live-entries.ts";
 import { messageBytesMax, writeMessage } from "./message-bytes.ts";
 
 /** The input of {@link EventLog.queued}: one message for one session. The object is reused. */
@@ -32,7 +33,7 @@ export class QueuedEntry {
   storedBytes = 0;
   /** An acknowledgement waits for this entry to be durable. */
   awaited = true;
-  /** The message has also been sent, so the write can be skipped if the subscriber acknowledges it soon. */
+  /** The message has also been sent at QoS 1, so the write can be skipped if the subscriber acknowledges it soon. */
   live = false;
 }
 
@@ -86,7 +87,7 @@ export interface EventSegment {
   readonly handlesEnd: number;
 }
 
-/** Handle of a message that is already durable. The log issues larger handles. */
+/** Handle of a message that is already durable. The log issues larger handles, and negative ones for live entries. */
 export const durableHandle = 1;
 
 /**
@@ -95,7 +96,7 @@ export const durableHandle = 1;
  *
  * A message body is written once, before its first queue entry; later entries refer to it. If a subscriber acknowledges
  * a message before the buffer is sealed, the entry is cancelled ({@link takeBack}), so live traffic need not be
- * written.
+ * written. A *live* entry, whose message has already been sent, is not even encoded before the seal.
  */
 export class EventLog {
   readonly entry: QueuedEntry = new QueuedEntry();
@@ -105,8 +106,8 @@ export class EventLog {
   promised = 0;
   /** Number of awaited events that cannot be cancelled. */
   awaited = 0;
-  /** Number of awaited events that a subscriber's acknowledgement may cancel. */
-  live = 0;
+  /** The awaited entries that a subscriber's acknowledgement may cancel. */
+  readonly live: LiveEntries = new LiveEntries();
   /** Number of events that may be written late, because losing one only causes a redelivery. */
   lazy = 0;
   /** True if an acknowledgement may depend on the unsealed events, not counting {@link live} ones. */
@@ -131,7 +132,9 @@ export class EventLog {
   #number = 1;
   #source: Publication | null = null;
   #sourceSerial = 0;
-  #bodyAt = 0;
+  /** Offset of the body event of `#source`; -1 if it is not encoded. */
+  #bodyAt = -1;
+  readonly #fields: StoredFields = new LiveEntry();
   /** True if a retained QoS 0 message was recorded or deleted since {@link begin}. */
   #hasQos0Retained = false;
 
@@ -141,11 +144,16 @@ export class EventLog {
 
   /** Ticket of all unsealed events; 0 if none is awaited. */
   get openTicket(): number {
-    return this.awaited + this.live > 0 ? this.#number : 0;
+    return this.awaited + this.live.size > 0 ? this.promised : 0;
   }
 
-  /** Bytes buffered. */
+  /** Bytes buffered, including an estimate for the live entries. */
   get bytes(): number {
+    return this.#buffer.used + this.live.bytes;
+  }
+
+  /** Bytes buffered, without the live entries. */
+  get encodedBytes(): number {
     return this.#buffer.used;
   }
 
@@ -196,12 +204,14 @@ export class EventLog {
 
   /** Records that the shard at `presence.shardIndex` now owns the session. */
   handedOver(session: number, presence: Presence): void {
+    this.#encodeLive();
     this.#presence(session, presence);
     this.#wait();
   }
 
   /** Records the end of the session, which deletes all its data. */
   ended(session: number): void {
+    this.#encodeLive();
     this.#short(EventType.ended, session, 0);
     this.#wait();
   }
@@ -225,53 +235,54 @@ export class EventLog {
 
   /**
    * Records {@link entry} for the publication. Afterwards {@link lastBody} is the number of its body.
-   * @returns an increasing handle for {@link takeBack}
+   * @param kept the form of the publication that the caller keeps, if any
+   * @returns a handle for {@link takeBack}
    */
-  queued(publication: Publication): number {
-    if (publication !== this.#source || publication.serial !== this.#sourceSerial) this.#body(publication);
-    const { entry } = this;
-    const identifiers = entry.identifiers ?? none;
-    const length = queuedLayout.identifiers + identifiers.length * 4 + entry.shared.length * 3;
-    const { bytes, at: rest } = this.#begin(EventType.queued, length);
-    const at = rest - eventHead;
-    this.#buffer.number(entry.session, rest);
-    this.#buffer.number(entry.sequence, at + queuedLayout.sequence);
-    this.#buffer.number(this.lastBody, at + queuedLayout.body);
-    bytes.writeUInt32BE(at - this.#bodyAt, at + queuedLayout.distance);
-    const live = entry.live && entry.awaited;
-    bytes[at + queuedLayout.bits] =
-      entry.qos |
-      (entry.retain ? QueuedBit.retain : 0) |
-      (entry.retainAsPublished ? QueuedBit.asPublished : 0) |
-      (entry.shared === "" ? 0 : QueuedBit.shared) |
-      (live ? QueuedBit.live : 0);
-    bytes.writeUInt32BE(entry.storedBytes, at + queuedLayout.storedBytes);
-    bytes.writeUInt16BE(identifiers.length, at + queuedLayout.identifierCount);
-    let next = at + queuedLayout.identifiers;
-    for (let index = 0; index < identifiers.length; index++) {
-      next = bytes.writeUInt32BE(identifiers[index] as number, next);
+  queued(publication: Publication, kept: KeptMessage | null = null): number {
+    if (publication !== this.#source || publication.serial !== this.#sourceSerial) {
+      this.#source = publication;
+      this.#sourceSerial = publication.serial;
+      this.lastBody += this.stride;
+      this.#bodyAt = -1;
     }
-    if (entry.shared !== "") next += bytes.write(entry.shared, next, "utf8");
-    this.#buffer.end(next);
-    this.#addReferences(bytes, this.#bodyAt, 1);
-    if (live) this.live++;
-    else if (entry.awaited) this.awaited++;
-    else this.lazy++;
-    if (entry.awaited && !live) this.isReliedOn = true;
+    const { entry } = this;
     if (entry.awaited) this.#issueTicket();
+    if (entry.live && entry.awaited && encodesSafely(entry, publication)) {
+      const live = this.live.add(kept ?? publication.keep(), this.lastBody, messageBytesMax(publication));
+      copyFields(live, entry);
+      live.ticket = this.ticket;
+      live.bodyAt = this.#bodyAt;
+      return -this.live.end;
+    }
+    if (this.#bodyAt < 0) {
+      this.#bodyAt = this.#body(publication, this.lastBody);
+      this.live.shareBody(this.lastBody, this.#bodyAt);
+    }
+    copyFields(this.#fields, entry);
+    const at = this.#queued(this.#fields, this.lastBody, this.#bodyAt);
+    if (entry.awaited) this.#wait();
+    else this.lazy++;
     return this.#base + at;
   }
 
-  /** Cancels a queued event. Returns false if the event has already been sealed. */
+  /** Cancels a queued event. Returns false if it is too late, because the event is going to be written. */
   takeBack(handle: number): boolean {
+    if (handle < 0) return this.live.remove(-handle - 1);
     const at = handle - this.#base;
     if (at < 0) return false;
     const { bytes } = this.#buffer;
     if (bytes[at] !== EventType.queued) return false;
     bytes[at] = EventType.void;
     this.#addReferences(bytes, at - bytes.readUInt32BE(at + queuedLayout.distance), -1);
-    if (((bytes[at + queuedLayout.bits] as number) & QueuedBit.live) !== 0) this.live--;
     return true;
+  }
+
+  /**
+   * Makes the open tickets wait for a write. Call before moving a message to another queue: its ticket would otherwise
+   * complete when the old entry is cancelled, although the new entry, with a later ticket, is not durable.
+   */
+  requireWrite(): void {
+    if (this.live.size > 0) this.#wait();
   }
 
   /** Records that the message was delivered or dropped. */
@@ -427,18 +438,21 @@ export class EventLog {
     this.#keyed(EventType.lastWillGone, key);
   }
 
-  /** Completes the current ticket without a write, because all awaited events were cancelled. Returns the ticket. */
-  skipTicket(): number {
-    return this.#number++;
+  /**
+   * Starts a new ticket without a write. Returns the last ticket whose live entries, like those of all earlier tickets,
+   * are cancelled. Call only while no other event is awaited.
+   */
+  skipTickets(): number {
+    if (this.promised === this.#number) this.#number++;
+    return (this.live.oldest?.ticket ?? this.#number) - 1;
   }
 
   /** Returns the buffered events as a segment and switches to the other buffer. */
   seal(): EventSegment {
+    this.#encodeLive();
     const sealed = this.#buffer;
     this.#base += sealed.used;
-    this.#source = null;
     this.awaited = 0;
-    this.live = 0;
     this.lazy = 0;
     this.isReliedOn = false;
     this.isUrgent = false;
@@ -518,16 +532,56 @@ export class EventLog {
     this.#buffer.end(at + 18);
   }
 
-  #body(publication: Publication): void {
-    this.#source = publication;
-    this.#sourceSerial = publication.serial;
-    this.lastBody += this.stride;
-    this.#bodyAt = this.#message(EventType.body, publication, bodyLayout.message, bodyLayout.references);
-    this.#buffer.number(this.lastBody, this.#bodyAt + bodyLayout.body);
+  /**
+   * Encodes the live entries, which can then no longer be cancelled. An event that ends this shard's ownership of a
+   * session must follow the session's entries.
+   */
+  #encodeLive(): void {
+    let body = -1;
+    let bodyAt = -1;
+    for (let entry = this.live.oldest; entry !== null; entry = this.live.oldest) {
+      if (entry.body !== body) {
+        body = entry.body;
+        bodyAt = entry.bodyAt >= 0 ? entry.bodyAt : this.#body(entry.message as KeptMessage, body);
+      }
+      this.#queued(entry, body, bodyAt);
+      this.live.removeOldest();
+    }
+    this.#source = null;
+  }
+
+  /** Writes a queued event. Returns its offset. */
+  #queued(fields: StoredFields, body: number, bodyAt: number): number {
+    const identifiers = fields.identifiers ?? none;
+    const length = queuedLayout.identifiers + identifiers.length * 4 + fields.shared.length * 3;
+    const { bytes, at: rest } = this.#begin(EventType.queued, length);
+    const at = rest - eventHead;
+    this.#buffer.number(fields.session, rest);
+    this.#buffer.number(fields.sequence, at + queuedLayout.sequence);
+    this.#buffer.number(body, at + queuedLayout.body);
+    bytes.writeUInt32BE(at - bodyAt, at + queuedLayout.distance);
+    bytes[at + queuedLayout.bits] = fields.bits;
+    bytes.writeUInt32BE(fields.storedBytes, at + queuedLayout.storedBytes);
+    bytes.writeUInt16BE(identifiers.length, at + queuedLayout.identifierCount);
+    let next = at + queuedLayout.identifiers;
+    for (let index = 0; index < identifiers.length; index++) {
+      next = bytes.writeUInt32BE(identifiers[index] as number, next);
+    }
+    if (fields.shared !== "") next += bytes.write(fields.shared, next, "utf8");
+    this.#buffer.end(next);
+    this.#addReferences(bytes, bodyAt, 1);
+    return at;
+  }
+
+  /** Writes a body event without references. Returns its offset. */
+  #body(message: KeptMessage, body: number): number {
+    const at = this.#message(EventType.body, message, bodyLayout.message, bodyLayout.references);
+    this.#buffer.number(body, at + bodyLayout.body);
+    return at;
   }
 
   /** Writes an event that has a message at `offset`. Returns the event's offset. */
-  #message(type: number, publication: Publication, offset: number, zeroAt: number): number {
+  #message(type: number, publication: KeptMessage, offset: number, zeroAt: number): number {
     const at = this.#buffer.used;
     const { bytes } = this.#begin(type, offset + messageBytesMax(publication));
     if (zeroAt > 0) bytes.writeUInt32BE(0, at + zeroAt);
@@ -542,3 +596,22 @@ export class EventLog {
 }
 
 const none: readonly number[] = [];
+
+function copyFields(target: StoredFields, entry: QueuedEntry): void {
+  target.session = entry.session;
+  target.sequence = entry.sequence;
+  target.identifiers = entry.identifiers;
+  target.shared = entry.shared;
+  target.storedBytes = entry.storedBytes;
+  target.bits =
+    entry.qos |
+    (entry.retain ? QueuedBit.retain : 0) |
+    (entry.retainAsPublished ? QueuedBit.asPublished : 0) |
+    (entry.shared === "" ? 0 : QueuedBit.shared) |
+    (entry.live && entry.awaited ? QueuedBit.live : 0);
+}
+
+/** False if a length may exceed its two bytes. That error must hit the publisher's packet, not a later commit. */
+function encodesSafely({ identifiers }: QueuedEntry, { topic, publisherId }: Publication): boolean {
+  return (identifiers?.length ?? 0) <= 0xffff && (topic.name.length + publisherId.length) * 3 <= 0xffff;
+}

@@ -1,30 +1,37 @@
 import { copyBytes, writeShortText } from "../../base/mod.ts";
 import { checkText, copyForwarded } from "../../codec/mod.ts";
 import { isStoredTopicName, type Qos } from "../../protocol/mod.ts";
-import { Publication } from "../publication.ts";
+import { type KeptMessage, PackedPublication, Publication } from "../publication.ts";
 import { damaged } from "./damaged.ts";
 import { MessageBit, messageLayout as layout } from "./event-type.ts";
 
 /** Returns an upper bound of the bytes that {@link writeMessage} writes. */
-export function messageBytesMax(publication: Publication): number {
+export function messageBytesMax(publication: KeptMessage): number {
   return (
     layout.topic +
-    publication.topic.bytes.length +
+    contentBytesMax(publication) +
     publication.publisherId.length * 3 +
     (publication.publishedTopic === null ? 0 : 2 + publication.publishedTopic.length * 3) +
     (publication.userName === null ? 0 : 4 + publication.userName.length * 3) +
-    (publication.author === null ? 0 : 4 + publication.author.length * 3) +
-    (publication.propertiesEnd - publication.propertiesStart) +
-    (publication.payloadEnd - publication.payloadStart)
+    (publication.author === null ? 0 : 4 + publication.author.length * 3)
   );
+}
+
+/** Returns an upper bound of the bytes of the topic, properties and payload. */
+function contentBytesMax(message: KeptMessage): number {
+  if (message instanceof PackedPublication) {
+    return message.topicName.length * 3 + message.properties.length + message.payload.length;
+  }
+  const { topic, propertiesStart, propertiesEnd, payloadStart, payloadEnd } = message;
+  return topic.bytes.length + (propertiesEnd - propertiesStart) + (payloadEnd - payloadStart);
 }
 
 /**
  * Writes a publication at `at`. Returns the end offset.
  * @param arrived arrival time in wall clock milliseconds
  */
-export function writeMessage(target: Buffer, at: number, publication: Publication, arrived: number): number {
-  const { bytes: topic } = publication.topic;
+export function writeMessage(target: Buffer, at: number, publication: KeptMessage, arrived: number): number {
+  const isPacked = publication instanceof PackedPublication;
   const expires = publication.messageExpiryInterval >= 0;
   const { publishedTopic, userName, author } = publication;
   target[at] =
@@ -36,8 +43,11 @@ export function writeMessage(target: Buffer, at: number, publication: Publicatio
     (userName === null ? 0 : userName === "" ? MessageBit.anonymous : MessageBit.named);
   target.writeUInt32BE(expires ? publication.messageExpiryInterval : 0, at + layout.expiry);
   target.writeUIntBE(Math.max(0, Math.floor(arrived)), at + layout.arrived, 6);
-  target.writeUInt16BE(topic.length, at + layout.topicLength);
-  const topicEnd = copyBytes(target, at + layout.topic, topic, 0, topic.length);
+  const topicStart = at + layout.topic;
+  const topicEnd = isPacked
+    ? writeShortText(target, topicStart, publication.topicName)
+    : copyBytes(target, topicStart, publication.topic.bytes, 0, publication.topic.bytes.length);
+  target.writeUInt16BE(topicEnd - topicStart, at + layout.topicLength);
   let next = writeShortText(target, topicEnd, publication.publisherId);
   target.writeUInt16BE(next - topicEnd, at + layout.publisherLength);
   if (publishedTopic !== null) {
@@ -46,11 +56,18 @@ export function writeMessage(target: Buffer, at: number, publication: Publicatio
   }
   if (userName !== null && userName !== "") next = writeLongText(target, next, userName);
   if (author !== null) next = writeLongText(target, next, author);
-  const propertiesEnd = copyForwarded(target, next, publication);
+  const propertiesEnd = isPacked
+    ? writeLatin1(target, next, publication.properties)
+    : copyForwarded(target, next, publication);
   target.writeUInt32BE(propertiesEnd - next, at + layout.propertiesLength);
+  if (isPacked) return writeLatin1(target, propertiesEnd, publication.payload);
   const length = publication.payloadEnd - publication.payloadStart;
   publication.bytes.copy(target, propertiesEnd, publication.payloadStart, publication.payloadEnd);
   return propertiesEnd + length;
+}
+
+function writeLatin1(target: Buffer, at: number, text: string): number {
+  return text === "" ? at : at + target.write(text, at, text.length, "latin1");
 }
 
 /** A user name from an authenticator or a hook is not bound by the two-byte length of MQTT. */

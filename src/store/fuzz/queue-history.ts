@@ -81,7 +81,8 @@ class History {
     const { session, sequence, handle } = queued;
     const body = queued.acknowledged ? 0 : queued.body;
     if (kind === "acknowledge") {
-      if (queued.acknowledged) return;
+      // A live entry has QoS 1, so it gets no PUBREC.
+      if (queued.acknowledged || handle < 0) return;
       this.#log.acknowledged(session, sequence, body);
       queued.acknowledged = true;
       return;

@@ -1,0 +1,172 @@
+import type { KeptMessage } from "../publication.ts";
+
+/** The fields of a queue entry that are stored. */
+export interface StoredFields {
+  session: number;
+  sequence: number;
+  /** `QueuedBit` values. */
+  bits: number;
+  /** Subscription Identifiers, null: none. */
+  identifiers: readonly number[] | null;
+  /** `$share/<name>/<filter>` for a shared subscription, otherwise empty. */
+  shared: string;
+  /** Size counted against the session's byte limit. */
+  storedBytes: number;
+}
+
+/** A queue entry that is not encoded yet. The object is reused. */
+export class LiveEntry implements StoredFields {
+  /** Null if the entry is cancelled or encoded. */
+  message: KeptMessage | null = null;
+  ticket = 0;
+  session = 0;
+  sequence = 0;
+  bits = 0;
+  identifiers: readonly number[] | null = null;
+  shared = "";
+  storedBytes = 0;
+  /** The number of the message's body. */
+  body = 0;
+  /** Offset of the body event if another entry has already encoded it; otherwise -1. */
+  bodyAt = -1;
+  /** This entry's share of {@link LiveEntries.bytes}. */
+  bytes = 0;
+  /** Monotonic milliseconds at which the entry started to wait. */
+  since = 0;
+}
+
+/** Milliseconds for which the oldest entry may block the later ones before all are written. */
+const stalledMilliseconds = 2;
+
+/** Milliseconds after which an entry is written even if the subscribers keep acknowledging earlier entries. */
+const waitMillisecondsMax = 10;
+
+/** Bytes counted for a slot, even a cancelled one: one unacknowledged entry must not let the ring grow unnoticed. */
+const slotBytes = 64;
+
+const initialSlots = 64;
+
+/** An empty ring with more slots is replaced, which releases the memory of a burst. */
+const keptSlotsMax = 16_384;
+
+/**
+ * The queue entries of messages that have been sent and whose acknowledgement may arrive before they are written, in
+ * the order of their tickets. An entry that is cancelled in time is never encoded.
+ *
+ * A *position* only grows; its slot in the ring is `position & mask`. The entry at the head is never a cancelled one.
+ */
+export class LiveEntries {
+  /** Number of entries that are not cancelled. */
+  size = 0;
+  #messageBytes = 0;
+  #slots: LiveEntry[] = [];
+  #mask = -1;
+  #head = 0;
+  #tail = 0;
+  /** End of the entries whose `since` is set. */
+  #timedEnd = 0;
+  /** The head at the last call of {@link dueAt}, and the time at which it became the head. */
+  #timedHead = -1;
+  #headSince = 0;
+
+  /** An estimate of the bytes that encoding the entries would take. */
+  get bytes(): number {
+    return this.#messageBytes + (this.#tail - this.#head) * slotBytes;
+  }
+
+  /** The position of the next entry. */
+  get end(): number {
+    return this.#tail;
+  }
+
+  /** The entry that has waited longest; null if there is none. */
+  get oldest(): LiveEntry | null {
+    return this.size === 0 ? null : this.#at(this.#head);
+  }
+
+  /** Appends an entry, whose other fields the caller sets. Consecutive entries with one body count its bytes once. */
+  add(message: KeptMessage, body: number, bodyBytes: number): LiveEntry {
+    if (this.#tail - this.#head > this.#mask) this.#grow();
+    const previous = this.size === 0 ? null : this.#at(this.#tail - 1);
+    const isCounted = previous !== null && previous.body === body && previous.message !== null;
+    const entry = this.#at(this.#tail++);
+    entry.message = message;
+    entry.body = body;
+    entry.bytes = isCounted ? 0 : bodyBytes;
+    this.#messageBytes += entry.bytes;
+    this.size++;
+    return entry;
+  }
+
+  /** Removes the entry at `position`. Returns false if it has been removed before. */
+  remove(position: number): boolean {
+    if (position < this.#head) return false;
+    const entry = this.#at(position);
+    if (entry.message === null) return false;
+    entry.message = null;
+    entry.identifiers = null;
+    this.size--;
+    // The body is still needed if a later entry shares it.
+    const next = entry.bytes > 0 ? this.#nextWithBody(position, entry.body) : null;
+    if (next === null) this.#messageBytes -= entry.bytes;
+    else next.bytes += entry.bytes;
+    while (this.#head < this.#tail && this.#at(this.#head).message === null) this.#head++;
+    if (this.size === 0 && this.#mask >= keptSlotsMax) {
+      this.#slots = [];
+      this.#mask = -1;
+    }
+    return true;
+  }
+
+  /** Removes the {@link oldest} entry. */
+  removeOldest(): void {
+    this.remove(this.#head);
+  }
+
+  /** Sets the offset of an encoded body in the last entries, if they have that body. */
+  shareBody(body: number, bodyAt: number): void {
+    for (let position = this.#tail - 1; position >= this.#head && this.#at(position).body === body; position--) {
+      this.#at(position).bodyAt = bodyAt;
+    }
+  }
+
+  /**
+   * Returns the time at which the entries must be written, and starts the wait of the new ones. The wait follows the
+   * subscribers: it continues while they acknowledge the oldest entries, because then tickets complete without a write.
+   */
+  dueAt(now: number): number {
+    if (this.size === 0) return Infinity;
+    for (let position = Math.max(this.#head, this.#timedEnd); position < this.#tail; position++) {
+      this.#at(position).since = now;
+    }
+    this.#timedEnd = this.#tail;
+    if (this.#timedHead !== this.#head) {
+      this.#timedHead = this.#head;
+      this.#headSince = now;
+    }
+    return Math.min(this.#headSince + stalledMilliseconds, this.#at(this.#head).since + waitMillisecondsMax);
+  }
+
+  #at(position: number): LiveEntry {
+    return this.#slots[position & this.#mask] as LiveEntry;
+  }
+
+  #nextWithBody(after: number, body: number): LiveEntry | null {
+    for (let position = after + 1; position < this.#tail; position++) {
+      const entry = this.#at(position);
+      if (entry.body !== body) break;
+      if (entry.message !== null) return entry;
+    }
+    return null;
+  }
+
+  #grow(): void {
+    const length = Math.max(initialSlots, this.#slots.length * 2);
+    const slots = new Array<LiveEntry>(length);
+    for (let position = this.#head; position < this.#head + length; position++) {
+      slots[position & (length - 1)] = position < this.#tail ? this.#at(position) : new LiveEntry();
+    }
+    this.#slots = slots;
+    this.#mask = length - 1;
+  }
+}
