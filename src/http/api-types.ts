@@ -250,6 +250,136 @@ export interface ApiSchemas {
     readonly isRetained: boolean;
     readonly tenant?: string;
   };
+  readonly TopicTree: {
+    readonly items: readonly {
+      readonly topic: string;
+      readonly name: string;
+      readonly isTopic: boolean;
+      readonly isRetained: boolean;
+      readonly children: number;
+      readonly topics: number;
+      readonly retained: number;
+      readonly messages: number;
+      readonly rate: number;
+      readonly ageSeconds: number | null;
+      readonly last: {
+        readonly payload: string | null;
+        readonly encoding: "text" | "base64" | null;
+        readonly payloadBytes: number;
+        readonly truncated: boolean;
+      } | null;
+      readonly depth: number;
+    }[];
+    readonly offset: number;
+    readonly total: number;
+    readonly located: number | null;
+    readonly topics: number;
+    readonly retained: number;
+    readonly rate: number;
+    readonly status: {
+      readonly since: string;
+      readonly loading: boolean;
+      readonly full: boolean;
+      readonly incomplete: boolean;
+      readonly backlog: number;
+      readonly missed: number;
+    };
+  };
+  readonly TopicDetail: {
+    readonly level: {
+      readonly topic: string;
+      readonly name: string;
+      readonly isTopic: boolean;
+      readonly isRetained: boolean;
+      readonly children: number;
+      readonly topics: number;
+      readonly retained: number;
+      readonly messages: number;
+      readonly rate: number;
+      readonly ageSeconds: number | null;
+      readonly last: {
+        readonly payload: string | null;
+        readonly encoding: "text" | "base64" | null;
+        readonly payloadBytes: number;
+        readonly truncated: boolean;
+      } | null;
+    } | null;
+    readonly messages: readonly {
+      readonly id: number;
+      readonly time: string;
+      readonly qos: number;
+      readonly retain: boolean;
+      readonly publisherId: string;
+      readonly payload: string | null;
+      readonly encoding: "text" | "base64" | null;
+      readonly payloadBytes: number;
+      readonly truncated: boolean;
+      readonly properties: {
+        readonly payloadFormatIndicator?: number;
+        readonly messageExpiryInterval?: number;
+        readonly contentType?: string;
+        readonly responseTopic?: string;
+        readonly correlationData?: string;
+        readonly userProperties?: readonly (readonly string[])[];
+      } | null;
+      readonly decoded?: {
+        readonly format: string;
+        readonly json?: string;
+        readonly error?: string;
+      };
+    }[];
+    readonly retained: {
+      readonly id: number;
+      readonly time: string;
+      readonly qos: number;
+      readonly retain: boolean;
+      readonly publisherId: string;
+      readonly payload: string | null;
+      readonly encoding: "text" | "base64" | null;
+      readonly payloadBytes: number;
+      readonly truncated: boolean;
+      readonly properties: {
+        readonly payloadFormatIndicator?: number;
+        readonly messageExpiryInterval?: number;
+        readonly contentType?: string;
+        readonly responseTopic?: string;
+        readonly correlationData?: string;
+        readonly userProperties?: readonly (readonly string[])[];
+      } | null;
+      readonly decoded?: {
+        readonly format: string;
+        readonly json?: string;
+        readonly error?: string;
+      };
+    } | null;
+    readonly next: number;
+    readonly status: {
+      readonly since: string;
+      readonly loading: boolean;
+      readonly full: boolean;
+      readonly incomplete: boolean;
+      readonly backlog: number;
+      readonly missed: number;
+    };
+  };
+  readonly TraceBatch: {
+    readonly events: readonly {
+      readonly time: string;
+      readonly event: string;
+      readonly clientId?: string | null;
+      readonly publisherId?: string;
+      readonly tenant?: string;
+      readonly topic?: string | null;
+      readonly filter?: string;
+      readonly qos?: number;
+      readonly retain?: boolean;
+      readonly payload?: string;
+      readonly encoding?: "text" | "base64";
+      readonly payloadBytes?: number;
+      readonly reason?: string | null;
+    }[];
+    readonly missed: number;
+  };
   readonly Question: {
     readonly action?: "receive" | "connect" | "publish" | "subscribe";
     readonly clientId: string;

@@ -43,6 +43,8 @@ import { addSubscriptionRoutes } from "./routes/subscription-routes.ts";
 import { addSessionRoutes } from "./routes/session-routes.ts";
 import { addStatusRoutes } from "./routes/status-routes.ts";
 import { addTalkerRoutes } from "./routes/top-routes.ts";
+import { addTopicExplorerRoutes } from "./routes/topic-explorer-routes.ts";
+import { addTraceRoutes } from "./routes/trace-routes.ts";
 import { addTopicRoutes } from "./routes/topic-routes.ts";
 import { addUserRoutes } from "./routes/user-routes.ts";
 import { addTenantParameter } from "./auth/tenant-scope.ts";
@@ -157,6 +159,8 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addSubscriptionRoutes(api, broker);
       addTenantRoutes(api, broker);
       addTopicRoutes(api, broker);
+      addTopicExplorerRoutes(api, { broker, clock, logger });
+      addTraceRoutes(api, broker);
       addExplainRoutes(api, broker, new PasswordTests({ clock, logger, audit }));
       const thread = new FileThread(clock);
       const files = { broker, control, clock, thread: replicating(api, thread, broker) };

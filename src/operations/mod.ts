@@ -24,3 +24,10 @@ export type { FilePlan } from "./file-plan.ts";
 export type { ChangeFlowArgs } from "./flows.ts";
 export type { ChangeRuleArgs } from "./rules.ts";
 export { checkedTenant, joinTenants, listTenants, routedTopicOf, sessionKeyOf, type TenantReport } from "./tenants.ts";
+export {
+  memoryOfSample,
+  propertiesOfSample,
+  sampleBytes,
+  type TopicActivity,
+  type TopicSample,
+} from "./topic-activity.ts";

@@ -75,6 +75,17 @@ import {
   type SubscriptionReport,
 } from "./subscriptions.ts";
 import { publish, refused } from "./publish.ts";
+import type { DecodeArgs, DecodedPayload, EncodedMessage } from "./decode-payload.ts";
+import {
+  type ActivityArgs,
+  type ActivityReport,
+  joinActivity,
+  listRetainedSamples,
+  noActivity,
+  readActivity,
+  type RetainedSamples,
+  type RetainedSamplesArgs,
+} from "./topic-activity.ts";
 import { listTopics, type TopicReport, type TopicsArgs } from "./topics.ts";
 import {
   type ClientFilterArgs,
@@ -129,6 +140,14 @@ export interface Operations {
   readonly clientQueue: Single<QueueArgs, QueueReport | null>;
   /** Lists recently active topics. */
   readonly topics: Listing<TopicsArgs, TopicReport>;
+  /** Internal: returns the topics that were active since the previous call with the same `watch` ID. */
+  readonly topicActivity: Operation<ActivityArgs, ActivityReport, ActivityReport>;
+  /** Internal: lists previews of retained messages. Returns null if the broker has stopped. */
+  readonly retainedSamples: Single<RetainedSamplesArgs, RetainedSamples | null>;
+  /** Decodes a payload to JSON. Returns null if no format was given and none was detected. */
+  readonly decodePayload: Single<DecodeArgs, DecodedPayload | null>;
+  /** Decodes a payload to JSON like a flow's first `decode` step. Returns null if the flow does not exist. */
+  readonly decodeLikeFlow: Single<EncodedMessage & FlowArgs, DecodedPayload | null>;
   /** Lists the subscribers of a topic. */
   readonly subscribers: Listing<SubscribersArgs, SubscriberReport>;
   /** Checks whether a client, application or hook subscribes to a topic. Also true if a shard does not respond. */
@@ -219,6 +238,12 @@ const operations: Operations = {
   clientSubscriptions: onClientsShard(listSubscriptions),
   clientQueue: onClientsShard(showQueue),
   topics: inPages(listTopics),
+  topicActivity: onAllShards(noActivity, readActivity, joinActivity),
+  retainedSamples: onAnyShard<RetainedSamplesArgs, RetainedSamples | null>(null, listRetainedSamples),
+  decodePayload: onAnyShard(null, async (_, args) => (await import("./decode-payload.ts")).decodePayload(args)),
+  decodeLikeFlow: onFlowsShard(async (shard, args) =>
+    (await import("./decode-payload.ts")).decodeLikeFlow(shard, args),
+  ),
   subscribers: inPages(listSubscribers),
   hasSubscribers: onAllShards(true, hasSubscribers, (parts, missing) => missing > 0 || parts.includes(true)),
   // Both are loaded on first use.

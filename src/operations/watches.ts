@@ -12,8 +12,11 @@ import {
   type TopicFilter,
   topicMatches,
 } from "../protocol/mod.ts";
-import type { MessageTap, PublishOutcome } from "../session/mod.ts";
+import { type MessageTap, PublishOutcome } from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
+import { ActivityCollector, bufferedBytesMax } from "./activity-collector.ts";
+import { checkedTenant } from "./tenants.ts";
+import { type ActivityArgs, type ActivityReport, noActivity } from "./topic-activity.ts";
 import { Talkers } from "./talkers.ts";
 import { Tracer } from "./tracer.ts";
 import {
@@ -57,6 +60,10 @@ export class Watches implements MessageTap {
   readonly #logger: Logger;
   readonly #watches = new Map<string, Watch>();
   readonly #talkers = new Map<string, { readonly talkers: Talkers; readonly end: () => void; polledAt: number }>();
+  readonly #collectors = new Map<string, ActivityCollector>();
+  /** The values of `#collectors`, by tenant. */
+  #collectorsOf = new Map<string | undefined, ActivityCollector[]>();
+  readonly #collectorRoom = { bytes: bufferedBytesMax };
   /** The collectors that receive messages. */
   #taps: readonly WatchTap[] = [];
   /** Null while tracing is inactive. */
@@ -105,6 +112,25 @@ export class Watches implements MessageTap {
     return known.talkers.report();
   }
 
+  /** Returns a batch of the topics that were active since the previous call with the same `watch` ID. */
+  readActivity({ watch, tenant, follow, end = false }: ActivityArgs): ActivityReport {
+    const { turn, dependencies } = this.#context;
+    if (end) {
+      this.#endCollector(watch);
+      return noActivity;
+    }
+    let collector = this.#collectors.get(watch);
+    if (collector === undefined) {
+      const { retained } = dependencies;
+      collector = new ActivityCollector(checkedTenant(tenant), { retained, room: this.#collectorRoom });
+      this.#collectors.set(watch, collector);
+      this.#updateTap();
+      this.#scheduleCollectorExpiry(watch);
+    }
+    turn.refreshNow();
+    return collector.take(follow, turn.now, dependencies.loop.wallTime());
+  }
+
   /** Returns the spans recorded since the previous call. */
   readSpans(): SpansReport {
     const { turn, dependencies } = this.#context;
@@ -128,6 +154,10 @@ export class Watches implements MessageTap {
 
   routed(publication: Publication, outcome: PublishOutcome | null): void {
     if (this.#tracer !== null) this.#tracer.routed(publication, outcome);
+    if (this.#collectors.size === 0) return;
+    if (outcome !== PublishOutcome.matched && outcome !== PublishOutcome.unmatched) return;
+    const collectors = this.#collectorsOf.get(tenantOf(publication.topic.name));
+    if (collectors !== undefined) for (const collector of collectors) collector.add(publication);
   }
 
   sent(clientId: string, publication: Publication, flags: number): void {
@@ -141,7 +171,25 @@ export class Watches implements MessageTap {
   stop(): void {
     for (const name of this.#watches.keys()) this.#end(name);
     for (const name of this.#talkers.keys()) this.#endTalkers(name);
+    for (const name of this.#collectors.keys()) this.#endCollector(name);
     this.#endSpans();
+  }
+
+  #endCollector(name: string): void {
+    this.#collectors.get(name)?.clear();
+    this.#collectors.delete(name);
+    this.#updateTap();
+  }
+
+  #scheduleCollectorExpiry(name: string): void {
+    const { turn, dependencies } = this.#context;
+    dependencies.loop.after(watchExpiryMilliseconds, () => {
+      const collector = this.#collectors.get(name);
+      if (collector === undefined) return;
+      turn.refreshNow();
+      if (turn.now - collector.polledAt >= watchExpiryMilliseconds) this.#endCollector(name);
+      else this.#scheduleCollectorExpiry(name);
+    });
   }
 
   #begin(args: WatchArgs): Watch {
@@ -215,7 +263,9 @@ export class Watches implements MessageTap {
     const traces = [...this.#watches.values()].filter(({ kind }) => kind === "trace");
     this.#taps = [...traces, ...Array.from(this.#talkers.values(), ({ talkers }) => talkers)];
     const tap = this.#taps.length === 0 && this.#tracer === null ? null : this;
-    this.#context.dependencies.dispatcher.tap = tap;
+    this.#collectorsOf = Map.groupBy(this.#collectors.values(), ({ tenant }) => tenant);
+    // The topic explorer needs no deliveries, so it adds no cost per subscriber.
+    this.#context.dependencies.dispatcher.tap = this.#collectors.size > 0 ? this : tap;
     this.#context.publishWriter.tap = tap;
   }
 }

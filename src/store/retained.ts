@@ -44,8 +44,9 @@ export interface RetainedStore {
   /**
    * Returns up to `limit` matching messages after a topic (null: from the start). Paging is stateless and returns each
    * unchanged message once. A short page is not necessarily the last.
+   * @param filter null matches all topics, including those that begin with `$`
    */
-  page(filter: TopicFilter, after: TopicName | null, limit: number): RetainedPage;
+  page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage;
   /** Walks over all messages, including those whose topics begin with `$`. */
   all(): RetainedCursor;
   /**
@@ -244,8 +245,8 @@ export class MemoryRetainedStore implements RetainedStore {
     return new LevelCursor(this.#root, filter.split("/"), false, this.#lastNumber);
   }
 
-  page(filter: TopicFilter, after: TopicName | null, limit: number): RetainedPage {
-    const walk = new OrderedWalk(this.#root, filter.split("/"), after);
+  page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage {
+    const walk = new OrderedWalk(this.#root, filter?.split("/") ?? [], after);
     const messages: Publication[] = [];
     for (let step = 0; step < pageStepsMax; step++) {
       const level = walk.next();
@@ -381,8 +382,9 @@ class OrderedWalk {
   readonly #open: OpenLevel[];
   readonly #path: string[] = [];
 
+  /** @param parts the levels of the filter; empty to match all topics */
   constructor(root: Level, parts: readonly string[], after: string | null) {
-    const hash = parts.indexOf("#");
+    const hash = parts.length === 0 ? 0 : parts.indexOf("#");
     this.#parts = parts;
     this.#allFrom = hash < 0 ? Infinity : hash;
     this.#open = [openLevel(root)];
@@ -435,7 +437,7 @@ class OrderedWalk {
 
   #reaches(depth: number, name: string): boolean {
     // [MQTT-4.7.2-1]
-    if (this.#isWild(depth)) return depth > 0 || !name.startsWith("$");
+    if (this.#isWild(depth)) return depth > 0 || !name.startsWith("$") || this.#parts.length === 0;
     return this.#parts[depth] === name;
   }
 

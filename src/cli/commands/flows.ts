@@ -7,6 +7,7 @@ import { addApiOptions, type ApiOptions, callApi, readBody, printUpdated } from 
 import { ExitCode } from "../exit-code.ts";
 import { printShadow } from "../output/print-shadow.ts";
 import { CommandError } from "../report-error.ts";
+import { payloadText } from "../output/payload-text.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { addFlowTest } from "./flow-test.ts";
 
@@ -218,8 +219,8 @@ async function deadLetters(flow: string, options: DeadLetterOptions): Promise<vo
   const items = await itemsOf<DeadLetterItem>(options, `${path}${query}`);
   if (options.json === true) return printJson(items);
   for (const { topic, payload, reason } of items) {
-    const text = Buffer.from(payload, "base64").toString();
-    process.stdout.write(`${safeText(topic)}  ${safeText(reason)}  ${safeText(text)}\n`);
+    const text = payloadText({ payload, encoding: "base64" });
+    process.stdout.write(`${safeText(topic)}  ${safeText(reason)}  ${text}\n`);
   }
 }
 

@@ -1,13 +1,14 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { Progress } from "../output/progress.ts";
-import { safeText } from "../safe-text.ts";
+import { payloadText } from "../output/payload-text.ts";
 
 interface RetainedOptions extends ApiOptions {
   readonly payloads?: boolean;
   readonly delete?: boolean;
+  readonly count?: boolean;
   readonly csv?: boolean;
 }
 
@@ -17,15 +18,22 @@ type RetainedItem = ApiSchemas["WaitingMessage"];
 export function addRetained(program: Command): void {
   const command = program
     .command("retained")
-    .description("List or delete the retained messages of a running broker.")
+    .description("List, count or delete the retained messages of a running broker.")
     .argument("<filter>", 'topic filter, such as "site/#"')
-    .option("--payloads", "show the payloads")
+    .option("--payloads", "show the payloads; only --json and --csv print long or binary payloads in full")
+    .addOption(new Option("--count", "print how many messages --delete would delete").conflicts(["delete", "csv"]))
     .option("--csv", "print CSV, for spreadsheets")
     .option("--delete", "delete them; current subscribers receive an empty message");
   addTenantOptions(command).action(retained);
 }
 
 async function retained(filter: string, options: RetainedOptions): Promise<void> {
+  if (options.count === true) {
+    const response = await callApi(options, `/retained-count?${new URLSearchParams({ filter }).toString()}`);
+    const { count } = (await response.json()) as { readonly count: number };
+    process.stdout.write(`${options.json === true ? JSON.stringify({ count }) : count}\n`);
+    return;
+  }
   if (options.delete === true) {
     process.stdout.write(`${await deleteAll(filter, options)} retained messages are deleted\n`);
     return;
@@ -37,7 +45,7 @@ async function retained(filter: string, options: RetainedOptions): Promise<void>
   }
   for await (const item of listItems<RetainedItem>(options, "/retained", { filter, payloads })) {
     const { topic, tenant, payloadBytes, payload } = item;
-    const shown = payload === null ? formatSize(payloadBytes) : safeText(payload);
+    const shown = payload === null ? formatSize(payloadBytes) : payloadText({ ...item, payload });
     process.stdout.write(
       options.json === true ? `${JSON.stringify(item)}\n` : `${nameWithTenant(topic, tenant)}  ${shown}\n`,
     );

@@ -3,6 +3,7 @@ import { formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
 import { printItems } from "../output/print-items.ts";
+import { payloadText } from "../output/payload-text.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 
 type SessionItem = ApiSchemas["Client"];
@@ -77,8 +78,9 @@ async function showSession(clientId: string, options: ApiOptions & { readonly pa
     return;
   }
   const filters = subscriptions.map(({ filter, qos }) => [safeText(filter), String(qos)]);
-  const messages = queue.items.map(({ topic, qos, state = "", payloadBytes, payload }) => {
-    return [safeText(topic), String(qos), state, payload === null ? formatSize(payloadBytes) : safeText(payload)];
+  const messages = queue.items.map(({ topic, qos, state = "", payloadBytes, payload, encoding }) => {
+    const shown = payload === null ? formatSize(payloadBytes) : payloadText({ payload, encoding });
+    return [safeText(topic), String(qos), state, shown];
   });
   const lines = [
     ...tableLines([["FILTER", "QOS"], ...filters]),

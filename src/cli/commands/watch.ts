@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import { addTenantOptions, type ApiOptions, callApi, readChunks } from "../api-connection.ts";
+import { type ApiPayload, payloadText } from "../output/payload-text.ts";
 import { safeText } from "../safe-text.ts";
 
 const examples = `
@@ -40,8 +41,16 @@ async function watchEvents(options: WatchOptions): Promise<void> {
 
 function lineOf(kind: string, event: object): string {
   const { time = "", ...values } = event as Readonly<Record<string, unknown>>;
-  const pairs = Object.entries(values).map(([name, value]) => `${name}=${shown(name, value)}`);
+  const pairs = Object.entries(withMarkedPayload(values)).map(([name, value]) => `${name}=${shown(name, value)}`);
   return [String(time), kind, ...pairs].filter((part) => part !== "").join(" ");
+}
+
+/** Replaces a binary or truncated payload with a description. */
+function withMarkedPayload(values: Readonly<Record<string, unknown>>): object {
+  const { payload, encoding, payloadBytes = 0 } = values as Partial<ApiPayload>;
+  if (payload === undefined || (encoding === "text" && Buffer.byteLength(payload) >= payloadBytes)) return values;
+  const { encoding: _, ...others } = values;
+  return { ...others, payload: payloadText({ payload, encoding, payloadBytes }) };
 }
 
 /** Formats reason codes in hexadecimal, as the standard does. */

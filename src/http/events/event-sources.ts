@@ -1,7 +1,7 @@
-import { isUtf8 } from "node:buffer";
 import { type Clock, type LogFeed, type LogLine, type Timer, randomToken } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { WatchedEvent, WatchArgs } from "../../operations/mod.ts";
+import { shownPayload } from "../schemas/message-schema.ts";
 import type { EventSource } from "./event-streams.ts";
 import { metricValues, type Reading, tenantMetricValues } from "../../telemetry/mod.ts";
 
@@ -115,12 +115,7 @@ export function detailedLine({ time: milliseconds, ...line }: LogLine): ShownLin
 function shown({ time, payload, ...fields }: WatchedEvent): object {
   const event = { time: new Date(time).toISOString(), ...fields };
   if (!(payload instanceof Uint8Array)) return event;
-  const bytes = Buffer.from(payload);
-  // The payload may be truncated in the middle of a character.
-  const cut = [0, 1, 2, 3].find((more) => isUtf8(bytes.subarray(0, bytes.length - more)));
-  const isText = cut === 0 || (cut !== undefined && Number(fields["payloadBytes"]) > bytes.length);
-  const text = isText ? bytes.toString("utf8", 0, bytes.length - cut) : bytes.toString("base64");
-  return { ...event, payload: text, encoding: isText ? "text" : "base64" };
+  return { ...event, ...shownPayload(Buffer.from(payload), Number(fields["payloadBytes"])) };
 }
 
 /** One snapshot per second serves all readers. */

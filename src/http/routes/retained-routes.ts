@@ -23,6 +23,8 @@ const listQuery = Type.Object(
   { additionalProperties: false },
 );
 
+const countQuery = Type.Object(filterQuery, { additionalProperties: false });
+
 /** Messages deleted per event loop turn. Notifying their subscribers blocks other clients. */
 const batchSize = 50;
 /** Maximum number of messages that one request deletes. */
@@ -77,6 +79,22 @@ export function addRetainedRoutes(api: FastifyInstance, broker: Broker): void {
       return { ...page, items: page.items.map(shownMessage) };
     },
   );
+  api.get<{ Querystring: Static<typeof countQuery> }>(
+    "/retained-count",
+    {
+      config: { role: "viewer", tenants: "scoped" },
+      schema: {
+        summary: "Count the retained messages that DELETE /retained would delete",
+        querystring: countQuery,
+        response: { 200: Type.Object({ count: Type.Integer() }) },
+      },
+    },
+    async (incoming) => {
+      const { filter = "#" } = incoming.query;
+      checkFilter(filter);
+      return { count: await countRetained(inTenant(broker, incoming), filter) };
+    },
+  );
   api.delete<{ Querystring: Static<typeof deleteQuery> }>(
     "/retained",
     {
@@ -98,6 +116,20 @@ export function addRetainedRoutes(api: FastifyInstance, broker: Broker): void {
       return deleteRetained(inTenant(broker, incoming), filter, limit);
     },
   );
+}
+
+/** @throws Problem if a shard did not respond */
+async function countRetained(broker: ScopedBroker, filter: string): Promise<number> {
+  let count = 0;
+  let after: string | null = null;
+  do {
+    const page: ResultOf<"retained"> = await broker.call("retained", { tenant: null, filter, after, limit: 500 });
+    if (page.incomplete) throw new Problem("busy", "a shard did not respond; retry the request");
+    count += page.items.filter(({ topic }) => !isReservedTopic(topic as TopicName)).length;
+    after = page.next;
+    await nextTurn();
+  } while (after !== null);
+  return count;
 }
 
 /**

@@ -44,3 +44,15 @@ export function shownMessage({ payload, properties, ...report }: Report): ShownM
     userProperties: (properties.userProperties ?? []).map((pair) => [...pair]),
   };
 }
+
+/**
+ * Converts the beginning of a payload to text, or to base64 if it is not UTF-8.
+ * @param payloadBytes the size of the whole payload
+ */
+export function shownPayload(bytes: Buffer, payloadBytes: number): { payload: string; encoding: "text" | "base64" } {
+  // The payload may be truncated in the middle of a character.
+  const cuts = payloadBytes > bytes.length ? [0, 1, 2, 3] : [0];
+  const cut = cuts.find((more) => isUtf8(bytes.subarray(0, bytes.length - more)));
+  if (cut === undefined) return { payload: bytes.toString("base64"), encoding: "base64" };
+  return { payload: bytes.toString("utf8", 0, bytes.length - cut), encoding: "text" };
+}

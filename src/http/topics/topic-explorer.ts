@@ -1,0 +1,294 @@
+// Keeps a topic index up to date while it is being polled. Without requests there is no index, timer or message tap.
+import {
+  type Clock,
+  coalesced,
+  errorDetail,
+  finishInSlices,
+  type Logger,
+  memoryFraction,
+  nextTurn,
+  randomToken,
+  type Timer,
+} from "../../base/mod.ts";
+import type { Broker } from "../../broker/mod.ts";
+import type { ResultOf } from "../../operations/mod.ts";
+import { type IndexRoom, type Level, TopicIndex } from "./topic-index.ts";
+import { searchTopics, type TopicSearch } from "./tree-rows.ts";
+
+/** An index is discarded, and a topic is no longer followed, this long after the last request. */
+const leaseMilliseconds = 30_000;
+const pollMilliseconds = 1000;
+/** The first request waits this long for the retained messages, and then returns what has been loaded. */
+const loadWaitMilliseconds = 500;
+/** Retained messages are rescanned after this pause, plus one millisecond per two messages. */
+const rescanMilliseconds = 10_000;
+const batchesPerPollMax = 80;
+/** Limits of indexes per node, and of followed topics and cached searches per index. The least recent is evicted. */
+const explorersMax = 32;
+const followedMax = 8;
+const searchesMax = 4;
+
+/** Dependencies of {@link TopicExplorers}. */
+export interface ExplorerDependencies {
+  readonly broker: Pick<Broker, "call">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The explorers of one node: one for each tenant that is being watched. */
+export class TopicExplorers {
+  readonly #dependencies: ExplorerDependencies;
+  readonly #room: IndexRoom;
+  /** Least recently used first. */
+  readonly #explorers = new Map<string | null, TopicExplorer>();
+
+  constructor(dependencies: ExplorerDependencies, room: IndexRoom = defaultRoom()) {
+    this.#dependencies = dependencies;
+    this.#room = room;
+  }
+
+  /** Starts a tenant's explorer, or renews its lease. */
+  open(tenant: string | null): TopicExplorer {
+    const explorer =
+      this.#explorers.get(tenant) ??
+      new TopicExplorer(tenant, {
+        ...this.#dependencies,
+        room: this.#room,
+        onEnd: () => this.#explorers.delete(tenant),
+      });
+    this.#explorers.delete(tenant);
+    this.#explorers.set(tenant, explorer);
+    if (this.#explorers.size > explorersMax) this.#explorers.values().next().value?.end();
+    explorer.renew();
+    return explorer;
+  }
+
+  stop(): void {
+    for (const explorer of this.#explorers.values()) explorer.end();
+  }
+}
+
+function defaultRoom(): IndexRoom {
+  const mebibyte = 1024 * 1024;
+  return { levelBytes: memoryFraction(8, 256 * mebibyte), historyBytes: memoryFraction(32, 32 * mebibyte) };
+}
+
+interface Cursor {
+  readonly next: string | null;
+}
+
+interface OwnDependencies extends ExplorerDependencies {
+  readonly room: IndexRoom;
+  readonly onEnd: () => void;
+}
+
+/** Why an index may differ from the broker's true state. */
+export interface ExplorerStatus {
+  readonly since: string;
+  readonly loading: boolean;
+  readonly full: boolean;
+  readonly incomplete: boolean;
+  readonly backlog: number;
+  readonly missed: number;
+}
+
+/** The live topic index of one tenant, or of the topics without a tenant. */
+export class TopicExplorer {
+  readonly index: TopicIndex;
+  readonly #tenant: string | null;
+  readonly #dependencies: OwnDependencies;
+  readonly #watch = randomToken();
+  readonly #since: number;
+  readonly #startedAt: number;
+  /** The time of the last request for each followed topic, least recent first. */
+  readonly #followed = new Map<string, number>();
+  readonly #searches = new Map<string, { readonly found: Level[]; readonly version: number; readonly at: number }>();
+  readonly #poll = coalesced(() => this.#drain());
+  readonly #loaded: Promise<void>;
+  #state: "loading" | "live" | "ended" = "loading";
+  #queue: Promise<unknown> = Promise.resolve();
+  #timer: Timer | null = null;
+  #usedAt = 0;
+  /** Infinity during a scan. */
+  #nextScanAt = Infinity;
+  #last = { backlog: 0, incomplete: false };
+  #missed = 0;
+  /** The value of `#missed` when the shards' topic caches were last read. */
+  #missedAtSeed = -1;
+
+  constructor(tenant: string | null, dependencies: OwnDependencies) {
+    const { clock, room } = dependencies;
+    this.#tenant = tenant;
+    this.#dependencies = dependencies;
+    this.#since = clock.wallTime();
+    this.#startedAt = clock.now();
+    this.index = new TopicIndex(room, Math.floor(this.#since) * 1000);
+    // Collecting starts before the scan, so that no change falls between the two.
+    this.#loaded = this.#logged(this.#poll().then(() => this.#scan()));
+    this.#schedule();
+  }
+
+  /** Milliseconds since the index began. */
+  get elapsed(): number {
+    return this.#dependencies.clock.now() - this.#startedAt;
+  }
+
+  get status(): ExplorerStatus {
+    const since = new Date(this.#since).toISOString();
+    return { since, loading: this.#state === "loading", full: this.index.isFull, missed: this.#missed, ...this.#last };
+  }
+
+  renew(): void {
+    this.#usedAt = this.#dependencies.clock.now();
+  }
+
+  /** Records every message of a topic from the next poll on, with longer payloads. */
+  follow(topic: string): void {
+    this.#followed.delete(topic);
+    this.#followed.set(topic, this.#dependencies.clock.now());
+    const [oldest] = this.#followed.keys();
+    if (this.#followed.size > followedMax && oldest !== undefined) this.#unfollow(oldest);
+  }
+
+  /** Resolves when the index includes the messages published before the call, unless there is a backlog. */
+  async refresh(): Promise<void> {
+    if (this.#state === "loading") {
+      const timeout = Promise.withResolvers<void>();
+      const timer = this.#dependencies.clock.after(loadWaitMilliseconds, timeout.resolve);
+      await Promise.race([this.#loaded, timeout.promise]);
+      timer.cancel();
+    }
+    await this.#poll();
+  }
+
+  /** Returns the matching topics. In a large index that keeps changing, a result is reused for up to two seconds. */
+  search(search: TopicSearch): Promise<readonly Level[]> {
+    const { clock } = this.#dependencies;
+    const key = JSON.stringify([search.filter, search.text, search.retained]);
+    return this.#exclusively(async () => {
+      const { root, version } = this.index;
+      const known = this.#searches.get(key);
+      const isRecent = known !== undefined && root.topics > 5000 && clock.now() - known.at < 2000;
+      if (known !== undefined && (known.version === version || isRecent)) return known.found;
+      const found = await finishInSlices(searchTopics(root, search), 256);
+      this.#searches.delete(key);
+      this.#searches.set(key, { found, version, at: clock.now() });
+      if (this.#searches.size > searchesMax) this.#searches.delete(this.#searches.keys().next().value ?? "");
+      return found;
+    });
+  }
+
+  /** Stops collecting and releases the index's memory. */
+  end(): void {
+    if (this.#hasEnded()) return;
+    this.#state = "ended";
+    this.#timer?.cancel();
+    this.#dependencies.onEnd();
+    const release = async (): Promise<void> => {
+      this.index.release();
+      await this.#dependencies.broker.call("topicActivity", { watch: this.#watch, follow: [], end: true });
+    };
+    void this.#logged(this.#exclusively(release));
+  }
+
+  #hasEnded(): boolean {
+    return this.#state === "ended";
+  }
+
+  #schedule(): void {
+    const { clock } = this.#dependencies;
+    this.#timer = clock.after(pollMilliseconds, () => {
+      const now = clock.now();
+      if (now - this.#usedAt >= leaseMilliseconds) {
+        this.end();
+        return;
+      }
+      for (const [topic, at] of this.#followed) if (now - at >= leaseMilliseconds) this.#unfollow(topic);
+      void this.#logged(this.#poll());
+      if (now >= this.#nextScanAt) void this.#logged(this.#scan());
+      this.#schedule();
+    });
+  }
+
+  #unfollow(topic: string): void {
+    this.#followed.delete(topic);
+    if (!this.#hasEnded()) this.index.unfollow(topic);
+  }
+
+  async #drain(): Promise<void> {
+    for (let batch = 0; batch < batchesPerPollMax; batch++) {
+      const hasMore = await this.#exclusively(async () => {
+        if (this.#hasEnded()) return false;
+        const args = { watch: this.#watch, tenant: this.#tenant, follow: [...this.#followed.keys()] };
+        const { topics, backlog, missed, incomplete } = await this.#dependencies.broker.call("topicActivity", args);
+        const { elapsed } = this;
+        for (const activity of topics) {
+          this.index.record(activity, elapsed, this.#followed.has(activity.topic) ? "followed" : "usual");
+        }
+        this.#last = { backlog, incomplete };
+        this.#missed += missed;
+        return backlog > 0 && topics.length > 0;
+      });
+      if (!hasMore) return;
+    }
+  }
+
+  /** Reads all retained messages. Later scans find what the shards do not report: expiry, and missed messages. */
+  async #scan(): Promise<void> {
+    const { broker, clock } = this.#dependencies;
+    const { index } = this;
+    this.#nextScanAt = Infinity;
+    try {
+      index.beginScan();
+      const isComplete = await this.#readPages(async (after) => {
+        const page = await broker.call("retainedSamples", { tenant: this.#tenant, after });
+        for (const { topic, sample } of page?.items ?? []) index.confirmRetained(topic, sample);
+        return page;
+      });
+      if (!isComplete) return;
+      await this.#exclusively(async () => (this.#hasEnded() ? undefined : finishInSlices(index.endScan(), 256)));
+      if (this.#missedAtSeed !== this.#missed) await this.#seed();
+      if (this.#state === "loading") this.#state = "live";
+    } finally {
+      this.#nextScanAt = clock.now() + rescanMilliseconds + index.root.retained / 2;
+    }
+  }
+
+  /** Adds the names in the shards' topic caches, so that topics appear before their next message. */
+  async #seed(): Promise<void> {
+    this.#missedAtSeed = this.#missed;
+    await this.#readPages(async (after) => {
+      const args = { tenant: this.#tenant, after, limit: 500 };
+      const page: ResultOf<"topics"> = await this.#dependencies.broker.call("topics", args);
+      for (const { topic } of page.items) this.index.add(topic);
+      return page;
+    });
+  }
+
+  /** Returns false if the explorer has ended or a page is missing. */
+  async #readPages(read: (after: string | null) => Promise<Cursor | null>): Promise<boolean> {
+    for (let after: string | null = null; ;) {
+      const cursor: string | null = after;
+      const page: Cursor | null = await this.#exclusively(async () => (this.#hasEnded() ? null : read(cursor)));
+      if (page === null || page.next === null) return page !== null;
+      after = page.next;
+    }
+  }
+
+  /**
+   * Runs one step at a time, each in its own turn. A page of retained messages thus cannot overwrite a later change,
+   * and a search sees a tree that does not change.
+   */
+  #exclusively<Result>(step: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(nextTurn).then(step);
+    // The caller receives the error.
+    this.#queue = result.catch(() => {});
+    return result;
+  }
+
+  #logged(work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => {
+      if (!this.#hasEnded()) this.#dependencies.logger.warn("topic index update failed", { error: errorDetail(error) });
+    });
+  }
+}
