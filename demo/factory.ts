@@ -12,6 +12,8 @@ const retained = { qos: 1, retain: true } as const;
 export async function startFactory(simulation: Simulation, scale: Scale): Promise<void> {
   const scada = await simulation.connect("scada", "factory", { from });
   await scada.subscribeAsync(["factory/#", "spBv1.0/#"]);
+  const board = await simulation.connect("line-1-display", "factory", { from });
+  await board.subscribeAsync("factory/line-1/#");
   await Promise.all([startMachines(simulation), startGateway(simulation), startMeters(simulation, scale)]);
 }
 

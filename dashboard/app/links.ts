@@ -10,7 +10,10 @@ export const links = {
   topics: (query?: Query) => hrefOf(["topics"], query),
   topic: (topic: string, tenant?: string | null) => hrefOf(["topics", topic], { tenant }),
   messages: (query?: Query) => hrefOf(["messages"], query),
+  /** `kind`, `reason` and `q` filter. */
   events: (query?: Query) => hrefOf(["events"], query),
+  /** `level` and `q` filter. */
+  log: (query?: Query) => hrefOf(["events", "log"], query),
   flows: (query?: Query) => hrefOf(["flows"], query),
   flow: (name: string, query?: Query) => hrefOf(["flows", name], query),
   rules: (query?: Query) => hrefOf(["rules"], query),

@@ -7,7 +7,6 @@ import { render } from "preact";
 import { useEffect } from "preact/hooks";
 import { account, begin, tokenInLink } from "../api/client.ts";
 import { follow, unfollow } from "../api/live.ts";
-import { watchTroubles } from "../pages/overview/troubles.ts";
 import { Confirmations } from "../ui/dialog.tsx";
 import { language } from "../ui/i18n.ts";
 import { Toasts } from "../ui/toast.tsx";
@@ -23,11 +22,7 @@ function App() {
   useEffect(() => {
     if (!isLoggedIn) return undefined;
     follow();
-    const stopWatching = watchTroubles();
-    return () => {
-      stopWatching();
-      unfollow();
-    };
+    return unfollow;
   }, [isLoggedIn]);
   return (
     <>

@@ -1,71 +1,103 @@
-import { useEffect, useRef } from "preact/hooks";
-import Plot from "uplot";
-import "uplot/dist/uPlot.min.css";
-import { clock } from "../ui/format.ts";
-import { language } from "../ui/i18n.ts";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { clock, dateTime, short } from "../ui/format.ts";
+import { defineTexts } from "../ui/i18n.ts";
+import type { TimePlot } from "./plot.ts";
+import "./chart.css";
 
-/** One line of a {@link Chart}. */
+/** One line of a {@link Chart}. Null interrupts the line. */
 export interface Line {
   readonly label: string;
-  readonly values: readonly number[];
+  readonly values: readonly (number | null)[];
 }
 
-const height = 180;
-const secondsShown = 300;
+interface ChartProps {
+  readonly title: string;
+  /** Seconds since the Unix epoch, ascending. */
+  readonly times: readonly number[];
+  readonly lines: readonly Line[];
+  /** The length of the time axis, which ends at the last time. Default: five minutes. */
+  readonly seconds?: number;
+  readonly format?: (value: number) => string;
+  /** False fits the value axis to the values, which suits a temperature. */
+  readonly isZeroBased?: boolean;
+  /** The number of the first line's color, from 1 to 6. */
+  readonly color?: number;
+}
 
-/** A time series chart. Screen readers get the latest values. */
-export function Chart({ title, times, lines }: { title: string; times: readonly number[]; lines: readonly Line[] }) {
+const texts = defineTexts({
+  en: { notLoaded: "The chart could not be loaded. Reload the page." },
+  zh: { notLoaded: "无法加载图表，请刷新页面。" },
+});
+
+/** A time series chart. Its legend shows the latest values, or the values under the pointer. */
+export function Chart({
+  title,
+  times,
+  lines,
+  seconds = 300,
+  format = short,
+  isZeroBased = true,
+  color = 1,
+}: ChartProps) {
   const container = useRef<HTMLDivElement>(null);
-  const plot = useRef<Plot | null>(null);
-  const names = lines.map(({ label }) => label).join();
+  const [plot, setPlot] = useState<TimePlot | "failed" | null>(null);
+  const [hovered, setHovered] = useState<number | null>(null);
+  const latest = useRef({ seconds, format });
+  latest.current = { seconds, format };
+  const colors = lines.map((_, index) => `--series-${((color + index - 1) % 6) + 1}`);
   useEffect(() => {
-    const target = container.current;
-    if (target === null) return;
-    const color = (name: string): string => getComputedStyle(target).getPropertyValue(name).trim();
-    const axis = { stroke: color("--quiet"), grid: { stroke: color("--line"), width: 1 } };
-    const drawn = new Plot(
-      {
-        width: target.clientWidth,
-        height,
-        cursor: { drag: { x: false, y: false }, points: { show: false } },
-        legend: { live: false },
-        tzDate: (seconds) => new Date(seconds * 1000),
-        scales: {
-          x: { range: (_plot, _first, last) => [last - secondsShown, last] },
-          y: { range: (_plot, _low, high) => [0, Math.max(1, high * 1.1)] },
-        },
-        axes: [
-          { ...axis, values: (_plot, marks) => marks.map((mark) => clock(mark * 1000)), space: 90 },
-          { ...axis, size: 56 },
-        ],
-        series: [
-          {},
-          ...lines.map(({ label }, index) => ({
-            label,
-            width: 2,
-            points: { show: false },
-            stroke: color(`--series-${index + 1}`),
-          })),
-        ],
+    let created: TimePlot | null = null;
+    let target = container.current;
+    import("./plot.ts").then(
+      ({ createPlot }) => {
+        if (target === null) return;
+        created = createPlot(target, {
+          colors,
+          isZeroBased,
+          seconds: () => latest.current.seconds,
+          format: (value) => latest.current.format(value),
+          onHover: setHovered,
+        });
+        setPlot(created);
       },
-      [[], ...lines.map(() => [])],
-      target,
+      () => setPlot("failed"),
     );
-    plot.current = drawn;
-    const resized = new ResizeObserver(() => drawn.setSize({ width: target.clientWidth, height }));
-    resized.observe(target);
     return () => {
-      resized.disconnect();
-      drawn.destroy();
-      plot.current = null;
+      target = null;
+      created?.destroy();
+      setPlot(null);
     };
-  }, [names, language.value]);
-  useEffect(() => plot.current?.setData([[...times], ...lines.map(({ values }) => [...values])]));
-  const spoken = lines.map(({ label, values }) => `${label}: ${Math.round(values.at(-1) ?? 0)}`).join(", ");
+  }, [colors.join(), isZeroBased]);
+  useEffect(() => {
+    const values = lines.map((line) => line.values);
+    if (plot !== "failed") plot?.draw(times, values);
+  }, [plot, times, lines, seconds]);
+  const hoveredTime = times[hovered ?? -1];
+  const valueText = ({ values }: Line): string => {
+    const value = values.at(hovered ?? -1) ?? null;
+    return value === null ? "–" : format(value);
+  };
   return (
-    <figure class="card">
-      <figcaption>{title}</figcaption>
-      <div ref={container} role="img" aria-label={`${title}. ${spoken}`} />
+    <figure class="card chart">
+      <figcaption>
+        <span class="chart-title">{title}</span>
+        <span class="chart-legend">
+          {hoveredTime !== undefined && <span>{(seconds > 21_600 ? dateTime : clock)(hoveredTime * 1000)}</span>}
+          {lines.map((line, index) => (
+            <span key={index}>
+              <i style={{ background: `var(${colors[index]})` }} />
+              {line.label !== title && line.label} <b>{valueText(line)}</b>
+            </span>
+          ))}
+        </span>
+      </figcaption>
+      {plot === "failed" && <p class="quiet">{texts().notLoaded}</p>}
+      <div
+        ref={container}
+        class="chart-plot"
+        role="img"
+        aria-label={`${title}. ${lines.map((line) => `${line.label}: ${valueText(line)}`).join(", ")}`}
+      />
     </figure>
   );
 }

@@ -40,6 +40,7 @@ export {
 export { RecentMaximum } from "./recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./redact.ts";
+export { isIntendedDrop } from "./intended-drop.ts";
 export { isError } from "./is-error.ts";
 export { runImmediately } from "./real-timers.ts";
 export { runtimeName } from "./runtime.ts";

@@ -1,7 +1,8 @@
+import { isIntendedDrop } from "../base/mod.ts";
 import { HookMessage, type HookRunner } from "../hooks/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import { clientFields } from "../protocol/mod.ts";
-import { DropReason, dropReasonNames, isIntendedDrop, type Statistics } from "./statistics.ts";
+import { DropReason, dropReasonNames, type Statistics } from "./statistics.ts";
 
 /** Where dropped messages are counted and reported. */
 export interface DropReports {

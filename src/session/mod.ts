@@ -33,7 +33,6 @@ export {
   deniedActionNames,
   DropReason,
   dropReasonNames,
-  isIntendedDrop,
   Limit,
   limitNames,
   Statistics,

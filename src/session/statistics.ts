@@ -54,11 +54,6 @@ export const dropReasonNames: readonly string[] = [
   "rate_limited",
 ];
 
-/** True for drops that an access rule, a hook, the publisher or the end of a session calls for. They are no fault. */
-export function isIntendedDrop(reasonName: string | undefined): boolean {
-  return reasonName === "denied" || reasonName === "hook" || reasonName === "expired" || reasonName === "session_ended";
-}
-
 /** Limits that refuse or slow down a client. The labels of the metric `akasa_limits_reached_total`. */
 export const Limit = {
   connections: 0,

@@ -1,4 +1,4 @@
-import { isIntendedDrop } from "../session/mod.ts";
+import { isIntendedDrop } from "../base/mod.ts";
 import type { MetricValues } from "./metric-values.ts";
 
 /** The kinds of alerts, most severe first. */

@@ -1,68 +1,91 @@
 import assert from "node:assert/strict";
+import { scene } from "../../../demo/mod.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { startTestDemo } from "../../kit/demo-under-test.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario("the first page says at once what is not well, also what began before it was opened", async () => {
+scenario("an alert shows a problem that began before the page was opened, and links to its events", async () => {
   await using api = await startTestApi({ max_in_mem_pending_messages: 1 });
-  // The broker notes its metrics every ten seconds.
-  const noted = async (): Promise<boolean> => {
-    const { values } = (await api.json("/metrics?names=akasa_messages_dropped_total")) as {
-      readonly values: Readonly<Record<string, readonly (number | null)[]>>;
-    };
-    return values["akasa_messages_dropped_total"]?.includes(0) === true;
-  };
-  while (!(await noted()));
   const panel = await RawClient.connected(api.admin, 4, { clientId: "panel", cleanStart: false });
   await panel.subscribe("plant/#", { qos: 1 });
   await panel.disconnect();
-  for (const payload of ["1", "2", "3"]) await api.admin.broker.publish({ topic: "plant/hall", payload, qos: 1 });
+  const publish = (): Promise<unknown> => api.admin.broker.publish({ topic: "plant/hall", payload: "1", qos: 1 });
+  for (let count = 0; count < 3; count++) await publish();
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  await logIn(page, api.keys.viewer);
+  const alert = page.getByRole("status").getByRole("listitem").filter({ hasText: "Messages are being dropped" });
+  const since = /since [\d:]+/.exec(await alert.innerText())?.[0] ?? assert.fail("no start time");
+  await goTo(page, "Events");
+  await goTo(page, "Overview");
+  await alert.getByText(since).waitFor();
+  await alert.getByRole("link", { name: "Show the drops" }).click();
+  assert.match(page.url(), /#\/events\?kind=dropped&reason=queue_full$/);
+  const sentence = page.getByText("A message on plant/hall did not reach panel: client queue full (message limit).");
+  // The stream reports only the drops after the broker has begun to watch.
+  while ((await sentence.count()) === 0) await publish();
+  assert.deepEqual(dashboard.errors, []);
+});
+
+scenario(
+  "the overview of the demo has ranges in the URL, the busiest client, and no alert for deny receive",
+  async () => {
+    await using demo = await startTestDemo();
+    await using dashboard = await browser.open(demo.loginLink());
+    const { page } = dashboard;
+    await page.getByRole("status").getByText("Connections are being refused.").waitFor();
+    await page.getByRole("link", { name: "denied by access rules" }).waitFor();
+    assert.equal(await page.getByText("Messages are being dropped").count(), 0);
+    await page.getByRole("link", { name: scene.flood.clientId }).waitFor();
+    await page.getByRole("img", { name: "Message rate" }).locator("canvas").waitFor();
+    assert.deepEqual(await dashboard.faults(), []);
+
+    const requested = page.waitForRequest(/api\/v1\/metrics\?.*step=1200/);
+    await page.getByRole("link", { name: "7 d" }).click();
+    const from = new URL((await requested).url()).searchParams.get("from") ?? "";
+    assert.equal(Math.round((Date.now() - Date.parse(from)) / 86_400_000), 7);
+    assert.match(page.url(), /#\/overview\?range=7d$/);
+    await page.goBack();
+    await page.locator("[aria-current]", { hasText: "5 min" }).waitFor();
+
+    await page.getByRole("status").getByRole("link", { name: "Show the reasons" }).click();
+    assert.match(page.url(), /#\/clients\?view=refused$/);
+    assert.deepEqual(dashboard.errors, []);
+  },
+);
+
+scenario("events are sentences in both languages, which can be paused and filtered", async () => {
+  await using api = await startTestApi();
   await api.request("/rates/client/panel", { method: "DELETE" });
   await using dashboard = await browser.open(api.admin.url);
   const { page } = dashboard;
   await logIn(page, api.keys.viewer);
-  await page.getByRole("status").getByText("Messages are being dropped").waitFor();
   await goTo(page, "Events");
-  await page.getByRole("cell", { name: "changed over HTTP" }).waitFor();
-});
+  const clientId = "<b>{topic}</b>";
+  const takeover = page.getByText(/^The connection of <b>\{topic\}<\/b> from 127\S+ ended because another connection/);
+  // The stream reports only the events after the broker has begun to watch.
+  while ((await takeover.count()) === 0) await RawClient.connected(api.admin, 5, { clientId });
+  const href = await takeover.first().getByRole("link").getAttribute("href");
+  assert.equal(href, `#/clients/${encodeURIComponent(clientId)}`);
+  assert.deepEqual(await dashboard.faults(), []);
 
-scenario("the first page says since when something lasts, however long it is open", async () => {
-  await using api = await startTestApi();
-  await using dashboard = await browser.open(api.admin.url);
-  const { page } = dashboard;
-  await logIn(page, api.keys.viewer);
-  await page.getByRole("link", { name: "Clients" }).waitFor();
-  // Seconds pass as fast as the test says.
-  await page.addInitScript(`
-    const began = Date.now();
-    let second = 0;
-    globalThis.EventSource = class extends EventTarget {
-      constructor() {
-        super();
-        queueMicrotask(() => this.dispatchEvent(new Event("open")));
-        globalThis.pass = (seconds, delay) => {
-          for (const end = second + seconds; second < end; second++) {
-            const values = { 'akasa_shard_loop_delay_max_seconds{shard="0"}': delay };
-            const data = JSON.stringify({ time: new Date(began + second * 1000).toISOString(), values });
-            this.dispatchEvent(new MessageEvent("metrics", { data }));
-          }
-        };
-      }
-      close() {}
-    };
-  `);
-  await page.reload();
-  await page.getByRole("link", { name: "Clients" }).waitFor();
-  await page.evaluate("pass(10, 0); pass(10, 1)");
-  const trouble = page.getByRole("status").getByRole("listitem");
-  const told = await trouble.innerText();
-  assert.match(told, /\(since \d/);
-  await page.evaluate("pass(400, 1)");
-  await goTo(page, "Clients");
-  await page.evaluate("pass(400, 1)");
-  await goTo(page, "Overview");
-  assert.equal(await trouble.innerText(), told);
+  await page.getByRole("button", { name: "Pause" }).click();
+  await (await RawClient.connected(api.admin, 4, { clientId: "late" })).disconnect();
+  await page.getByRole("searchbox").fill("late");
+  await page.getByText("No events match the filter.").waitFor();
+  await page.getByRole("button", { name: "Resume" }).click();
+  await page.getByText(/^late connected from \S+ with MQTT 3\.1\.1\./).waitFor();
+  await page.getByLabel("Kind").selectOption("disconnected");
+  assert.match(page.url(), /#\/events\?q=late&kind=disconnected$/);
+  await page.getByRole("button", { name: "中文" }).click();
+  await page.getByText("late 已正常断开。").waitFor();
+  assert.equal(await page.getByRole("main").getByRole("listitem").count(), 1);
+
+  await page.getByRole("link", { name: "服务器日志" }).click();
+  await page.getByText("changed over HTTP").waitFor();
+  assert.deepEqual(dashboard.errors, []);
 });

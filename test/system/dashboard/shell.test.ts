@@ -51,7 +51,7 @@ scenario(
     await goTo(page, "Clients");
     await page.getByRole("button", { name: "Disconnect <b>meter</b>" }).click();
     await goTo(page, "Events");
-    await page.getByRole("cell", { name: "Disconnected", exact: true }).waitFor();
+    await page.getByText("ended because an operator or a hook closed it").waitFor();
     assert.deepEqual(await dashboard.faults(), []);
     // What the broker is not set up for is no error either.
     await goTo(page, "Access");

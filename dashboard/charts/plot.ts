@@ -1,0 +1,110 @@
+// The part of a chart that needs uPlot. It is loaded on demand.
+import Plot from "uplot";
+import "uplot/dist/uPlot.min.css";
+import { language } from "../ui/i18n.ts";
+
+/** Options of {@link createPlot}. The functions are called on every draw. */
+export interface PlotOptions {
+  /** The CSS variable of each line's color. */
+  readonly colors: readonly string[];
+  readonly isZeroBased: boolean;
+  /** Returns the length of the time axis. */
+  readonly seconds: () => number;
+  readonly format: (value: number) => string;
+  /** Receives the index of the point under the pointer, or null. */
+  readonly onHover: (index: number | null) => void;
+}
+
+/** A drawn chart. */
+export interface TimePlot {
+  draw(times: readonly number[], lines: readonly (readonly (number | null)[])[]): void;
+  destroy(): void;
+}
+
+/** Draws into an element whose CSS sets the size, the text color and, as border color, the color of the grid. */
+export function createPlot(
+  target: HTMLElement,
+  { colors, isZeroBased, seconds, format, onHover }: PlotOptions,
+): TimePlot {
+  const style = getComputedStyle(target);
+  const axis = { stroke: () => style.color, font: `11px ${style.fontFamily}`, ticks: { show: false } };
+  const size = (): { width: number; height: number } => ({ width: target.clientWidth, height: target.clientHeight });
+  const plot = new Plot(
+    {
+      ...size(),
+      padding: [8, 20, 0, 0],
+      cursor: { drag: { x: false, y: false }, y: false, points: { size: 7 } },
+      legend: { show: false },
+      hooks: { setCursor: [({ cursor }) => onHover(cursor.idx ?? null)] },
+      scales: {
+        x: {
+          range: ({ data: [times] }) => {
+            const last = times.at(-1) ?? Date.now() / 1000;
+            return [last - seconds(), last];
+          },
+        },
+        y: {
+          range: (_plot, low, high) => (isZeroBased ? rangeFromZero(low, high) : Plot.rangeNum(low, high, 0.1, true)),
+        },
+      },
+      axes: [
+        {
+          ...axis,
+          grid: { show: false },
+          size: 26,
+          gap: 9,
+          space: 84,
+          values: (_plot, marks) => timeLabels(marks),
+        },
+        {
+          ...axis,
+          grid: { stroke: () => style.borderTopColor, width: 1 },
+          size: (_plot, labels: string[] | null) =>
+            14 + 6.5 * Math.max(3, ...(labels ?? []).map(({ length }) => length)),
+          space: 36,
+          values: (_plot, marks) =>
+            marks.map(format).map((label, index, all) => (label === all[index - 1] ? "" : label)),
+        },
+      ],
+      series: [
+        {},
+        ...colors.map((name, index) => {
+          const color = style.getPropertyValue(name).trim();
+          // The dot on the latest value also shows a line that is too short to be seen.
+          const points = { show: false, size: 6, fill: color, filter: ({ data }: Plot) => [data[0].length - 1] };
+          // Overlapping areas would mix to gray.
+          return { width: 1.75, stroke: color, points, ...(index === 0 ? { fill: `${color}1c` } : {}) };
+        }),
+      ],
+    },
+    [[], ...colors.map(() => [])],
+    target,
+  );
+  const resized = new ResizeObserver(() => plot.setSize(size()));
+  resized.observe(target);
+  return {
+    draw: (times, lines) => plot.setData([[...times], ...lines.map((values) => [...values])]),
+    destroy() {
+      resized.disconnect();
+      plot.destroy();
+    },
+  };
+}
+
+/** uPlot passes null for a chart without values. */
+function rangeFromZero(low: number | null, high: number | null): [number, number] {
+  return [Math.min(0, (low ?? 0) * 1.15), Math.max(1, (high ?? 0) * 1.15)];
+}
+
+function timeLabels(marks: readonly number[]): string[] {
+  const step = (marks[1] ?? 0) - (marks[0] ?? 0);
+  const day = { month: "short", day: "numeric" } as const;
+  const time = { hour: "2-digit", minute: "2-digit", hourCycle: "h23" } as const;
+  const formatOf = (options: Intl.DateTimeFormatOptions) => new Intl.DateTimeFormat(language.value, options);
+  const [dayFormat, timeFormat] = [formatOf(day), formatOf(step < 60 ? { ...time, second: "2-digit" } : time)];
+  return marks.map((mark) => {
+    const date = new Date(mark * 1000);
+    const isMidnight = step >= 3600 && date.getHours() === 0;
+    return (isMidnight ? dayFormat : timeFormat).format(date);
+  });
+}

@@ -1,0 +1,107 @@
+import { ArrowRight } from "lucide-preact";
+import { useState } from "preact/hooks";
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { isLimitedToTenant, mayAdminister } from "../../api/client.ts";
+import { dropText } from "../../api/explanations.ts";
+import { links } from "../../app/links.ts";
+import { Button, LinkButton } from "../../ui/button.tsx";
+import { Code } from "../../ui/code.tsx";
+import { clock, dateTime, exact } from "../../ui/format.ts";
+import { Notice } from "../../ui/problem.tsx";
+import { texts } from "./texts.ts";
+
+type Alert = ApiSchemas["Alert"];
+
+type Cause = readonly [title: string, href: string];
+
+const shownMax = 4;
+
+/** The broker's current problems, each with links to its cause. */
+export function Alerts({ alerts }: { alerts: readonly Alert[] }) {
+  const labels = texts();
+  const [showsAll, setShowsAll] = useState(false);
+  if (alerts.length === 0) return <Notice tone="success">{labels.healthy}</Notice>;
+  const shown = showsAll ? alerts : alerts.slice(0, shownMax);
+  return (
+    <>
+      <ul class="overview-alerts">
+        {shown.map((alert) => (
+          <AlertItem key={JSON.stringify([alert.kind, alert.subject, alert.tenant])} alert={alert} />
+        ))}
+      </ul>
+      {alerts.length > shown.length && (
+        <Button variant="ghost" size="small" onClick={() => setShowsAll(true)}>
+          {labels.moreAlerts(alerts.length - shown.length)}
+        </Button>
+      )}
+    </>
+  );
+}
+
+function AlertItem({ alert }: { alert: Alert }) {
+  const labels = texts();
+  const { kind, subject, severity, since, count } = alert;
+  const [title, help] = labels.alerts[kind];
+  const isToday = Date.now() - Date.parse(since) < 43_200_000;
+  const time = isToday ? clock(since) : dateTime(since);
+  return (
+    <li>
+      <Notice tone={severity === "critical" ? "danger" : "warning"}>
+        <div class="overview-alert">
+          <p>
+            <strong>{title}</strong>{" "}
+            {subject !== "" &&
+              (kind === "messagesDropped" ? labels.reason(dropText(subject)) : <Code isTruncated>{subject}</Code>)}{" "}
+            {/* A screen reader would announce every new count. */}
+            <span class="quiet" aria-live="off">
+              {help} {count === undefined ? labels.since(time) : labels.counted(exact(count), time)}
+            </span>
+          </p>
+          {causesOf(alert).map(([name, href]) => (
+            <LinkButton key={href} href={href} size="small">
+              {name}
+              <ArrowRight />
+            </LinkButton>
+          ))}
+        </div>
+      </Notice>
+    </li>
+  );
+}
+
+function causesOf({ kind, subject, tenant }: Alert): Cause[] {
+  const { causes } = texts();
+  const log: Cause = [causes.log, links.log({ level: "warn" })];
+  switch (kind) {
+    case "storeFailing":
+    case "hookErrors":
+      return [log];
+    case "noLeader":
+    case "nodeDown":
+      return [[causes.cluster, links.nodes()]];
+    case "messagesDropped":
+      return [[causes.drops, links.events({ kind: "dropped", reason: subject })], ...dropCauses(subject)];
+    case "flowQueueFull":
+    case "flowRetrying":
+    case "flowInvalid":
+    case "flowOrphaned":
+      return [[causes.flow, links.flow(subject)]];
+    case "eventLoopLate":
+      return [[causes.busiest, links.clients({ view: "busiest" })]];
+    case "certificateExpiring":
+      return [mayAdminister() ? [causes.certificate, links.settings({ q: "cert_file" })] : log];
+    case "clientIdConflict":
+      return [[causes.conflict, links.clients({ view: "conflicts", tenant: isLimitedToTenant() ? null : tenant })]];
+    case "connectionsRefused":
+      return [[causes.refused, links.clients({ view: "refused" })]];
+  }
+}
+
+/** The views that show the cause of a drop even after the drops have stopped. */
+function dropCauses(reason: string): Cause[] {
+  const { causes } = texts();
+  if (reason === "slow_consumer") return [[causes.slow, links.clients({ view: "slow" })]];
+  if (reason === "" || reason.includes("queue")) return [[causes.queues, links.clients({ view: "queues" })]];
+  if (reason === "rate_limited") return [[causes.limits, links.limits()]];
+  return reason === "too_large" || reason === "retained_limit" ? [] : [[causes.log, links.log({ level: "warn" })]];
+}
