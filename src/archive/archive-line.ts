@@ -19,6 +19,8 @@ export interface SessionLine {
   readonly sentTo: number;
   /** Receive Maximum of the client. */
   readonly receiveMaximum: number;
+  /** The user name, times and counters of the last connection, as `encodeLastConnection` returns them. */
+  readonly lastConnection?: string;
 }
 
 export interface SubscriptionLine {
@@ -158,6 +160,7 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
       offlineSince: count,
       sentTo: count,
       receiveMaximum: Type.Integer({ minimum: 0, maximum: 0xffff }),
+      lastConnection: Type.Optional(Type.String()),
     },
     exact,
   ),

@@ -125,6 +125,11 @@ class LineCollector implements FolderVisitor {
     });
   }
 
+  lastConnection(session: number, encoded: string): void {
+    const line = this.#begun.get(session);
+    if (line !== undefined) line.lastConnection = encoded;
+  }
+
   presence(session: number, offlineSince: number, sentTo: number, quota: number): void {
     const line = this.#begun.get(session);
     if (line === undefined) return;

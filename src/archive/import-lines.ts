@@ -122,7 +122,7 @@ class LineImporter {
         const session = ++log.lastSession;
         this.#sessions.set(line.clientId, session);
         log.session(session, line.clientId, line.expirySeconds);
-        log.presence(session, line.offlineSince, line.sentTo, line.receiveMaximum);
+        log.presenceOf(session, { ...line, quota: line.receiveMaximum });
         this.counts.sessions++;
         return;
       }

@@ -27,6 +27,10 @@ export class AnonymousAuthenticator implements Authenticator {
     return this.#anonymity === "everyone" || hasNoCredentials ? accepted : unknown;
   }
 
+  mayKnowUser(userName: string): boolean {
+    return this.#anonymity !== "nameless" || userName === "";
+  }
+
   close(): void {
     // No resources to release.
   }

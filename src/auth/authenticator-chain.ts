@@ -40,6 +40,10 @@ export class AuthenticatorChain implements Authenticator {
     return this.#refuse(request, decoys);
   }
 
+  mayKnowUser(userName: string): boolean {
+    return this.#links.some((link) => link.mayKnowUser?.(userName) ?? true);
+  }
+
   begin(method: string, request: AuthenticationRequest): AuthenticationExchange | null {
     for (const link of this.#links) {
       const exchange = link.begin?.(method, request) ?? null;

@@ -70,6 +70,8 @@ export interface Authenticator {
    * password's bytes are valid only during the call, so an asynchronous authenticator must copy them.
    */
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict>;
+  /** Returns false if no credentials could authenticate this user. Absent if only an attempt can show that. */
+  mayKnowUser?(userName: string): boolean;
   /** Starts an exchange for an Authentication Method. Returns null if the method is not supported. */
   begin?(method: string, request: AuthenticationRequest): AuthenticationExchange | null;
   /** Checks the authenticator's files immediately, and reloads those that have changed. */

@@ -103,6 +103,10 @@ export class PasswordFileAuthenticator implements Authenticator {
     return { kind: "unknown", decoy: () => this.#checks.check(attempt, refusedUser, refusedUser) };
   }
 
+  mayKnowUser(userName: string): boolean {
+    return this.#file.content.users.get(userName) !== null;
+  }
+
   /** Returns a fingerprint that changes with the user's password or tenant; null for an unknown user. */
   markOf(userName: string): string | null {
     const entry = this.#file.content.users.get(userName);

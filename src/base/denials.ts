@@ -23,6 +23,16 @@ export interface Denial {
 const burstLines = 20;
 const linesPerSecond = 1;
 
+/** The names in a CONNECT, which may be invalid or unverified. */
+export interface ClaimedNames {
+  /** Empty if the client asks for an assigned identifier. */
+  readonly clientId: string;
+  readonly userName: string | null;
+}
+
+/** Receives every refused connection. `claimed` is null if no CONNECT was read. */
+type RefusalRecorder = (denial: Denial, claimed: ClaimedNames | null) => void;
+
 /** A token bucket of log entries, and the number of suppressed entries. */
 interface Budget {
   lines: number;
@@ -37,6 +47,7 @@ export class Denials {
   readonly #logger: Logger;
   readonly #now: () => number;
   readonly #observer: () => ((denial: Denial) => void) | null;
+  readonly #onRefused: RefusalRecorder | null;
   /** Separate budgets, so that a flood of denied messages does not hide denied connections. */
   readonly #connects: Budget = { lines: burstLines, omitted: 0 };
   readonly #requests: Budget = { lines: burstLines, omitted: 0 };
@@ -46,7 +57,13 @@ export class Denials {
    * @param now returns monotonic milliseconds
    * @param observer returns the observer of denials, or null if there is none
    */
-  constructor(logger: Logger, now: () => number, observer: () => ((denial: Denial) => void) | null = () => null) {
+  constructor(
+    logger: Logger,
+    now: () => number,
+    observer: () => ((denial: Denial) => void) | null = () => null,
+    onRefused: RefusalRecorder | null = null,
+  ) {
+    this.#onRefused = onRefused;
     this.#logger = logger;
     this.#observer = observer;
     this.#now = now;
@@ -55,10 +72,12 @@ export class Denials {
 
   /**
    * @param message the log message
-   * @param denial called only if the denial is logged or observed
+   * @param denial called only if the denial is logged, observed or recorded
    * @param isRequest true for a request of a connected client
+   * @param claimed the names of a refused connection, which are recorded, but not logged
    */
-  report(message: string, denial: () => Denial, isRequest = false): void {
+  report(message: string, denial: () => Denial, isRequest = false, claimed: ClaimedNames | null = null): void {
+    if (!isRequest) this.#onRefused?.(denial(), claimed);
     this.#write(message, denial, isRequest ? this.#requests : this.#connects, this.#observer());
   }
 

@@ -24,7 +24,7 @@ export { nextTurn } from "./next-turn.ts";
 export { ownText } from "./own-text.ts";
 export { packageVersion, wireFormat } from "./package-version.ts";
 export { nameInPath, nameInProxiedPath, nameOfPart } from "./path-name.ts";
-export { type Peer, type PeerCertificate, type PeerTls, peerText } from "./peer.ts";
+export { type Peer, type PeerCertificate, type PeerTls, hostOf, peerText } from "./peer.ts";
 export { fileSignature, pollFiles } from "./poll-files.ts";
 export { type Random, SeededRandom, randomToken, unpredictableRandom } from "./random.ts";
 export {
@@ -74,4 +74,4 @@ export { formatDuration, formatRate, formatSize } from "./units.ts";
 export { WatchedFile, type WatchedFileOptions, type WatchedFileDependencies } from "./watched-file.ts";
 export { AkasaError, type AkasaErrorCode } from "./akasa-error.ts";
 export { afterDeadline, DeadlineGuard } from "./standstill.ts";
-export { type Denial, Denials } from "./denials.ts";
+export { type ClaimedNames, type Denial, Denials } from "./denials.ts";

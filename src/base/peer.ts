@@ -49,3 +49,10 @@ export function peerText({ address, port }: Pick<Peer, "address" | "port">): str
   if (port === 0) return address;
   return `${address.includes(":") ? `[${address}]` : address}:${port}`;
 }
+
+/** Removes the port from the result of {@link peerText}. */
+export function hostOf(text: string): string {
+  if (text.startsWith("[")) return text.slice(1, text.indexOf("]"));
+  const colon = text.indexOf(":");
+  return colon < 0 || colon !== text.lastIndexOf(":") ? text : text.slice(0, colon);
+}

@@ -1,5 +1,5 @@
 import { type AuthenticationResult, nobody, type Permissions } from "../auth/mod.ts";
-import type { SpareBuffers, WheelEntry } from "../base/mod.ts";
+import type { ClaimedNames, SpareBuffers, WheelEntry } from "../base/mod.ts";
 import {
   ackSizeMax,
   encodeAck,
@@ -21,6 +21,7 @@ import type { EnhancedAuthentication } from "./enhanced-authentication.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { recognizeProtocol } from "./first-bytes.ts";
 import { closeConnection, closeOnError, abortConnect, guarded, lingerMilliseconds } from "./close.ts";
+import { recordEnd } from "./connection-record.ts";
 import { handleFrame } from "./handle-frame.ts";
 import { connectSizeMax, notePendingConnection } from "./connect-memory.ts";
 import { notifyDisconnected } from "./hooked-connect.ts";
@@ -62,6 +63,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** The reasons why reading is paused: a bit set of {@link Hold} values. */
   held = 0;
   sendQuota = 0;
+  /** PUBLISH packets to and from the client, and their payload bytes. */
+  messagesOut = 0;
+  bytesOut = 0;
+  messagesIn = 0;
+  bytesIn = 0;
   phase: Phase = "connecting";
   /** The client's session while this connection serves it. */
   session: Session | null = null;
@@ -88,6 +94,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   readonly listener: ListenerContext;
   /** The authenticated identity; {@link nobody} until the client is accepted. */
   identity: AuthenticationResult = nobody;
+  /** The unverified names in CONNECT, until the client is accepted. */
+  claimed: ClaimedNames | null = null;
+  /** When the client was accepted, in milliseconds since 1970. */
+  connectedAt = 0;
   /** Null if the client set no Authentication Method. */
   enhanced: EnhancedAuthentication | null = null;
   /** Null if the client's credentials do not expire. */
@@ -288,11 +298,15 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.rateLimiter?.cancel();
     this.outRates?.cancel();
     this.context.dependencies.loop.wheel.cancel(this);
+    this.context.takeovers.closed(this, cause);
     this.context.forget(this);
   }
 
   onWheel(): void {
-    if (this.phase === "closing") return this.channel.destroy();
+    if (this.phase === "closing") {
+      this.context.takeovers.closed(this, "timeout");
+      return this.channel.destroy();
+    }
     if (this.phase === "open") return this.#checkKeepAlive();
     // Section 3.1.4: CONNECT or authentication did not complete in time.
     this.context.statistics.connectionsRefused++;
@@ -323,7 +337,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
       for (let ack = this.#acks?.take(Infinity); ack; ack = this.#acks?.take(Infinity)) this.#write(ack);
     }
     if (this.session !== null) {
-      notifyDisconnected(this, this.session, { reasonCode: ReasonCode.sessionTakenOver, takenOverBy });
+      const end = { reasonCode: ReasonCode.sessionTakenOver, takenOverBy };
+      this.context.takeovers.begin(this);
+      recordEnd(this, this.session, end);
+      notifyDisconnected(this, this.session, end);
       this.live?.leave(this.session);
       this.context.offlinePendingRetained.addPendingRetained(this.session, this.pendingRetained);
     }
@@ -345,7 +362,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     target.packetId = packetId;
     target.identifiers = this.version === 5 ? options.identifiers : null;
     const result = this.outRates === null ? this.#send(publication) : this.#sendLimited(publication, this.outRates);
-    if (writer.tap !== null && result === SendResult.sent) writer.tap.sent(this.clientId, publication, flags);
+    if (result !== SendResult.sent) return result;
+    this.messagesOut++;
+    this.bytesOut += publication.payloadEnd - publication.payloadStart;
+    if (writer.tap !== null) writer.tap.sent(this.clientId, publication, flags);
     return result;
   }
 
@@ -490,6 +510,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     if (session === null) return;
     // Clear this first: an error below closes the connection, which must not detach the session again.
     this.session = null;
+    recordEnd(this, session, end);
     notifyDisconnected(this, session, end);
     // Flush before leaving the session, so that shared subscription messages can be redelivered to other members.
     this.live?.leave(session);

@@ -1,4 +1,4 @@
-import { Denials, type LogFields, type Logger, type Loop } from "../base/mod.ts";
+import { type Denial, Denials, type LogFields, type Logger, type Loop } from "../base/mod.ts";
 import type { Admission } from "../admission/mod.ts";
 import type { Authorizer } from "../auth/mod.ts";
 import { AckFrame, PublishFrame } from "../codec/mod.ts";
@@ -16,6 +16,9 @@ import { type ReasonCode, topicName } from "../protocol/mod.ts";
 import { type Journal, LivePublication, type RetainedStore } from "../store/mod.ts";
 import type { Turn } from "../transport/mod.ts";
 import type { Connection } from "./connection.ts";
+import { EndedConnections } from "./connection-record.ts";
+import { RefusedClients } from "./refused-clients.ts";
+import { Takeovers } from "./takeovers.ts";
 import { closeOnError } from "./close.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { OfflinePendingRetained } from "./pending-retained-offline.ts";
@@ -99,6 +102,9 @@ export class ConnectionContext {
   readonly reserve: OutputReserve;
   /** Logs and reports denied requests. */
   readonly denials: Denials;
+  readonly refusedClients: RefusedClients;
+  readonly endedConnections: EndedConnections = new EndedConnections();
+  readonly takeovers: Takeovers = new Takeovers();
   /** Null on a broker that cannot have flows. */
   events: ClientEvents | null = null;
   /** The state of the pass that applies new limits; `again` if the limits changed during the pass. */
@@ -123,10 +129,12 @@ export class ConnectionContext {
     this.live.memory = this.publishWriter.spare;
     this.offlinePendingRetained = new OfflinePendingRetained(dependencies);
     const { hooks, logger, loop, settings } = dependencies;
-    this.denials = new Denials(logger, loop.now, () => {
+    this.refusedClients = new RefusedClients(loop.wallTime);
+    const observer = (): ((denial: Denial) => void) | null => {
       const { denied } = hooks;
       return denied === null ? null : (denial) => hooks.observe(denied, denial);
-    });
+    };
+    this.denials = new Denials(logger, loop.now, observer, (denial, names) => this.refusedClients.add(denial, names));
     this.reserve = new OutputReserve({ settings, now: loop.now });
     this.pendingConnections = new PendingConnections(loop);
   }

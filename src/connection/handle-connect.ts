@@ -3,6 +3,7 @@ import type { Peer } from "../base/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
 import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims } from "../session/mod.ts";
+import { encodeLastConnection } from "../store/mod.ts";
 import {
   checkBan,
   checkConnectRate,
@@ -19,6 +20,7 @@ import { ConnectRefused } from "./close.ts";
 import { makeConnack, sendConnack, sendConnackWhenStored } from "./connack.ts";
 import { connectBytesOf } from "./connect-memory.ts";
 import type { Connection } from "./connection.ts";
+import { describeConnection } from "./connection-record.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
 import { authenticateByHooks, authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
 import { setIdentity } from "./identity.ts";
@@ -45,6 +47,7 @@ export function handleConnect(connection: Connection, first: number, bytes: Buff
   const packet = own === null ? decodeConnect(bytes, start, end) : decodeConnect(own, 0, own.length);
   checkFlags(first, packet.version);
   connection.version = packet.version;
+  connection.claimed = { clientId: packet.clientId, userName: packet.userName };
   connection.connectBytes = connectBytesOf(packet, end - start);
   applyClientLimits(connection, packet);
   handleInSteps(connection, connect(connection, packet));
@@ -201,6 +204,10 @@ function openSession(
   connack: ConnackPacket,
 ): void {
   const { sessions, loop, journal } = connection.context.dependencies;
+  connection.keepAliveTimeoutMilliseconds = terms.keepAlive * 1500;
+  connection.connectedAt = Math.floor(loop.wallTime());
+  connection.claimed = null;
+  const isStored = terms.expirySeconds > 0 && journal.log !== null;
   const { session, present, promises } = sessions.open({
     clientId: terms.clientId,
     cleanStart: terms.cleanStart,
@@ -210,6 +217,7 @@ function openSession(
     queueLimits: connection.limits,
     will: terms.will,
     keepAliveSeconds: terms.keepAlive,
+    lastConnection: isStored ? encodeLastConnection(describeConnection(connection)) : "",
   });
   connection.phase = "open";
   connection.channel.markAdmitted();
@@ -217,7 +225,6 @@ function openSession(
   connection.session = session;
   connection.isBridge = packet.bridge;
   connection.clientId = session.clientId;
-  connection.keepAliveTimeoutMilliseconds = terms.keepAlive * 1500;
   if (terms.keepAlive === 0) loop.wheel.cancel(connection);
   else loop.wheel.schedule(connection, connection.context.turn.now + connection.keepAliveTimeoutMilliseconds);
   const accepted = { ...connack, sessionPresent: present || connack.sessionPresent };

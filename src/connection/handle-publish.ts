@@ -48,6 +48,8 @@ export function beginPublish(
   const { context } = connection;
   const frame = context.publishFrame;
   decodePublish(frame, first, bytes, start, end, connection.version);
+  connection.messagesIn++;
+  connection.bytesIn += frame.payloadEnd - frame.payloadStart;
   // An alias mapping takes effect even if the message is rejected below.
   const topic = topicOf(connection, frame);
   checkOffered(connection, frame);

@@ -20,3 +20,6 @@ export { topicLimit } from "./handle-publish.ts";
 export type { ConnectionSettings } from "./settings.ts";
 export { fitsLimits, limitFor } from "./subscribe.ts";
 export { resolveTenant } from "./join-tenant.ts";
+export { describeConnection, disconnectCauseOf } from "./connection-record.ts";
+export { refusalKeyOf, type RefusedClient, shortened } from "./refused-clients.ts";
+export type { Takeover } from "./takeovers.ts";

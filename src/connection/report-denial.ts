@@ -28,7 +28,7 @@ export function reportDenied(
 type DenialDetails = Omit<Denial, "clientId" | "address" | "listener">;
 
 function report(connection: Connection, message: string, details: DenialDetails, isRequest = false): void {
-  connection.context.denials.report(message, () => denialOf(connection, details), isRequest);
+  connection.context.denials.report(message, () => denialOf(connection, details), isRequest, connection.claimed);
 }
 
 function denialOf({ clientId, channel, listener }: Connection, details: DenialDetails): Denial {

@@ -120,6 +120,51 @@ export interface ApiSchemas {
     readonly heldBackIn: boolean;
     readonly heldBackOut: boolean;
     readonly tenant?: string;
+    readonly node: string;
+    readonly lastAddress: string | null;
+    readonly lastListener: string | null;
+    readonly keepAliveSeconds: number | null;
+    readonly connectedAt: string | null;
+    readonly disconnectedAt: string | null;
+    readonly disconnectCause: "normal" | "connection_lost" | "keep_alive_timeout" | "taken_over" | "kicked" | "not_authorized" | "server_shutdown" | "error" | null;
+    readonly disconnectReasonCode: number | null;
+    readonly disconnectReason: string | null;
+    readonly disconnectDetail: string | null;
+    readonly messagesIn: number;
+    readonly bytesIn: number;
+    readonly messagesOut: number;
+    readonly bytesOut: number;
+    readonly droppedMessages: number;
+    readonly unsentBytes: number;
+    readonly slow: boolean;
+  };
+  readonly RefusedClient: {
+    readonly clientId: string | null;
+    readonly userName: string | null;
+    readonly address: string;
+    readonly listener: string;
+    readonly reasonCode: number | null;
+    readonly reason: string;
+    readonly attempts: number;
+    readonly firstAt: string;
+    readonly lastAt: string;
+    readonly tenant?: string;
+  };
+  readonly ClientConflict: {
+    readonly clientId: string;
+    readonly addresses: readonly string[];
+    readonly userNames: readonly string[];
+    readonly takeovers: number;
+    readonly firstAt: string;
+    readonly lastAt: string;
+    readonly tenant?: string;
+  };
+  readonly EndedSessions: {
+    readonly sessions: number;
+    readonly subscriptions: number;
+    readonly queuedMessages: number;
+    readonly offlineSince: string;
+    readonly incomplete: boolean;
   };
   readonly Message: {
     readonly topic: string;
@@ -397,13 +442,13 @@ export interface ApiSchemas {
     readonly allowed: boolean;
     readonly explanation: string;
     readonly filters?: readonly string[];
-    readonly cause?: "notSubscribed" | "almostSubscribed" | "denied" | "noLocal" | "offlineQos0" | "queueFull" | "slowReader" | "heldBack" | "receiveMaximum" | "sharedGroup" | "dropped" | "notRetained" | "retainedToNoGroup" | "retainedSourceDenied" | "retained" | "waits" | "sentIfOfOthers" | "sent" | "publisherDenied" | "refused" | "rules" | "authentication" | "hook" | "banned" | "bannedForNow" | "reconnects" | "clientId" | "noListener" | "maxConnections" | "listenerConnections" | "addressConnections" | "connectRate" | "maxSessions" | "maxMemory" | "loopDelay" | "maxQos" | "noRetained" | "badTopic" | "longFilter" | "noShared" | "noWildcards" | "subscriptions" | "subscriptionBytes" | "targetDenied";
+    readonly cause?: "notSubscribed" | "almostSubscribed" | "denied" | "noLocal" | "offlineQos0" | "queueFull" | "slowReader" | "heldBack" | "receiveMaximum" | "sharedGroup" | "dropped" | "notRetained" | "retainedToNoGroup" | "retainedSourceDenied" | "retained" | "waits" | "sentIfOfOthers" | "sent" | "publisherDenied" | "refused" | "rules" | "authentication" | "hook" | "banned" | "bannedForNow" | "reconnects" | "clientId" | "noListener" | "maxConnections" | "listenerConnections" | "addressConnections" | "connectRate" | "maxSessions" | "maxMemory" | "loopDelay" | "maxQos" | "noRetained" | "badTopic" | "longFilter" | "noShared" | "noWildcards" | "subscriptions" | "subscriptionBytes" | "targetDenied" | "lastAttempt";
     readonly params?: Readonly<Record<string, string | number>>;
-    readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers")[];
+    readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
     /** @deprecated */
     readonly about?: Readonly<Record<string, string | number>>;
     /** @deprecated */
-    readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers")[];
+    readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
   };
   readonly Ban: {
     readonly name: string;

@@ -12,6 +12,8 @@ import { addBackupRoutes } from "./routes/backup-routes.ts";
 import { addBanRoutes } from "./routes/ban-routes.ts";
 import { addAccessRoutes } from "./routes/access-routes.ts";
 import { clientAddress } from "./auth/client-address.ts";
+import { addClientProblemRoutes } from "./routes/client-problem-routes.ts";
+import { addOfflineSessionRoutes } from "./routes/offline-session-routes.ts";
 import { addClientRoutes } from "./routes/client-routes.ts";
 import { addClusterRoutes, addClusterStatusRoute } from "./routes/cluster-routes.ts";
 import { addConnectionRoutes } from "./routes/connection-routes.ts";
@@ -148,6 +150,8 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addNodeRoutes(api, broker, dependencies);
       addClusterRoutes(api, broker);
       addClientRoutes(api, broker);
+      addClientProblemRoutes(api, broker);
+      addOfflineSessionRoutes(api, broker, clock);
       addMessageRoutes(api, broker);
       addFlowRoutes(api, broker);
       await api.register((part) => addRuleRoutes(part, broker));
@@ -174,7 +178,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addRateRoutes(api, broker);
       const monitor = new StatusMonitor(clock, read);
       const history = new MetricHistory(clock, () => monitor.sample());
-      addStatusRoutes(api, monitor);
+      addStatusRoutes(api, monitor, broker);
       api.addHook("onClose", async () => history.stop());
       addMetricRoutes(api, history, clock);
       addLogRoutes(api, log);

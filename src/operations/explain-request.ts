@@ -22,6 +22,7 @@ import {
   ProtocolError,
   type Qos,
   qualified,
+  ReasonCode,
 } from "../protocol/mod.ts";
 import { Limit, quotasOf } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
@@ -49,6 +50,10 @@ export interface RequestArgs extends ClientArgs, RuleVisibility {
   readonly listener?: string;
   /** Checked for `connect`. If omitted, a client with a user name counts as authenticated. */
   readonly password?: string;
+  /** For `connect`: the broker has accepted this identity before, so authentication is skipped. */
+  readonly isAuthenticated?: boolean;
+  /** For `connect` without a password: check that the user exists. The result reveals user names. */
+  readonly checksUser?: boolean;
   /** If true, the shard evaluates the request even though it does not own the client's session. */
   readonly isAssumed?: boolean;
 }
@@ -286,7 +291,12 @@ async function authenticate(
   { authenticator, name }: ListenerContext,
 ): Promise<Verdict> {
   const { clientId, userName = null, password } = args;
-  if (userName !== null && password === undefined) return { kind: "accepted", ...identityOf(args) };
+  if (args.isAuthenticated === true) return { kind: "accepted", ...identityOf(args) };
+  if (userName !== null && password === undefined) {
+    const isChecked = args.checksUser === true && hooks.authenticate === null;
+    if (!isChecked || authenticator.mayKnowUser?.(userName) !== false) return { kind: "accepted", ...identityOf(args) };
+    return { kind: "refused", reasonCode: ReasonCode.badUserNameOrPassword, reason: "there is no such user" };
+  }
   const secret = password === undefined ? null : Buffer.from(password);
   const peer = peerOf(args);
   if (hooks.authenticate !== null) {

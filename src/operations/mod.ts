@@ -1,7 +1,8 @@
 /**
  * Queries and commands on a running broker: a table of operations, and the routing of each call to the relevant shards.
  */
-export type { ClientReport, ClientsArgs, ClientArgs } from "./clients.ts";
+export { clientSorts, readSortCursor } from "./client-scans.ts";
+export type { ClientFilter, ClientReport, ClientsArgs, ClientArgs } from "./clients.ts";
 export { deliveryCauses, requestCauses, requestRemarks } from "./explain-causes.ts";
 export type { RequestExplanation } from "./explain-request.ts";
 export { isCursor, type Page, pageItemsMax, type PageArgs } from "./pages.ts";

@@ -1,5 +1,6 @@
 import type { ConnectionContext } from "../connection/mod.ts";
 import type { FlowAssignment, Flows, SlotReport } from "../flow/mod.ts";
+import type { ClientConflicts } from "./client-conflicts.ts";
 import type { Watches } from "./watches.ts";
 
 /** The shard that an operation runs on. */
@@ -10,6 +11,7 @@ export interface OperationShard {
   readonly flows: Flows | null;
   /** Null unless this shard accepts flows from the first slot of a cluster. */
   readonly onFlowAssignment: ((assignment: FlowAssignment) => Promise<SlotReport>) | null;
+  readonly conflicts: ClientConflicts;
   /** Live event watches, loaded on first use. */
   readonly watches: () => Promise<Watches>;
   /**
@@ -88,6 +90,7 @@ export function onAllShards<Args, Part, Result>(
   otherwise: Result,
   run: Operation<Args, Part, Result>["run"],
   join: (parts: readonly Part[], missing: number, args: Args) => Result,
+  answerMilliseconds?: number,
 ): Operation<Args, Part, Result> {
   const spread = async (shards: Shards<Args, Part>, args: Args): Promise<Result> => {
     const indexes = Array.from({ length: shards.count }, (_, index) => index);
@@ -95,7 +98,7 @@ export function onAllShards<Args, Part, Result>(
     const parts = results.filter((result) => result !== undefined);
     return join(parts, results.length - parts.length, args);
   };
-  return { run, otherwise, spread };
+  return { run, otherwise, spread, ...(answerMilliseconds === undefined ? {} : { answerMilliseconds }) };
 }
 
 /** Repeats a call that no shard has handled, because the flow may have been moving between two nodes. */

@@ -1,7 +1,8 @@
 import { deserialize, serialize } from "node:v8";
-import type { ConnectionContext } from "../connection/mod.ts";
+import type { ConnectionContext, Takeover } from "../connection/mod.ts";
 import type { Flows } from "../flow/mod.ts";
 import { ChangesInOrder } from "./changes-in-order.ts";
+import { ClientConflicts } from "./client-conflicts.ts";
 import type { Operation, OperationShard, Shards } from "./operation.ts";
 import { StepTimes } from "./step-times.ts";
 import { type CallOperation, operationOf, type OperationName } from "./table.ts";
@@ -45,6 +46,9 @@ export class ShardOperations implements OperationShard {
   readonly context: ConnectionContext;
   /** How long operations have blocked this shard. */
   readonly steps: StepTimes;
+  readonly conflicts: ClientConflicts;
+  /** Takeovers that wait to be reported in one call. */
+  readonly #takeovers: Takeover[] = [];
   /** Set once the flows have started. */
   flows: Flows | null = null;
   onFlowAssignment: OperationShard["onFlowAssignment"] = null;
@@ -61,6 +65,8 @@ export class ShardOperations implements OperationShard {
     this.steps = new StepTimes(dependencies.now);
     this.#dependencies = dependencies;
     this.#changes = new ChangesInOrder({ hooks, turn, atTurnEnd, waitingMax });
+    this.conflicts = new ClientConflicts(context.dependencies.loop, context.statistics);
+    context.takeovers.onTakeover = (takeover) => this.#reportLater(takeover);
     if (calls !== null) calls.onQuestion = (question) => this.#handleRequest(deserialize(question) as Question);
   }
 
@@ -102,6 +108,14 @@ export class ShardOperations implements OperationShard {
     this.#changes.stop();
     void this.#watches?.then((watches) => watches.stop());
     for (const { resolve } of this.#uncommitted.splice(0)) resolve();
+  }
+
+  #reportLater(takeover: Takeover): void {
+    if (this.#changes.stopped || this.#takeovers.push(takeover) > 1) return;
+    this.context.dependencies.loop.workLater(() => {
+      void this.call("reportTakeovers", this.#takeovers.splice(0));
+      return true;
+    });
   }
 
   async #openWatches(): Promise<Watches> {

@@ -10,7 +10,38 @@ import type {
 } from "../flow/mod.ts";
 import type { OutgoingMessage, PublishReport, RuleReport } from "../hooks/mod.ts";
 import type { ReasonCode } from "../protocol/mod.ts";
-import { type ClientReport, type ClientsArgs, type ClientArgs, findClient, listClients } from "./clients.ts";
+import type { Takeover } from "../connection/mod.ts";
+import type { LastConnection } from "../store/mod.ts";
+import { type ClientConflict, joinConflicts, reportTakeovers } from "./client-conflicts.ts";
+import {
+  findEndedConnection,
+  joinRefused,
+  latestConnection,
+  listRefused,
+  type RefusedArgs,
+  type RefusedReport,
+} from "./client-history.ts";
+import {
+  countClients,
+  endOfflineSessions,
+  type EndSessionsArgs,
+  joinSorted,
+  joinTotals,
+  noTotals,
+  type SessionTotals,
+  sortClients,
+  type SortedClients,
+  type SortedClientsArgs,
+  type SortedPart,
+} from "./client-scans.ts";
+import {
+  type ClientFilter,
+  type ClientReport,
+  type ClientsArgs,
+  type ClientArgs,
+  findClient,
+  listClients,
+} from "./clients.ts";
 import {
   changeFlow,
   type ChangeFlowArgs,
@@ -122,6 +153,20 @@ import { joinTenants, listTenants, routedTopicOf, type TenantArgs, type TenantRe
 export interface Operations {
   /** Lists connected and offline clients. */
   readonly clients: Listing<ClientsArgs, ClientReport>;
+  /** Lists clients in a sort order. Every page visits all sessions. */
+  readonly sortedClients: Operation<SortedClientsArgs, SortedPart, SortedClients>;
+  /** Counts the matching clients, their subscriptions and their queued messages. */
+  readonly countClients: Operation<ClientFilter, SessionTotals, SessionTotals>;
+  /** Deletes the matching sessions whose clients are offline. */
+  readonly endOfflineSessions: Operation<EndSessionsArgs, SessionTotals, SessionTotals>;
+  /** Lists the clients whose connections were refused in the last hour. */
+  readonly refusedClients: Operation<RefusedArgs, RefusedReport["items"], RefusedReport>;
+  /** Returns the last connection of a client whose session ended with it, or null if there was none recently. */
+  readonly endedConnection: Operation<ClientArgs, LastConnection | null, LastConnection | null>;
+  /** Lists the client identifiers that several devices use. */
+  readonly clientConflicts: Operation<TenantArgs, readonly ClientConflict[], Omit<Page<ClientConflict>, "next">>;
+  /** Internal: passes takeovers to the shards that detect conflicts. */
+  readonly reportTakeovers: Single<readonly Takeover[], null>;
   /** Returns a client, or null if it has no session. */
   readonly client: Single<ClientArgs, ClientReport | null>;
   /** Disconnects a client and publishes its will. Returns null if the client is not connected. */
@@ -229,6 +274,13 @@ export interface Operations {
 
 const operations: Operations = {
   clients: inPages(listClients),
+  sortedClients: onAllShards({ ...noItems, total: 0 }, sortClients, joinSorted, 20_000),
+  countClients: onAllShards(noTotals, countClients, joinTotals, 20_000),
+  endOfflineSessions: onAllShards(noTotals, endOfflineSessions, joinTotals, 100_000),
+  refusedClients: onAllShards(noItems, listRefused, joinRefused),
+  endedConnection: onAllShards(null, findEndedConnection, latestConnection),
+  clientConflicts: onAllShards(noItems, ({ conflicts }, args) => conflicts.list(args), joinConflicts),
+  reportTakeovers,
   client: onClientsShard(findClient),
   disconnectClient: onClientsShard(disconnect),
   subscribeClient: onClientsShard(subscribe),

@@ -58,6 +58,7 @@ export function saveSession(session: Session, now: number): SessionState {
     endsIn: session.endsAt - now,
     willIn: session.willAt - now,
     will: session.will,
+    lastConnection: session.lastConnection,
     received: session.unreleasedIds(),
     subscriptions: subscriptions.map(saveSubscription),
     terms,
@@ -72,6 +73,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
   session.expirySeconds = state.expirySeconds;
   session.waitFor(now + state.endsIn, now + state.willIn);
   session.will = state.will;
+  session.lastConnection = state.lastConnection;
   const subscriptions = state.subscriptions.map((saved) => {
     const subscription = router.subscribe(session, saved, saved.options, saved.identifier);
     session.subscriptions.add(subscription);

@@ -17,6 +17,8 @@ export interface OpenRequest {
   readonly will: ArmedWill | null;
   /** Absent or 0 if Keep Alive is disabled. */
   readonly keepAliveSeconds?: number;
+  /** The result of `encodeLastConnection` for the new connection. A stored session has it after a crash. */
+  readonly lastConnection?: string;
 }
 
 /** The session parameters of an in-process client. */

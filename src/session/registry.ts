@@ -159,12 +159,14 @@ export class SessionRegistry {
     session.will = request.will;
     session.expirySeconds = Math.min(request.expirySeconds, this.#dependencies.settings.sessionExpirySecondsMax);
     session.writer = request.writer;
+    session.lastConnection = "";
+    session.lostMessages = 0;
     session.permissions = request.permissions;
     session.queueLimits = request.queueLimits ?? this.#dependencies.settings;
     const { journal } = this.#dependencies;
     // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
     const discards = this.isEnding(clientId) && !journal.refuses;
-    const promises = recordOpen(session, present, journal, request.keepAliveSeconds) || discards;
+    const promises = recordOpen(session, present, journal, request) || discards;
     if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
     this.#countClient(session, 1);
     for (const subscription of session.subscriptions.shared) subscription.group?.refresh(subscription);
@@ -320,7 +322,7 @@ export class SessionRegistry {
 
   /** Records the handoff of a stored session to the shard with this index, with all state that the shard needs. */
   handOver(session: Session, shardIndex: number): void {
-    const { durable, expirySeconds, endsAt } = session;
+    const { durable, expirySeconds, endsAt, lastConnection } = session;
     if (durable === null) return;
     recordExpiry(session);
     const offline = endsAt === Infinity ? this.#dependencies.loop.now() : endsAt - expirySeconds * 1000;
@@ -330,7 +332,7 @@ export class SessionRegistry {
     const { session: number, unsureCount: quota } = durable;
     // An in-process session never reuses a sequence number, even if its queue is empty.
     const sentTo = session instanceof LocalSession ? durable.lastSequence : durable.sentTo;
-    durable.log.handedOver(number, { offlineSince, sentTo, quota, shardIndex });
+    durable.log.handedOver(number, { offlineSince, sentTo, quota, shardIndex, lastConnection });
     if (session.will === null) recordNoWill(session);
   }
 

@@ -1,11 +1,17 @@
 // Writes session lifecycle events to the journal.
 import type { EventLog, Journal } from "../store/mod.ts";
 import { DurableQueue } from "./durable-queue.ts";
+import type { OpenRequest } from "./open-request.ts";
 import type { Session } from "./session.ts";
 import type { ArmedWill } from "./will.ts";
 
 /** Records an opened session. Returns true if CONNACK must wait: for a new session, a longer expiry or a will. */
-export function recordOpen(session: Session, present: boolean, journal: Journal, keepAliveSeconds = 0): boolean {
+export function recordOpen(
+  session: Session,
+  present: boolean,
+  journal: Journal,
+  { keepAliveSeconds = 0, lastConnection = "" }: Pick<OpenRequest, "keepAliveSeconds" | "lastConnection"> = {},
+): boolean {
   const { log } = journal;
   if (log === null) return false;
   const { clientId, expirySeconds, will, writer } = session;
@@ -25,7 +31,12 @@ export function recordOpen(session: Session, present: boolean, journal: Journal,
   recordExpiry(session);
   // Messages that may have been sent before a crash count until they are resent.
   const quota = Math.max(writer?.sendQuota ?? 0, durable.unsureCount);
-  log.presence(durable.session, 0, durable.usedTo, Math.min(quota, 0xffff));
+  log.presenceOf(durable.session, {
+    offlineSince: 0,
+    sentTo: durable.usedTo,
+    quota: Math.min(quota, 0xffff),
+    lastConnection,
+  });
   if (isWillRecorded) log.will(durable.session, will.publication, will.delaySeconds);
   else if (durable.hasWill) log.willGone(durable.session);
   durable.hasWill = isWillRecorded;
@@ -51,7 +62,13 @@ export function recordLeave(session: Session): void {
   const { durable } = session;
   if (durable === null) return;
   recordExpiry(session);
-  durable.log.presence(durable.session, durable.log.time.now(), durable.usedTo, durable.unsureCount);
+  const { log, usedTo: sentTo, unsureCount: quota } = durable;
+  log.presenceOf(durable.session, {
+    offlineSince: log.time.now(),
+    sentTo,
+    quota,
+    lastConnection: session.lastConnection,
+  });
   if (session.will === null) recordNoWill(session);
 }
 

@@ -1,6 +1,8 @@
 import { parseFilter, type Qos } from "../protocol/mod.ts";
 import type { Router, Subscriber } from "../router/mod.ts";
 import {
+  decodeLastConnection,
+  encodeLastConnection,
   type EventLog,
   type Publication,
   type PublicationTopic,
@@ -89,6 +91,11 @@ export class SessionRestorer implements StoreVisitor {
     });
   }
 
+  lastConnection(session: number, encoded: string): void {
+    const restored = this.find(session);
+    if (restored !== null) restored.lastConnection = encoded;
+  }
+
   presence(session: number, offlineSince: number, sentTo: number, quota: number): void {
     const restored = this.#sessions.get(session);
     const durable = restored?.session.durable;
@@ -102,6 +109,13 @@ export class SessionRestorer implements StoreVisitor {
     else durable.sentTo = sentTo;
     if (offlineSince > 0) restored.offlineSince = this.#dependencies.monotonicOf(offlineSince);
     durable.unsureCount = isLocal ? 0 : quota;
+    // The disconnect time is unknown after a crash, and older formats have no record of the last connection.
+    if (!isLocal && (offlineSince === 0 || restored.session.lastConnection === "")) {
+      const last = decodeLastConnection(restored.session.lastConnection);
+      const disconnectedAt = Math.floor(durable.log.time.storedOf(restored.offlineSince) - durable.log.time.ahead);
+      const cause = offlineSince === 0 ? "server_shutdown" : null;
+      restored.session.lastConnection = encodeLastConnection({ ...last, disconnectedAt, cause });
+    }
   }
 
   shardIndex(session: number, shardIndex: number | null): void {
@@ -308,5 +322,6 @@ export class SessionRestorer implements StoreVisitor {
 function recordPresence({ disconnectedAt, sentTo, quota, session }: RestoredSession, log: EventLog): void {
   const { durable } = session;
   if (Number.isNaN(disconnectedAt) || durable === null) return;
-  log.presence(durable.session, disconnectedAt || log.time.now(), sentTo, quota);
+  const offlineSince = disconnectedAt || log.time.now();
+  log.presenceOf(durable.session, { offlineSince, sentTo, quota, lastConnection: session.lastConnection });
 }

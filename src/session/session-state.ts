@@ -63,6 +63,8 @@ export interface SessionState {
   /** Milliseconds until the will is published; Infinity if there is none. */
   readonly willIn: number;
   readonly will: ArmedWill | null;
+  /** See `Session.lastConnection`. */
+  readonly lastConnection: string;
   /** Packet identifiers of QoS 2 messages from the client that wait for their PUBREL. */
   readonly received: readonly number[];
   readonly subscriptions: readonly SavedSubscription[];

@@ -53,6 +53,10 @@ export class Session implements Receiver {
   #accountedBytes = 0;
   /** This session's current contribution to `Tenant.queuedBytes`. */
   #tenantBytes = 0;
+  /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
+  lastConnection = "";
+  /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
+  lostMessages = 0;
 
   constructor(clientId: string, context: SessionContext) {
     this.clientId = clientId;
@@ -645,6 +649,7 @@ export class Session implements Receiver {
 
   /** Reports a message as dropped for this client. */
   drop(reason: DropReason, publication: Publication): void {
+    if (reason !== DropReason.denied && reason !== DropReason.hook) this.lostMessages++;
     dropMessage(this.#context, reason, this.clientId, publication);
   }
 }

@@ -150,6 +150,8 @@ export class Statistics {
   /** Connections closed because the client's credentials expired. */
   proofsExpired = 0;
   takeovers = 0;
+  /** Gauge: client identifiers that several devices use. */
+  clientIdConflicts = 0;
   willsPublished = 0;
   sessionsExpired = 0;
   /** How often each of {@link Limit} refused or slowed down a client. */

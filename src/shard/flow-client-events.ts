@@ -1,22 +1,16 @@
 // Turns connects, disconnects and subscription changes into messages for flows. An event is created only while a flow
 // on any shard subscribes to it.
-import type { ClientEvents, Connection, ConnectionDependencies, ConnectionEnd } from "../connection/mod.ts";
-import { type ClientEventName, clientEventNames, clientFields, eventRouteOf, ReasonCode } from "../protocol/mod.ts";
+import {
+  type ClientEvents,
+  type Connection,
+  type ConnectionDependencies,
+  type ConnectionEnd,
+  disconnectCauseOf,
+} from "../connection/mod.ts";
+import { type ClientEventName, clientEventNames, clientFields, eventRouteOf } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { Publication } from "../store/mod.ts";
-
-/** The `reason` of a disconnect by the broker. Other reason codes are an `error`. */
-const reasons: ReadonlyMap<ReasonCode | null, string> = new Map<ReasonCode | null, string>([
-  [null, "connection_lost"],
-  [ReasonCode.keepAliveTimeout, "keep_alive_timeout"],
-  [ReasonCode.sessionTakenOver, "taken_over"],
-  [ReasonCode.administrativeAction, "kicked"],
-  [ReasonCode.notAuthorized, "not_authorized"],
-  [ReasonCode.maximumConnectTime, "not_authorized"],
-  [ReasonCode.serverShuttingDown, "server_shutdown"],
-  [ReasonCode.useAnotherServer, "server_shutdown"],
-]);
 
 const routes = new Map(clientEventNames.map((event) => [event, eventRouteOf(event)]));
 const noProperties = Buffer.alloc(0);
@@ -27,8 +21,6 @@ type Dependencies = Pick<ConnectionDependencies, "router" | "dispatcher" | "loop
 export class FlowClientEvents implements ClientEvents {
   readonly #dependencies: Dependencies;
   readonly #node: string;
-  /** Milliseconds since 1970. Connections do not hold this time, because only events need it. */
-  readonly #connectedAt = new WeakMap<Connection, number>();
 
   constructor(dependencies: Dependencies, node: string) {
     this.#dependencies = dependencies;
@@ -36,16 +28,14 @@ export class FlowClientEvents implements ClientEvents {
   }
 
   connected(connection: Connection, session: Session, start: Parameters<ClientEvents["connected"]>[2]): void {
-    if (clientEventNames.every((event) => this.#wanted(event) === null)) return;
-    this.#connectedAt.set(connection, Math.floor(this.#dependencies.loop.wallTime()));
     this.#publish("client_connected", connection, session, start);
   }
 
   disconnected(connection: Connection, session: Session, end: ConnectionEnd): void {
-    const { reasonCode, reason = "", byClient = false, takenOverBy } = end;
+    const { reasonCode, reason = "", takenOverBy } = end;
     this.#publish("client_disconnected", connection, session, {
       disconnectedAt: Math.floor(this.#dependencies.loop.wallTime()),
-      reason: byClient ? "normal" : (reasons.get(reasonCode) ?? "error"),
+      reason: disconnectCauseOf(end),
       reasonCode,
       reasonText: reason,
       nextCleanStart: takenOverBy?.cleanStart ?? null,
@@ -85,7 +75,7 @@ export class FlowClientEvents implements ClientEvents {
       keepAliveSeconds: connection.keepAliveTimeoutMilliseconds / 1500,
       sessionExpirySeconds: session.expirySeconds,
       node: this.#node,
-      connectedAt: this.#connectedAt.get(connection) ?? null,
+      connectedAt: connection.connectedAt,
       ...fields,
     });
     // A lost connection does not start the turn that commits the event.

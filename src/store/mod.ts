@@ -60,3 +60,11 @@ export { formatVersion, ForwardedContentKind } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
 export { packValues } from "./packed-values.ts";
 export { decodeAuthor, encodeAuthor } from "./message-author.ts";
+export {
+  decodeLastConnection,
+  type DisconnectCause,
+  disconnectCauses,
+  encodeLastConnection,
+  type LastConnection,
+  unknownConnection,
+} from "./last-connection.ts";

@@ -92,6 +92,8 @@ export interface StoredDelayed {
 /** Receives a store's contents in the order of these methods. A session precedes its data. */
 export interface StoreVisitor {
   session(session: number, clientId: string, expirySeconds: number): void;
+  /** Receives the encoded `LastConnection` directly before the presence, if it was recorded. */
+  lastConnection?(session: number, encoded: string): void;
   /** `offlineSince` in wall clock milliseconds, 0: it was online when the process ended. */
   presence(session: number, offlineSince: number, sentTo: number, quota: number): void;
   /** Index of the shard that had the session; null: there was one shard. */

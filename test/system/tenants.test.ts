@@ -110,7 +110,8 @@ scenario(
     await using broker = await given();
     const document = (await (await broker.request("all", "GET /openapi.json")).json()) as ApiDocument;
     const scoped = "clients|retained|messages|subscriptions|topics|top|tenants|events|explain";
-    const open = new RegExp(`^/api/v1/(${scoped}|session|node|problems)(/|$)`);
+    const ofClients = "refused-clients|client-conflicts|offline-sessions";
+    const open = new RegExp(`^/api/v1/(${scoped}|${ofClients}|session|node|problems)(/|$)`);
     const lines = routesOf(document).flatMap(({ method, path }) => (open.test(path) ? [] : [`${method} ${path}`]));
     assert.ok(lines.length > 30, String(lines));
     for (const line of [...lines, "GET /api/v5/clients", "POST /api/v5/publish"]) {

@@ -1,31 +1,39 @@
-import { type Command, Option } from "commander";
-import { formatSize, nameInPath } from "../../base/mod.ts";
+import type { Command } from "commander";
+import { formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
+import { addListOptions, type ListOptions, listQuery } from "../client-filters.ts";
 import { printItems } from "../output/print-items.ts";
-import { safeText } from "../safe-text.ts";
+import { safeText, tableLines } from "../safe-text.ts";
 
-interface ClientsOptions extends ApiOptions {
-  readonly state?: string;
-  readonly search?: string;
-  readonly contains?: string;
-  readonly text?: string;
+interface ClientsOptions extends ApiOptions, ListOptions {
   readonly csv?: boolean;
 }
+
+const more = `
+Examples:
+  akasa clients --sort queuedMessages --desc   the longest queues first
+  akasa clients --slow                         slow consumers
+  akasa clients show meter-17                  times, counters and the reason of the last disconnect
+  akasa clients refused                        recently refused clients, with the reason
+  akasa clients conflicts                      identifiers that several devices use
+`;
 
 type ClientItem = ApiSchemas["Client"];
 
 /** `akasa clients`, `akasa disconnect` and `akasa tenants` */
 export function addClients(program: Command): void {
-  const list = program
+  const clients = program
     .command("clients")
     .description("List the clients of a running broker.")
-    .addOption(new Option("--state <state>", "filter by state").choices(["connected", "offline"]))
-    .option("--search <text>", "filter by client identifier prefix")
-    .option("--contains <text>", "filter by client identifier substring")
-    .option("--text <text>", "search client identifier, user name and address, ignoring case")
-    .option("--csv", "print CSV, for spreadsheets");
-  addTenantOptions(list).action(listClients);
+    .addHelpText("after", more);
+  const list = clients.command("list", { isDefault: true }).description("List connected and offline clients.");
+  addTenantOptions(addListOptions(list).option("--csv", "print CSV, for spreadsheets")).action(listClients);
+  const show = clients.command("show").description("Show the connection and the counters of a client.");
+  addTenantOptions(show.argument("<client>", "client identifier")).action(showClient);
+  addTenantOptions(clients.command("refused").description("List recently refused clients.")).action(listRefused);
+  const conflicts = clients.command("conflicts").description("List client identifiers that several devices use.");
+  addTenantOptions(conflicts).action(listConflicts);
   const disconnect = program
     .command("disconnect")
     .description("Disconnect a client from a running broker.")
@@ -36,20 +44,93 @@ export function addClients(program: Command): void {
 }
 
 async function listClients(options: ClientsOptions): Promise<void> {
-  const { state, search, contains, text } = options;
-  const query = { state, search, contains, text };
+  const query = listQuery(options);
   if (options.csv === true) {
     await printCsv(options, "/clients", query);
     return;
   }
   await printItems(listItems<ClientItem>(options, "/clients", query), {
     json: options.json,
-    head: ["CLIENT", "STATE", "USER", "ADDRESS", "SUBSCRIPTIONS", "QUEUED"],
-    rowOf({ clientId, tenant, connected, userName, address, subscriptions, queuedMessages, heldBackIn, heldBackOut }) {
-      const status = connected ? (heldBackIn || heldBackOut ? "throttled" : "connected") : "offline";
-      const cells = [nameWithTenant(clientId, tenant), status, safeText(userName ?? "-"), address ?? "-"];
-      return [...cells, String(subscriptions), String(queuedMessages)];
+    head: ["CLIENT", "STATE", "USER", "ADDRESS", "SUBSCRIPTIONS", "QUEUED", "IN", "OUT", "SINCE"],
+    rowOf(client) {
+      const { clientId, tenant, userName, address, subscriptions, queuedMessages, messagesIn, messagesOut } = client;
+      const cells = [nameWithTenant(clientId, tenant), stateOf(client), safeText(userName ?? "-"), address ?? "-"];
+      const counts = [subscriptions, queuedMessages, messagesIn, messagesOut].map(String);
+      return [...cells, ...counts, timeOf(client.disconnectedAt ?? client.connectedAt)];
     },
+  });
+}
+
+function stateOf({ connected, heldBackIn, heldBackOut, slow }: ClientItem): string {
+  if (!connected) return "offline";
+  if (heldBackIn || heldBackOut) return "throttled";
+  return slow ? "slow" : "connected";
+}
+
+function timeOf(time: string | null): string {
+  return time?.replace(/\.\d+Z$/, "Z") ?? "-";
+}
+
+const protocolNames: Readonly<Record<number, string>> = { 3: "MQTT 3.1", 4: "MQTT 3.1.1", 5: "MQTT 5.0" };
+
+async function showClient(clientId: string, options: ApiOptions): Promise<void> {
+  const client = (await (await callApi(options, `/clients/${nameInPath(clientId)}`)).json()) as ClientItem;
+  if (options.json === true) {
+    process.stdout.write(`${JSON.stringify(client)}\n`);
+    return;
+  }
+  const { keepAliveSeconds, disconnectReasonCode: code } = client;
+  const codeText = code === null ? "" : ` (reason code 0x${code.toString(16).padStart(2, "0")})`;
+  const disconnect = [
+    ["disconnected", timeOf(client.disconnectedAt)],
+    ["reason", safeText(client.disconnectReason ?? "unknown") + codeText],
+  ];
+  const rows = [
+    ["client", nameWithTenant(client.clientId, client.tenant)],
+    ["state", stateOf(client)],
+    ["user", safeText(client.userName ?? "-")],
+    ["address", safeText(client.lastAddress ?? "-")],
+    ["listener", safeText(client.lastListener ?? "-")],
+    ["node", safeText(client.node)],
+    ["protocol", protocolNames[client.protocolVersion ?? 0] ?? "-"],
+    ["keep-alive", keepAliveSeconds === null ? "-" : keepAliveSeconds === 0 ? "off" : formatDuration(keepAliveSeconds)],
+    ["connected", timeOf(client.connectedAt)],
+    ...(client.connected ? [] : disconnect),
+    ["messages in", `${client.messagesIn} (${formatSize(client.bytesIn)})`],
+    ["messages out", `${client.messagesOut} (${formatSize(client.bytesOut)})`],
+    ["queued", `${client.queuedMessages} (${formatSize(client.queuedBytes)})`],
+    ["unacknowledged", String(client.inflightMessages)],
+    ["dropped", String(client.droppedMessages)],
+    ["subscriptions", String(client.subscriptions)],
+  ];
+  process.stdout.write(`${tableLines(rows).join("\n")}\n`);
+}
+
+async function listRefused(options: ApiOptions): Promise<void> {
+  const response = await callApi(options, "/refused-clients");
+  const { items } = (await response.json()) as { readonly items: readonly ApiSchemas["RefusedClient"][] };
+  await printItems(items, {
+    json: options.json,
+    head: ["CLIENT", "USER", "ADDRESS", "ATTEMPTS", "LAST", "REASON"],
+    rowOf: ({ clientId, tenant, userName, address, attempts, lastAt, reason }) => [
+      nameWithTenant(clientId || "-", tenant),
+      ...[userName ?? "-", address, String(attempts), timeOf(lastAt), reason].map((cell) => safeText(cell)),
+    ],
+  });
+}
+
+async function listConflicts(options: ApiOptions): Promise<void> {
+  const response = await callApi(options, "/client-conflicts");
+  const { items } = (await response.json()) as { readonly items: readonly ApiSchemas["ClientConflict"][] };
+  await printItems(items, {
+    json: options.json,
+    head: ["CLIENT", "ADDRESSES", "USERS", "TAKEOVERS", "LAST"],
+    rowOf: ({ clientId, tenant, addresses, userNames, takeovers, lastAt }) => [
+      nameWithTenant(clientId, tenant),
+      ...[addresses.join(", "), userNames.join(", ") || "-", String(takeovers), timeOf(lastAt)].map((cell) =>
+        safeText(cell),
+      ),
+    ],
   });
 }
 

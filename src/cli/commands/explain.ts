@@ -49,7 +49,8 @@ authenticator supplies for a client come before them, and are not included here.
 
 Without --config, queries a running broker, which also checks bans, limits, hooks and authentication. A connected client
 is evaluated with its actual identity, unless --user, --group, --address or --listener override it. receive reports
-whether the client would currently receive a message on the topic.
+whether the client would currently receive a message on the topic. Without --password, connect uses the client's
+current connection or last attempt, and reports a refusal such as a wrong password.
 
 The exit code is 0 whether the action is allowed or denied.
 `;

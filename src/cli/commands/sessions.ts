@@ -1,7 +1,15 @@
-import { type Command, Option } from "commander";
-import { formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
+import type { Command } from "commander";
+import { AkasaError, formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
+import {
+  addClientFilters,
+  addListOptions,
+  type FilterOptions,
+  filterQuery,
+  type ListOptions,
+  listQuery,
+} from "../client-filters.ts";
 import { printItems } from "../output/print-items.ts";
 import { payloadText } from "../output/payload-text.ts";
 import { safeText, tableLines } from "../safe-text.ts";
@@ -17,6 +25,8 @@ Examples:
   akasa sessions --state offline    list offline sessions with queue size and expiry
   akasa sessions show meter-17      show subscriptions and the next queued messages
   akasa sessions end meter-17       delete the session and disconnect its client
+  akasa sessions prune --offline-for 30d
+                                    count the sessions that have been offline for 30 days; --yes ends them
 `;
 
 /** `akasa sessions` */
@@ -25,12 +35,8 @@ export function addSessions(program: Command): void {
     .command("sessions")
     .description("Manage the sessions of a running broker.")
     .addHelpText("after", more);
-  const list = sessions
-    .command("list", { isDefault: true })
-    .description("List the sessions and their queue sizes.")
-    .addOption(new Option("--state <state>", "filter by client state").choices(["connected", "offline"]))
-    .option("--search <text>", "filter by client identifier prefix");
-  addTenantOptions(list).action(listSessions);
+  const list = sessions.command("list", { isDefault: true }).description("List the sessions and their queue sizes.");
+  addTenantOptions(addListOptions(list)).action(listSessions);
   const show = sessions
     .command("show")
     .description("Show the subscriptions and next queued messages of a session.")
@@ -45,12 +51,35 @@ export function addSessions(program: Command): void {
     await callApi(options, `/clients/${nameInPath(clientId)}?session=true`, { method: "DELETE" });
     if (options.json !== true) process.stdout.write(`the session of ${safeText(clientId)} has ended\n`);
   });
+  const prune = sessions
+    .command("prune")
+    .description("Count or end the offline sessions that match all filters. Connected clients are not affected.")
+    .option("--all", "select all offline sessions")
+    .option("--yes", "end the sessions instead of counting them");
+  addTenantOptions(addClientFilters(prune)).action(pruneSessions);
 }
 
-type ListOptions = ApiOptions & { readonly state?: string; readonly search?: string };
+type PruneOptions = ApiOptions & FilterOptions & { readonly all?: true; readonly yes?: true };
 
-function listSessions({ state, search, ...options }: ListOptions): Promise<void> {
-  return printItems(listItems<SessionItem>(options, "/clients", { state, search }), {
+async function pruneSessions(options: PruneOptions): Promise<void> {
+  const filters = filterQuery(options);
+  if (options.all !== true && !Object.values(filters).some(Boolean)) {
+    throw new AkasaError("usage", "specify a filter, or --all for all offline sessions");
+  }
+  const dryRun = options.yes !== true;
+  const json = { ...filters, all: options.all, dryRun };
+  const response = await callApi(options, "/offline-sessions/end", { method: "POST", json });
+  const result = (await response.json()) as ApiSchemas["EndedSessions"];
+  const counted = `${result.sessions} offline ${result.sessions === 1 ? "session" : "sessions"} (queued messages: ${result.queuedMessages})`;
+  const text = dryRun ? `would end ${counted}; add --yes to end them` : `ended ${counted}`;
+  process.stdout.write(`${options.json === true ? JSON.stringify(result) : text}\n`);
+  if (!result.incomplete) return;
+  process.stderr.write("a shard did not finish, so sessions may be missing; repeat the command\n");
+  process.exitCode = 1;
+}
+
+function listSessions(options: ApiOptions & ListOptions): Promise<void> {
+  return printItems(listItems<SessionItem>(options, "/clients", listQuery(options)), {
     json: options.json,
     head: ["CLIENT", "STATE", "SUBSCRIPTIONS", "QUEUED", "BYTES", "UNACKNOWLEDGED", "ENDS"],
     rowOf(item) {

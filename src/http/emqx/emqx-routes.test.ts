@@ -83,17 +83,48 @@ describe("/api/v5", () => {
         readonly meta: object;
       };
       names.push(...data.map(({ clientid }) => clientid));
-      assert.deepEqual(meta, { page, limit: 2, count: data.length, hasnext: page === 1 });
+      assert.deepEqual(meta, { page, limit: 2, count: 3, hasnext: page === 1 });
     }
     assert.deepEqual(names.toSorted(), ["a", "b", "c"]);
     const unknown = await ask(api, "/clients?like_username=nobody");
     assert.deepEqual([unknown.status, (unknown.body as { code: string }).code], [400, "BAD_REQUEST"]);
     assert.equal((await ask(api, "/clients/a", "DELETE")).status, 204);
-    assert.equal((await ask(api, "/clients/a")).status, 404);
+    const body = { code: "CLIENTID_NOT_FOUND", message: "Client ID not found" };
+    assert.deepEqual(await ask(api, "/clients/a"), { status: 404, body });
     for (const path of ["/nodes", "/stats", "/banned", "/clients/b/subscriptions"]) {
       assert.equal((await ask(api, path)).status, 200, path);
     }
   });
+
+  for (const shards of [1, 2]) {
+    it(`counts all matches of combined filters, on pages of up to 10,000 items, with ${shards} shards`, async () => {
+      await using api = await startTestApi({ ...overrides, shards });
+      for (const clientId of ["a", "b", "c"]) {
+        const client = await RawClient.connected(api.admin, 5, { clientId });
+        await client.subscribe("all/#");
+        await client.subscribe("other");
+        await client.publishAcked(`kept/${clientId}`, "x", { retain: true });
+      }
+      const counts = {
+        "/clients?limit=1": 3,
+        "/clients?limit=10000&page=2": 3,
+        "/clients?clientid=a&clientid=b&limit=1": 2,
+        "/clients?clientid=a&conn_state=connected": 1,
+        "/clients?clientid=a&conn_state=disconnected": 0,
+        "/clients?clientid=a&username=ann": 0,
+        "/subscriptions?limit=1": 6,
+        "/subscriptions?match_topic=all/1&limit=1": 3,
+        "/subscriptions?match_topic=all/1&clientid=a&limit=10000": 1,
+        "/banned?limit=10000": 0,
+        ...(shards === 1 ? { "/mqtt/retainer/messages?limit=1": 3 } : {}),
+      };
+      for (const [path, count] of Object.entries(counts)) {
+        const { meta } = (await ask(api, path)).body as { readonly meta?: { readonly count: number } };
+        assert.equal(meta?.count, count, path);
+      }
+      assert.equal((await ask(api, "/clients?limit=10001")).status, 400);
+    });
+  }
 
   it("lists subscriptions: all, page by page, those of a client, and those that match a topic", async () => {
     await using api = await startTestApi(overrides);

@@ -3,11 +3,18 @@ import { type Static, Type } from "typebox";
 import { type Clock, randomToken } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../../hooks/mod.ts";
-import type { ResultOf, OperationArgs } from "../../operations/mod.ts";
+import type { ClientFilter, ResultOf } from "../../operations/mod.ts";
 import type { ApiAccess } from "../auth/api-access.ts";
-import { type SubscriptionsQuery, subscriptionsPage } from "./emqx-subscriptions.ts";
+import { timeText } from "../schemas/client-schema.ts";
+import { checkComplete, itemsOf, type NumberedPage, numberedPage, type PageQuery, sendPage } from "./emqx-pages.ts";
+import {
+  type ClientSubscription,
+  type SubscriptionsQuery,
+  subscriptionsOf,
+  subscriptionsPage,
+} from "./emqx-subscriptions.ts";
 import { type ApiMessage, messageOf, publishAll } from "../routes/message-routes.ts";
-import { Problem, wrongField } from "../problem.ts";
+import { Problem, type ProblemKind } from "../problem.ts";
 import type { Build, Reading } from "../../telemetry/mod.ts";
 import { checkFilter, deleteRetained } from "../routes/retained-routes.ts";
 
@@ -24,10 +31,8 @@ export interface EmqxDependencies {
 
 const pageQuery = {
   page: Type.Optional(Type.Integer({ minimum: 1 })),
-  limit: Type.Optional(Type.Integer({ minimum: 1, maximum: 1000 })),
+  limit: Type.Optional(Type.Integer({ minimum: 1, maximum: 10_000 })),
 };
-/** Maximum page offset. The cost of a numbered page grows with its offset. */
-const skippedMax = 100_000;
 const bodyBytesMax = 16 * 1024 * 1024;
 
 /**
@@ -38,9 +43,9 @@ const clientsQuery = Type.Object(
     ...pageQuery,
     username: Type.Optional(Type.String()),
     ip_address: Type.Optional(Type.String()),
-    conn_state: Type.Optional(Type.String()),
+    conn_state: Type.Optional(Type.Enum(["connected", "idle", "disconnected"])),
     like_clientid: Type.Optional(Type.String()),
-    clientid: Type.Optional(Type.String()),
+    clientid: Type.Optional(Type.Union([Type.String(), Type.Array(Type.String())])),
   },
   { additionalProperties: false },
 );
@@ -81,7 +86,14 @@ const fieldPaths: Readonly<Record<string, string>> = {
   contentType: "properties.content_type",
 };
 
-type Page = { readonly page?: number; readonly limit?: number };
+/** The error codes of EMQX that differ from the names of Akasa's problem types. */
+const errorCodes: Partial<Record<ProblemKind, string>> = {
+  "client-not-found": "CLIENTID_NOT_FOUND",
+  "retained-not-found": "NOT_FOUND",
+  "no-key": "BAD_API_KEY_OR_SECRET",
+  busy: "SERVICE_UNAVAILABLE",
+};
+
 type RetainedItem = ResultOf<"retained">["items"][number];
 type ClientItem = ResultOf<"clients">["items"][number];
 
@@ -98,7 +110,7 @@ export async function addEmqxRoutes(api: FastifyInstance, dependencies: EmqxDepe
   api.setErrorHandler(async (error, _request, reply) => {
     const { kind, status, message } = problemOf(error);
     if (status === 401) reply.header("www-authenticate", 'Basic realm="akasa"');
-    return reply.code(status).send({ code: kind.toUpperCase().replaceAll("-", "_"), message });
+    return reply.code(status).send({ code: errorCodes[kind] ?? kind.toUpperCase().replaceAll("-", "_"), message });
   });
   addPublishRoutes(api, broker);
   addClientRoutes(api, broker, dependencies.build.nodeId);
@@ -160,7 +172,6 @@ function outgoing(
 
 function addClientRoutes(api: FastifyInstance, broker: Broker, node: string): void {
   const config = { role: "viewer" } as const;
-  const shown = (client: ClientItem): object => shownClient(client, node);
   const found = async (clientId: string): Promise<ClientItem> => {
     const client = await broker.call("client", { clientId });
     if (client === null) throw new Problem("client-not-found", "Client ID not found");
@@ -169,26 +180,23 @@ function addClientRoutes(api: FastifyInstance, broker: Broker, node: string): vo
   api.get<{ Querystring: Static<typeof clientsQuery> }>(
     "/clients",
     { config, schema: { querystring: clientsQuery } },
-    async ({ query }) => {
-      const { username, ip_address, conn_state, like_clientid, clientid, ...page } = query;
-      if (clientid !== undefined) {
-        const client = await broker.call("client", { clientId: clientid });
-        return pageOf(client === null ? [] : [shown(client)], page, false);
-      }
-      const args: OperationArgs<"clients"> = {
+    async ({ query }, reply) => {
+      const { username, ip_address, conn_state, like_clientid, clientid } = query;
+      const filter: ClientFilter = {
+        tenant: null,
         ...(username === undefined ? {} : { userName: username }),
         ...(ip_address === undefined ? {} : { address: ip_address }),
         ...(like_clientid === undefined ? {} : { contains: like_clientid }),
+        ...(clientid === undefined ? {} : { clientIds: [clientid].flat() }),
         ...(conn_state === undefined ? {} : { state: conn_state === "connected" ? "connected" : "offline" }),
       };
-      const { items, hasNext } = await numberedPage(page, (after, limit) =>
-        broker.call("clients", { ...args, tenant: null, after, limit }),
-      );
-      return pageOf(items.map(shown), page, hasNext);
+      // In EMQX, an idle client has not completed its CONNECT. Akasa does not list such connections.
+      if (conn_state === "idle") return sendPage(reply, query, { items: [], count: 0 }, shownClient);
+      return sendPage(reply, query, await clientsPage(broker, filter, query), shownClient);
     },
   );
   api.get<{ Params: { readonly clientid: string } }>("/clients/:clientid", { config }, async ({ params }) =>
-    shown(await found(params.clientid)),
+    shownClient(await found(params.clientid)),
   );
   api.delete<{ Params: { readonly clientid: string } }>(
     "/clients/:clientid",
@@ -204,43 +212,52 @@ function addClientRoutes(api: FastifyInstance, broker: Broker, node: string): vo
     { config },
     async ({ params: { clientid: clientId } }) => {
       await found(clientId);
-      const page = await broker.call("clientSubscriptions", { clientId, limit: 1000 });
-      return (page?.items ?? []).map((subscription) => shownSubscription(clientId, subscription, node));
+      const shown: object[] = [];
+      for await (const each of subscriptionsOf(broker, clientId)) shown.push(shownSubscription(each, node));
+      return shown;
     },
   );
   api.get<{ Querystring: SubscriptionsQuery }>(
     "/subscriptions",
     { config, schema: { querystring: subscriptionsQuery } },
-    async ({ query }) => {
-      const { items, hasNext } = await subscriptionsPage(broker, query);
-      return pageOf(
-        items.map(([clientId, subscription]) => shownSubscription(clientId, subscription, node)),
-        query,
-        hasNext,
-      );
-    },
+    async ({ query }, reply) =>
+      sendPage(reply, query, await subscriptionsPage(broker, query), (each) => shownSubscription(each, node)),
+  );
+}
+
+async function clientsPage(broker: Broker, filter: ClientFilter, query: PageQuery): Promise<NumberedPage<ClientItem>> {
+  const totals = await broker.call("countClients", filter);
+  checkComplete(totals);
+  return numberedPage(
+    query,
+    itemsOf((page) => broker.call("clients", { ...filter, ...page })),
+    totals.sessions,
   );
 }
 
 function shownSubscription(
-  clientid: string,
-  { filter, qos, noLocal, retainAsPublished }: NonNullable<ResultOf<"clientSubscriptions">>["items"][number],
+  [clientid, { filter, qos, noLocal, retainAsPublished }]: ClientSubscription,
   node: string,
 ): object {
   return { node, clientid, topic: filter, qos, nl: Number(noLocal), rap: Number(retainAsPublished), rh: 0 };
 }
 
-function shownClient({ clientId, connection, ...report }: ClientItem, node: string): object {
+function shownClient({ clientId, connection, node, lastConnection: last, ...report }: ClientItem): object {
   return {
     node,
     clientid: clientId,
-    username: connection?.userName ?? null,
+    username: last.userName,
     connected: connection !== null,
     ip_address: connection?.peer.address ?? null,
     port: connection?.peer.port ?? null,
     listener: connection?.listener ?? null,
     proto_name: "MQTT",
-    proto_ver: connection?.protocolVersion ?? null,
+    proto_ver: last.protocolVersion,
+    keepalive: last.keepAliveSeconds,
+    connected_at: last.connectedAt === null ? null : timeText(last.connectedAt),
+    ...(last.disconnectedAt === null ? {} : { disconnected_at: timeText(last.disconnectedAt) }),
+    recv_msg: last.messagesIn,
+    send_msg: last.messagesOut,
     expiry_interval: report.sessionExpirySeconds ?? 0xffff_ffff,
     subscriptions_cnt: report.subscriptions,
     mqueue_len: report.queuedMessages,
@@ -255,12 +272,11 @@ function addRetainerRoutes(api: FastifyInstance, broker: Broker): void {
   api.get<{ Querystring: Static<typeof retainedQuery> }>(
     "/mqtt/retainer/messages",
     { config: { role: "viewer" }, schema: { querystring: retainedQuery } },
-    async ({ query: { topic: filter = "#", ...page } }) => {
+    async ({ query }, reply) => {
+      const { topic: filter = "#" } = query;
       checkFilter(filter, "topic");
-      const { items, hasNext } = await numberedPage(page, (after, limit) =>
-        broker.call("retained", { tenant: null, filter, after, limit }),
-      );
-      return pageOf(items.map(shownRetained), page, hasNext);
+      const messages = itemsOf((page) => broker.call("retained", { tenant: null, filter, ...page }));
+      return sendPage(reply, query, await numberedPage(query, messages), shownRetained);
     },
   );
   api.delete("/mqtt/retainer/messages", { config: { role: "operator" } }, async (_request, reply) => {
@@ -293,12 +309,13 @@ function shownRetained({ topic, qos, publisherId }: RetainedItem): object {
 function addStatusRoutes(api: FastifyInstance, { broker, build, read, uptime, clock }: EmqxDependencies): void {
   const config = { role: "viewer" } as const;
   const { nodeId: node, version } = build;
-  api.get<{ Querystring: Page }>(
+  api.get<{ Querystring: PageQuery }>(
     "/banned",
     { config, schema: { querystring: Type.Object(pageQuery) } },
-    async ({ query }) => {
-      const { items, hasNext } = await numberedPage(query, (after, limit) =>
-        broker.call("bans", { after, limit, tenant: null }),
+    async ({ query }, reply) => {
+      const bans = await numberedPage(
+        query,
+        itemsOf((page) => broker.call("bans", { ...page, tenant: null })),
       );
       const until = (seconds: number | null): string =>
         seconds === null ? "infinity" : new Date(clock.wallTime() + seconds * 1000).toISOString();
@@ -309,16 +326,12 @@ function addStatusRoutes(api: FastifyInstance, { broker, build, read, uptime, cl
         client: "clientid",
         user: "username",
       };
-      return pageOf(
-        items.map(({ name, cause, endsInSeconds }) => ({
-          as: kinds[cause],
-          who: name,
-          reason: cause,
-          until: until(endsInSeconds),
-        })),
-        query,
-        hasNext,
-      );
+      return sendPage(reply, query, bans, ({ name, cause, endsInSeconds }) => ({
+        as: kinds[cause],
+        who: name,
+        reason: cause,
+        until: until(endsInSeconds),
+      }));
     },
   );
   api.get("/nodes", { config }, async () => {
@@ -343,33 +356,4 @@ function addStatusRoutes(api: FastifyInstance, { broker, build, read, uptime, cl
       },
     ];
   });
-}
-
-function pageOf(data: readonly object[], { page = 1, limit = 100 }: Page, hasnext: boolean): object {
-  return { data, meta: { page, limit, count: data.length, hasnext } };
-}
-
-interface Part<Item> {
-  readonly items: readonly Item[];
-  readonly next: string | null;
-}
-
-/** Returns a page by number, by following cursors from the first page. */
-async function numberedPage<Item>(
-  { page = 1, limit = 100 }: Page,
-  fetchPage: (after: string | null, limit: number) => Promise<Part<Item>>,
-): Promise<{ readonly items: Item[]; readonly hasNext: boolean }> {
-  const skipped = (page - 1) * limit;
-  if (skipped > skippedMax) throw wrongField("page", `one of the first ${skippedMax} items; /api/v1 has cursors`);
-  const items: Item[] = [];
-  let toSkip = skipped;
-  let after: string | null = null;
-  for (;;) {
-    const wanted = toSkip > 0 ? Math.min(toSkip, 1000) : limit - items.length;
-    const part: Part<Item> = await fetchPage(after, wanted);
-    if (toSkip > 0) toSkip -= part.items.length;
-    else items.push(...part.items);
-    after = part.next;
-    if (after === null || items.length >= limit) return { items, hasNext: after !== null };
-  }
 }

@@ -1,58 +1,46 @@
 import type { FastifyInstance } from "fastify";
-import { type Static, Type } from "typebox";
+import { type Static, type TObject, Type } from "typebox";
 import type { Broker } from "../../broker/mod.ts";
-import type { ResultOf } from "../../operations/mod.ts";
+import { clientSorts, type OperationArgs, readSortCursor, type ResultOf } from "../../operations/mod.ts";
 import { pageOf, pageQuery, readPage } from "../schemas/page-schema.ts";
-import { Problem } from "../problem.ts";
-import { orNull, tenantField } from "../schemas/schema-types.ts";
-import { inTenant } from "../auth/tenant-scope.ts";
-
-type Report = NonNullable<ResultOf<"client">>;
+import { Problem, wrongField } from "../problem.ts";
+import {
+  clientSchema,
+  readFilters,
+  type SessionFilters,
+  sessionFilters,
+  shownClient,
+} from "../schemas/client-schema.ts";
+import { inTenant, type ScopedBroker } from "../auth/tenant-scope.ts";
 
 const clientIdParameter = Type.Object({ clientId: Type.String({ description: "Client identifier, URL-encoded." }) });
-
-const Client = Type.Object(
-  {
-    clientId: Type.String(),
-    connected: Type.Boolean(),
-    userName: orNull(Type.String(), { description: "Null if the client has no user name or is offline." }),
-    groups: Type.Array(Type.String()),
-    listener: orNull(Type.String()),
-    address: orNull(Type.String(), { description: "Such as 192.0.2.7:51234." }),
-    protocolVersion: orNull(Type.Integer(), { description: "3 (MQTT 3.1), 4 (3.1.1) or 5." }),
-    tls: Type.Boolean(),
-    sessionExpirySeconds: orNull(Type.Integer(), {
-      description: "Session Expiry Interval. Null if the session never expires.",
-    }),
-    endsInSeconds: orNull(Type.Integer(), { description: "Time until an offline client's session expires." }),
-    subscriptions: Type.Integer(),
-    queuedMessages: Type.Integer(),
-    queuedBytes: Type.Integer(),
-    inflightMessages: Type.Integer({ description: "Sent and not acknowledged." }),
-    heldBackIn: Type.Boolean({ description: "True while rate limits throttle the client's inbound traffic." }),
-    heldBackOut: Type.Boolean({ description: "True while rate limits throttle the client's outbound traffic." }),
-    tenant: tenantField,
-  },
-  { $id: "Client" },
-);
 
 const clientsQuery = Type.Object(
   {
     ...pageQuery,
     state: Type.Optional(Type.Union([Type.Literal("connected"), Type.Literal("offline")])),
-    search: Type.Optional(Type.String({ description: "Prefix of the client ID." })),
-    contains: Type.Optional(Type.String({ description: "Substring of the client ID. Slower than search." })),
-    text: Type.Optional(
-      Type.String({
-        description: "Case-insensitive substring of the client ID, user name or address.",
-      }),
-    ),
-    userName: Type.Optional(Type.String()),
-    address: Type.Optional(Type.String({ description: "IP address without the port." })),
-    listener: Type.Optional(Type.String()),
+    clientId: Type.Optional(Type.String({ description: "The exact client ID." })),
+    ...sessionFilters,
+    address: Type.Optional(Type.String({ description: "IP address without the port. Only connected clients match." })),
+    listener: Type.Optional(Type.String({ description: "Only connected clients match." })),
+    slow: Type.Optional(Type.Boolean({ description: "Only slow consumers, or only the other clients." })),
+    sort: Type.Optional(Type.Enum(clientSorts, { description: "Default: no order, which is the fastest." })),
+    order: Type.Optional(Type.Enum(["asc", "desc"], { description: "Requires sort. Default: asc." })),
   },
   { additionalProperties: false },
 );
+
+type ClientsQuery = SessionFilters &
+  Pick<OperationArgs<"sortedClients">, "state" | "address" | "listener" | "slow" | "order" | "limit"> & {
+    readonly after?: string;
+    readonly clientId?: string;
+    readonly sort?: (typeof clientSorts)[number];
+  };
+
+const clientPage = Type.Object({
+  ...(pageOf(Type.Ref("Client")) as TObject).properties,
+  total: Type.Optional(Type.Integer({ description: "With sort: the number of matching clients on all pages." })),
+});
 
 const disconnectQuery = Type.Object(
   {
@@ -66,21 +54,20 @@ const disconnectQuery = Type.Object(
 
 /** Registers the /clients routes. */
 export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
-  api.addSchema(Client);
-  api.get<{ Querystring: Static<typeof clientsQuery> }>(
+  api.addSchema(clientSchema);
+  api.get<{ Querystring: ClientsQuery }>(
     "/clients",
     {
       config: { role: "viewer", tenants: "scoped" },
       schema: {
         summary: "List connected and offline clients",
         querystring: clientsQuery,
-        response: { 200: pageOf(Type.Ref("Client")) },
+        response: { 200: clientPage },
       },
     },
     async (incoming) => {
-      const { query } = incoming;
-      const page = await inTenant(broker, incoming).call("clients", { ...query, ...readPage(query) });
-      return { ...page, items: page.items.map(shown) };
+      const page = await listClients(inTenant(broker, incoming), incoming.query);
+      return { ...page, items: page.items.map(shownClient) };
     },
   );
   api.get<{ Params: Static<typeof clientIdParameter> }>(
@@ -95,7 +82,7 @@ export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
       } = incoming;
       const report = await inTenant(broker, incoming).call("client", { clientId });
       if (report === null) throw new Problem("client-not-found", `no session has the identifier ${clientId}`);
-      return shown(report);
+      return shownClient(report);
     },
   );
   api.delete<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof disconnectQuery> }>(
@@ -127,15 +114,21 @@ export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
   );
 }
 
-function shown({ connection, ...report }: Report): Static<typeof Client> {
-  return {
-    ...report,
-    connected: connection !== null,
-    userName: connection?.userName ?? null,
-    groups: [...(connection?.groups ?? [])],
-    listener: connection?.listener ?? null,
-    address: connection?.remoteAddress ?? null,
-    protocolVersion: connection?.protocolVersion ?? null,
-    tls: connection !== null && connection.peer.tls !== null,
+async function listClients(
+  broker: ScopedBroker,
+  { sort, clientId, ...query }: ClientsQuery,
+): Promise<ResultOf<"clients">> {
+  const args = {
+    ...readFilters(query, "query"),
+    ...readPage(query),
+    ...(clientId === undefined ? {} : { clientIds: [clientId] }),
   };
+  if (sort === undefined) {
+    if (query.order !== undefined) throw wrongField("query.sort", "a field, because the request has an order");
+    return broker.call("clients", args);
+  }
+  if (args.after !== null && readSortCursor({ ...args, sort }, args.after) === null) {
+    throw wrongField("query.after", "the `next` cursor of the previous page in the same order");
+  }
+  return broker.call("sortedClients", { ...args, sort });
 }

@@ -8,7 +8,8 @@ import type { PasswordTests } from "../auth/password-tests.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { deprecatedField } from "../schemas/schema-types.ts";
 import { covers } from "../auth/role.ts";
-import { inTenant, type ScopedBroker } from "../auth/tenant-scope.ts";
+import { inTenant, type ScopedBroker, tenantOfRequest } from "../auth/tenant-scope.ts";
+import { type ConnectDependencies, explainConnect } from "./explain-connect.ts";
 
 /** Client IDs and topics can each be 64 KiB long. */
 const questionBytesMax = 256 * 1024;
@@ -43,7 +44,7 @@ const Question = Type.Object(
     password: Type.Optional(
       Type.String({
         description:
-          "For connect. Requires the operator role; throttled and logged. If omitted, the user counts as authenticated.",
+          "For connect. Requires the operator role; throttled and logged. If omitted, the client's last attempt is used.",
       }),
     ),
   },
@@ -54,8 +55,10 @@ const params = Type.Record(Type.String(), Type.Union([Type.String(), Type.Number
   description: "The names and numbers that appear in the explanation.",
 });
 
-const notes = Type.Array(Type.Enum([...requestRemarks, "keptBack", "noSubscribers"]), {
-  description: "For connect, publish and subscribe: additional findings about an allowed request.",
+const connectNotes = ["connected", "lastRefused", "lastAccepted", "neverSeen"] as const;
+
+const notes = Type.Array(Type.Enum([...requestRemarks, "keptBack", "noSubscribers", ...connectNotes]), {
+  description: "For connect, publish and subscribe: additional findings.",
 });
 
 const Explanation = Type.Object(
@@ -66,7 +69,7 @@ const Explanation = Type.Object(
       Type.Array(Type.String(), { description: "For receive: the client's filters that match the topic." }),
     ),
     cause: Type.Optional(
-      Type.Enum([...deliveryCauses, "publisherDenied", "refused", ...requestCauses], {
+      Type.Enum([...deliveryCauses, "publisherDenied", "refused", ...requestCauses, "lastAttempt"], {
         description: "Machine-readable form of the explanation.",
       }),
     ),
@@ -102,7 +105,13 @@ export function addExplainRoutes(api: FastifyInstance, broker: Broker, passwordT
         throw new Problem("not-allowed", "an account that is limited to a tenant can only explain the action receive");
       }
       check(body.action ?? "receive", body, broker);
-      const result = await explain({ body, owner, clientAddress }, inTenant(broker, incoming), passwordTests);
+      const scope = {
+        broker: inTenant(broker, incoming),
+        wholeBroker: broker,
+        tenant: tenantOfRequest(incoming) ?? undefined,
+        listeners: broker.listeners.map(({ name }) => name),
+      };
+      const result = await explain({ body, owner, clientAddress }, scope, passwordTests);
       const { about, remarks } = result;
       return { ...result, ...(about && { params: about }), ...(remarks && { notes: remarks }) };
     },
@@ -113,9 +122,10 @@ type ExplainRequest = Pick<FastifyRequest, "owner" | "clientAddress"> & { readon
 
 async function explain(
   { body, owner, clientAddress }: ExplainRequest,
-  broker: ScopedBroker,
+  scope: ConnectDependencies,
   passwordTests: PasswordTests,
 ): Promise<Static<typeof Explanation>> {
+  const { broker } = scope;
   const isOperator = owner !== null && covers(owner.role, "operator");
   const hidesRuleText = !isOperator || owner.tenant !== undefined;
   const { action = "receive", publisherId = "", qos: wanted = 0, retain = false, ...args } = body;
@@ -150,6 +160,10 @@ async function explain(
   }
   if (args.password !== undefined && !isOperator) {
     throw new Problem("not-allowed", "checking a password requires the operator role");
+  }
+  if (action === "connect" && args.password === undefined) {
+    const answer = await explainConnect(scope, { ...args, action, hidesRuleText });
+    return { ...answer, remarks: [...answer.remarks] };
   }
   const ask = (): Promise<RequestExplanation | null> =>
     broker.call("explainRequest", { ...args, action, qos, retain, hidesRuleText });

@@ -1,5 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
+import type { Broker } from "../../broker/mod.ts";
 import { type Alert, type AlertKind, alertKinds, type StatusMonitor } from "../../telemetry/mod.ts";
 import { oneOf, tenantField } from "../schemas/schema-types.ts";
 
@@ -59,7 +60,7 @@ const messages: Readonly<Record<AlertKind, (subject: string) => string>> = {
 };
 
 /** Registers the /status route, which the dashboard and `akasa status` share. */
-export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor): void {
+export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor, broker: Broker): void {
   api.addSchema(AlertSchema);
   api.addSchema(Status);
   api.get(
@@ -78,10 +79,27 @@ export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor): v
     async ({ owner }) => {
       await monitor.sample();
       const { alerts, ...load } = monitor.status(owner?.tenant);
-      const sorted = alerts.toSorted((one, other) => alertKinds.indexOf(one.kind) - alertKinds.indexOf(other.kind));
+      const conflicts = await conflictAlerts(broker, owner?.tenant);
+      const sorted = [...alerts, ...conflicts].toSorted(
+        (one, other) => alertKinds.indexOf(one.kind) - alertKinds.indexOf(other.kind),
+      );
       return { ...load, alerts: sorted.map(shownAlert) };
     },
   );
+}
+
+/** More conflicts would crowd out the other alerts. GET /client-conflicts lists all of them. */
+const conflictAlertsMax = 5;
+
+async function conflictAlerts(broker: Broker, ownTenant: string | undefined): Promise<Alert[]> {
+  const { items } = await broker.call("clientConflicts", { tenant: ownTenant });
+  return items.slice(0, conflictAlertsMax).map(({ clientId, tenant, firstAt, takeovers }) => ({
+    kind: "clientIdConflict",
+    subject: clientId,
+    ...(tenant === undefined ? {} : { tenant }),
+    since: firstAt,
+    count: takeovers,
+  }));
 }
 
 function shownAlert(alert: Alert): Static<typeof AlertSchema> {

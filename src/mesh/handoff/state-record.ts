@@ -59,6 +59,7 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
   writer.number(state.expirySeconds);
   writer.number(state.endsIn);
   writer.number(state.willIn);
+  writer.data(Buffer.from(state.lastConnection));
   writer.byte(state.will === null ? 0 : 1);
   if (state.will !== null) {
     writer.number(state.will.delaySeconds);
@@ -88,6 +89,7 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const expirySeconds = reader.number();
   const endsIn = reader.number();
   const willIn = reader.number();
+  const lastConnection = reader.data().toString();
   const will = reader.byte() === 0 ? null : readWill(reader, messages, now);
   const received = list(reader, () => reader.short());
   const subscriptions = readSubscriptions(reader);
@@ -95,8 +97,8 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const nextPacketId = reader.short();
   const stored = reader.byte() === 0 ? null : readStored(reader);
   const saved = list(reader, () => readSaved(reader, messages, { now, isNamed: stored !== null }));
-  const times = { expirySeconds, endsIn, willIn };
-  return { clientId, ...times, will, received, subscriptions, terms, nextPacketId, stored, messages: saved };
+  const head = { clientId, expirySeconds, endsIn, willIn, lastConnection };
+  return { ...head, will, received, subscriptions, terms, nextPacketId, stored, messages: saved };
 }
 
 function readWill(reader: BatchReader, messages: MessageReader, now: number): ArmedWill {

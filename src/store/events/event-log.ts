@@ -9,6 +9,7 @@ import {
   eventHead,
   EventType,
   markHeaderBytes,
+  noShardIndex,
   oldKeepsAllKind,
   QueuedBit,
   queuedLayout,
@@ -45,6 +46,8 @@ export interface Presence {
   /** Number of messages after {@link sentTo} that may also have been sent. */
   readonly quota: number;
   readonly shardIndex: number | null;
+  /** The result of `encodeLastConnection`; absent or empty if unknown. */
+  readonly lastConnection?: string;
 }
 
 /** A session handoff between two shards, identified by their indexes. */
@@ -196,7 +199,15 @@ export class EventLog {
    * @param quota maximum number of messages in flight
    */
   presence(session: number, offlineSince: number, sentTo: number, quota: number): void {
-    this.#presence(session, { offlineSince, sentTo, quota, shardIndex: this.shardIndex });
+    this.presenceOf(session, { offlineSince, sentTo, quota });
+  }
+
+  /** Like {@link presence}, and also records the client's last connection. */
+  presenceOf(
+    session: number,
+    { offlineSince, sentTo, quota, lastConnection = "" }: Omit<Presence, "shardIndex">,
+  ): void {
+    this.#presence(session, { offlineSince, sentTo, quota, shardIndex: this.shardIndex, lastConnection });
     // Without the record of a connect, the session would seem to have been offline for longer, and could expire early.
     if (offlineSince === 0) this.isReliedOn = true;
     this.lazy++;
@@ -495,13 +506,14 @@ export class EventLog {
     this.promised = this.#number;
   }
 
-  #presence(session: number, { offlineSince, sentTo, quota, shardIndex }: Presence): void {
-    const { bytes, at } = this.#begin(EventType.presence, 22);
+  #presence(session: number, { offlineSince, sentTo, quota, shardIndex, lastConnection = "" }: Presence): void {
+    const { bytes, at } = this.#begin(EventType.presence, 22 + lastConnection.length * 3);
     let next = this.#buffer.number(session, at);
     next = this.#buffer.number(Math.floor(offlineSince), next);
     next = this.#buffer.number(sentTo, next);
     next = bytes.writeUInt16BE(quota, next);
-    if (shardIndex !== null) next = bytes.writeUInt16BE(shardIndex, next);
+    if (shardIndex !== null || lastConnection !== "") next = bytes.writeUInt16BE(shardIndex ?? noShardIndex, next);
+    if (lastConnection !== "") next += bytes.write(lastConnection, next, "utf8");
     this.#buffer.end(next);
   }
 

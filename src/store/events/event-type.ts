@@ -5,7 +5,8 @@
  *
  *     session        session, expiry interval (4), client id: the session is new or its expiry interval changed
  *     presence       session, wall clock ms of the disconnect, 0 if online (6), last sequence sent (6), quota (2);
- *                    with several shards also the index of the owning shard (2)
+ *                    with several shards also the index of the owning shard (2). Since format 3, the encoded
+ *                    `LastConnection` may follow; the index is then always present, and 0xffff with one shard
  *     ended          session: deletes all its data
  *     subscribed     session, options (1), identifier (4), filter (with the $share prefix if shared)
  *     unsubscribed   session, filter
@@ -91,6 +92,9 @@ export const eventHead = 5;
 
 /** Bytes of a session, body or sequence number. */
 export const numberBytes = 6;
+
+/** The shard index in a presence event of a broker that has one shard. */
+export const noShardIndex = 0xffff;
 
 /** Field offsets of a forwarded event. */
 export const forwardedLayout = { from: 5, receivers: 7, shardIndexes: 8 } as const;

@@ -5,6 +5,7 @@ import {
   delayedMessageAt,
   eventHead,
   EventType,
+  noShardIndex,
   numberBytes,
   QueuedBit,
   queuedLayout,
@@ -28,6 +29,8 @@ export type StoredEvent =
       readonly quota: number;
       /** Index of the owning shard; null if there was only one shard. */
       readonly shardIndex: number | null;
+      /** The encoded `LastConnection`, if it was recorded. */
+      readonly lastConnection?: string;
     }
   | { readonly kind: "ended" | "willGone"; readonly session: number }
   | {
@@ -135,14 +138,7 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
         clientId: bytes.toString("utf8", rest + 10, end),
       };
     case EventType.presence:
-      return {
-        kind: "presence",
-        session: numberAt(bytes, rest),
-        offlineSince: numberAt(bytes, rest + 6),
-        sentTo: numberAt(bytes, rest + 12),
-        quota: bytes.readUInt16BE(rest + 18),
-        shardIndex: end >= rest + 22 ? bytes.readUInt16BE(rest + 20) : null,
-      };
+      return readPresence(bytes, rest, end);
     case EventType.ended:
     case EventType.willGone:
       return { kind: type === EventType.ended ? "ended" : "willGone", session: numberAt(bytes, rest) };
@@ -235,6 +231,21 @@ function readForwarded(bytes: Buffer, at: number, end: number): StoredEvent {
   const message = bytes.subarray(messageAt, end);
   const kind = bytes[at] === EventType.mark ? "mark" : "forwarded";
   return { kind, from, shardIndexes, what: bytes[contentAt] as number, terms, message };
+}
+
+function readPresence(bytes: Buffer, rest: number, end: number): StoredEvent {
+  const index = end >= rest + 22 ? bytes.readUInt16BE(rest + 20) : null;
+  const presence = {
+    kind: "presence",
+    session: numberAt(bytes, rest),
+    offlineSince: numberAt(bytes, rest + 6),
+    sentTo: numberAt(bytes, rest + 12),
+    quota: bytes.readUInt16BE(rest + 18),
+    shardIndex: index,
+  } as const;
+  if (end <= rest + 22) return presence;
+  const lastConnection = bytes.toString("utf8", rest + 22, end);
+  return { ...presence, shardIndex: index === noShardIndex ? null : index, lastConnection };
 }
 
 function readPosition(bytes: Buffer, rest: number): StoredEvent {

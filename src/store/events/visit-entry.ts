@@ -15,6 +15,7 @@ export function visitEntry(event: StoredEvent, visitor: StoreVisitor, monotonicO
     case "session":
       return visitor.session(event.session, event.clientId, event.expirySeconds);
     case "presence":
+      if (event.lastConnection !== undefined) visitor.lastConnection?.(event.session, event.lastConnection);
       visitor.presence(event.session, event.offlineSince, event.sentTo, event.quota);
       return visitor.shardIndex?.(event.session, event.shardIndex);
     case "subscribed":

@@ -17,8 +17,8 @@ export interface Migration {
  * an older Akasa must not open the directory.
  *
  * Format 3: a queued message that a `deliver` hook renamed also stores its published topic, and a broker with flows
- * stores the publisher's user name. Existing values stay as they are. An older Akasa would discard such messages as
- * damaged, so it must not open the directory.
+ * stores the publisher's user name. A session stores its last connection. Existing values stay as they are. An older
+ * Akasa would discard such messages as damaged, so it must not open the directory.
  */
 export const migrations: readonly Migration[] = [
   { from: 1, run: () => Promise.resolve() },

@@ -193,6 +193,12 @@ export const brokerMetrics: readonly ReadMetric[] = [
     "Connections closed because another one with the same client identifier took over.",
     (r) => r.statistics.takeovers,
   ),
+  gauge(
+    "akasa_client_id_conflicts",
+    "clients",
+    "Client identifiers whose devices have disconnected each other in the last five minutes.",
+    (r) => r.statistics.clientIdConflicts,
+  ),
   counter("akasa_wills_published_total", "messages", "Wills published.", (r) => r.statistics.willsPublished),
   counter(
     "akasa_sessions_expired_total",
