@@ -88,7 +88,7 @@ export async function call<Result>(
     headers: body === undefined ? ownPage : { ...ownPage, "content-type": "application/json" },
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
   });
-  if (method !== "GET" && !path.endsWith("/try")) noteUnapplied(response);
+  if (method !== "GET" && !path.endsWith("/try") && !path.startsWith("topics/")) noteUnapplied(response);
   if (response.status === 204) return undefined as Result;
   const result = (await response
     .text()

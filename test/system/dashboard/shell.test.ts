@@ -34,7 +34,7 @@ scenario(
     await meter.receive();
 
     await goTo(page, "Messages");
-    await page.getByLabel("Topic", { exact: true }).fill("plant/hall");
+    await page.getByRole("form", { name: "Publish" }).getByLabel("Topic", { exact: true }).fill("plant/hall");
     await page.getByLabel("Payload").fill("warm");
     await page.getByRole("button", { name: "Publish" }).click();
     await page.getByText("Sent to subscribers.").waitFor();
@@ -42,8 +42,8 @@ scenario(
     assert.deepEqual(await dashboard.faults(), []);
 
     await goTo(page, "Topics");
-    await page.getByLabel("Topic", { exact: true }).fill("plant/hall");
-    await page.getByRole("button", { name: "Show" }).first().click();
+    await page.getByRole("searchbox").fill("plant/hall");
+    await page.getByRole("treeitem", { name: "plant/hall" }).click();
     await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
     assert.deepEqual(await dashboard.faults(), []);
 

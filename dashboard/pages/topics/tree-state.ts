@@ -1,0 +1,74 @@
+import { useMemo, useState } from "preact/hooks";
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { call, inTenant } from "../../api/client.ts";
+import { usePoll } from "../../api/poll.ts";
+import type { Failure } from "../../api/request.ts";
+
+type Tree = ApiSchemas["TopicTree"];
+
+/** The conditions of a search. Without any, the rows are a tree. */
+export interface Search {
+  readonly filter?: string;
+  readonly text?: string;
+  readonly retained?: true;
+}
+
+/** The rows around the scroll position, which the broker selects, and the actions that change them. */
+export interface TreeState {
+  /** Null until the first response. */
+  readonly tree: Tree | null;
+  readonly problem: Failure | null;
+  readonly expanded: ReadonlySet<string>;
+  /** The row that {@link reveal} has found. */
+  readonly located: { readonly index: number; readonly topic: string } | null;
+  readonly setExpanded: (topic: string, isExpanded: boolean) => void;
+  /** Expands the levels above a topic, and looks up its row. */
+  readonly reveal: (topic: string) => void;
+  readonly scrolledTo: (index: number) => void;
+  readonly refresh: () => void;
+}
+
+/** A request covers several steps, so that scrolling rarely reaches rows that are not loaded. */
+const rowsPerStep = 40;
+const rowsPerRequest = 200;
+/** The API's limit. The levels that were expanded first collapse. */
+const expandedMax = 500;
+
+export function useTree(tenant: string | null, search: Search, isPaused: boolean): TreeState {
+  const [expanded, setAllExpanded] = useState<ReadonlySet<string>>(new Set());
+  const [offset, setOffset] = useState(0);
+  const [wanted, setWanted] = useState<{ readonly topic: string } | null>(null);
+  const [located, setLocated] = useState<TreeState["located"]>(null);
+  // The previous rows stay while the rows of another position load, but not after the search has changed.
+  const previous = useMemo<{ tree: Tree | null }>(() => ({ tree: null }), [JSON.stringify(search)]);
+  const load = async (): Promise<Tree> => {
+    const body = { ...search, expanded: [...expanded], offset, limit: rowsPerRequest, locate: wanted?.topic };
+    const tree = await call<Tree>(inTenant("topics/tree", tenant), "POST", body);
+    return { ...tree, located: wanted === null ? null : tree.located };
+  };
+  const { data, problem, refresh } = usePoll(load, isPaused ? null : 1000, [previous, expanded, offset, wanted]);
+  previous.tree = data ?? previous.tree;
+  if (wanted !== null && data !== null && (data.located !== null || !data.status.loading)) {
+    if (data.located !== null) setLocated({ index: data.located, topic: wanted.topic });
+    setWanted(null);
+  }
+  const expand = (topics: readonly string[]): void =>
+    setAllExpanded((old) => new Set([...new Set([...old, ...topics])].slice(-expandedMax)));
+  return {
+    tree: previous.tree,
+    problem,
+    expanded,
+    located,
+    refresh,
+    setExpanded(topic, isExpanded) {
+      if (isExpanded) expand([topic]);
+      else setAllExpanded((old) => new Set([...old].filter((other) => other !== topic)));
+    },
+    reveal(topic) {
+      const names = topic.split("/", expandedMax);
+      expand(names.slice(1).map((_, at) => names.slice(0, at + 1).join("/")));
+      setWanted({ topic });
+    },
+    scrolledTo: (index) => setOffset(Math.max(0, Math.floor(index / rowsPerStep) - 1) * rowsPerStep),
+  };
+}
