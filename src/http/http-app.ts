@@ -25,7 +25,7 @@ export interface HttpAppDependencies {
 const bodyBytesMax = 1024;
 /** A URL must be able to hold any topic: 65,535 bytes, each percent-encoded as three. */
 const headerBytesMax = 3 * 65_535 + 8192;
-/** Maximum concurrent connections. The listener serves a few scrapers and probes, not MQTT clients. */
+/** Maximum connections, excluding event streams. The listener serves a few scrapers and probes, not MQTT clients. */
 const connectionsMax = 128;
 const requestMilliseconds = 10_000;
 /** Timeout for an authenticated upload that keeps making progress. */

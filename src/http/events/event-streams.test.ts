@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { startTestApi } from "../../../test/kit/api-under-test.ts";
 import { ManualClock } from "../../base/mod.ts";
 import { EventStreams } from "./event-streams.ts";
+import { StreamLimit } from "./stream-limit.ts";
 
 interface Opened extends AsyncDisposable {
   readonly clock: ManualClock;
@@ -29,7 +30,11 @@ async function openStream(): Promise<Opened> {
   });
   const opened = Promise.withResolvers<undefined>();
   const server = createServer((_request, response) => {
-    streams.open(response, new Set(["log"]), { group: "viewer", isAuthorized: () => mayGoOn.answer });
+    streams.open(response, new Set(["log"]), {
+      limit: new StreamLimit({ maxConnections: 1 }),
+      group: "viewer",
+      isAuthorized: () => mayGoOn.answer,
+    });
     opened.resolve(undefined);
   });
   server.listen(0, "127.0.0.1");

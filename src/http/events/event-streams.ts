@@ -1,9 +1,7 @@
 import type { ServerResponse } from "node:http";
 import type { Clock, Timer } from "../../base/mod.ts";
-import { Problem } from "../problem.ts";
+import type { StreamLimit } from "./stream-limit.ts";
 
-/** Maximum concurrent streams per role, so that viewers cannot lock out an administrator. */
-const streamsMax = 16;
 /** Maximum bytes buffered per reader. Further events are dropped and reported in a `gap` event. */
 const waitingBytesMax = 1024 * 1024;
 /**
@@ -30,7 +28,9 @@ export interface OwnEvents {
 
 /** The account that reads a stream. */
 export interface StreamReader {
-  /** The limit on streams applies to each group separately. */
+  /** Shared by all instances of {@link EventStreams}. */
+  readonly limit: StreamLimit;
+  /** The limit applies to each group separately. */
   readonly group: string;
   /** Polled every few seconds; the stream ends when it returns false. */
   readonly isAuthorized: () => boolean;
@@ -70,9 +70,9 @@ export class EventStreams {
    * @throws Problem if too many streams are open
    */
   open(response: ServerResponse, kinds: ReadonlySet<string>, reader: StreamReader, own: OwnEvents | null = null): void {
-    if ([...this.#streams].filter((other) => other.reader.group === reader.group).length >= streamsMax) {
-      throw new Problem("too-many-streams", `${streamsMax} event streams are open for this role; close one`);
-    }
+    // The reader disconnected while the request was handled, so no close event would free the stream.
+    if (response.destroyed) return;
+    response.once("close", reader.limit.acquire(reader.group));
     response.writeHead(200, {
       "content-type": "text/event-stream",
       "cache-control": "no-store",

@@ -11,6 +11,7 @@ import {
   watchedFromNow,
 } from "../events/event-sources.ts";
 import { EventStreams } from "../events/event-streams.ts";
+import { StreamLimit } from "../events/stream-limit.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
 import { tenantOfRequest } from "../auth/tenant-scope.ts";
@@ -35,6 +36,7 @@ const eventsQuery = Type.Object(
 
 /** Registers the /events route. */
 export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependencies: EventDependencies): void {
+  const limit = new StreamLimit(api.server);
   const streams = new EventStreams(dependencies.clock, eventSources(dependencies), ["flows"]);
   // Each tenant has its own sources and limits, so that a tenant can neither read nor displace the events of another.
   const byTenant = new Map<string | null, EventStreams>();
@@ -73,10 +75,12 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
       }
       const own =
         trace === null ? null : { kind: "trace", source: await watchedFromNow(dependencies, { ...trace, tenant }) };
+      // The account's own tenant counts, not the selected tenant: a viewer could select any number of tenants.
+      const group = `${owner?.role} ${owner?.tenant ?? ""}`;
       streamsOf(tenant).open(
         reply.raw,
         new Set(kinds),
-        { group: owner?.role ?? "", isAuthorized: () => access.stillKnows(request) },
+        { limit, group, isAuthorized: () => access.stillKnows(request) },
         own,
       );
       reply.hijack();
