@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync, globSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { brotliCompressSync, constants, gzipSync } from "node:zlib";
 
 const root = join(import.meta.dirname, "..");
 const output = join(root, "dist/dashboard");
@@ -42,13 +43,23 @@ async function compile(): Promise<Map<string, string | Uint8Array>> {
     oxc: { jsx: { runtime: "automatic", importSource: "preact" } },
     build: {
       write: false,
+      license: { fileName: "licenses.md" },
       assetsInlineLimit: 0,
       // The first versions with light-dark().
       cssTarget: ["chrome123", "firefox120", "safari17.5"],
     },
   });
   if (!("output" in result)) throw new Error("the dashboard build has no single output");
-  return new Map(result.output.map((file) => [file.fileName, file.type === "chunk" ? file.code : file.source]));
+  const files = new Map(result.output.map((file) => [file.fileName, file.type === "chunk" ? file.code : file.source]));
+  // Vite lists only the licenses of scripts.
+  const fontLicense = readFileSync(join(root, "node_modules/@fontsource-variable/inter/LICENSE"), "utf8");
+  files.set("licenses.md", `${String(files.get("licenses.md"))}\n## Inter (OFL-1.1)\n\n${fontLicense}`);
+  for (const [name, content] of files) {
+    if (!/\.(?:js|css)$/.test(name)) continue;
+    files.set(`${name}.gz`, gzipSync(content, { level: 9 }));
+    files.set(`${name}.br`, brotliCompressSync(content, { params: { [constants.BROTLI_PARAM_QUALITY]: 10 } }));
+  }
+  return files;
 }
 
 /**

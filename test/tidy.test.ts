@@ -7,7 +7,7 @@ import { breachOf, readLayers } from "./tidy/layers.ts";
 import { codeLines, importsOf, isTestCode, type SourceFile, sourceFiles } from "./tidy/source-tree.ts";
 
 const files = sourceFiles();
-const code = files.filter(({ path }) => /\.(?:ts|js)$/.test(path));
+const code = files.filter(({ path }) => /\.(?:tsx?|js)$/.test(path));
 const imports = code.flatMap(importsOf);
 const product = code.filter(({ path }) => path.startsWith("src/") && !isTestCode(path));
 /** Says what is forbidden, and so cannot be judged by it. */
@@ -101,7 +101,7 @@ describe("files", () => {
   it("have names in kebab-case that say what is inside", () => {
     const odd = code.filter(
       ({ path }) =>
-        !/^(?:[\w.-]+\/)*[a-z0-9]+(?:-[a-z0-9.]+)*(?:\.test)?\.(?:ts|js)$/.test(path) || /[A-Z_]/.test(path),
+        !/^(?:[\w.-]+\/)*[a-z0-9]+(?:-[a-z0-9.]+)*(?:\.test)?\.(?:tsx?|js)$/.test(path) || /[A-Z_]/.test(path),
     );
     assert.deepEqual(
       odd.map(({ path }) => path),
@@ -118,7 +118,9 @@ describe("files", () => {
   });
 
   it("have 800 lines at most", () => {
-    const long = files.filter(({ path, text }) => /\.(?:ts|js|c|cc|h)$/.test(path) && text.split("\n").length > 801);
+    const long = files.filter(
+      ({ path, text }) => /\.(?:tsx?|js|css|c|cc|h)$/.test(path) && text.split("\n").length > 801,
+    );
     assert.deepEqual(
       long.map(({ path }) => path),
       [],

@@ -7,6 +7,8 @@ export type Account = ApiSchemas["Account"];
 
 /** The logged-in account. Undefined until the broker responds; null if logged out. */
 export const account = signal<Account | null | undefined>(undefined);
+/** True while the broker has not responded to the first request. */
+export const isUnreachable = signal(false);
 /** Why the login link failed, or null. */
 export const linkProblem = signal<string | null>(null);
 
@@ -20,6 +22,11 @@ function noteUnapplied({ ok, headers }: Response): void {
 /** The tenant that an account for the whole broker has selected; null: all tenants. */
 export const selectedTenant = signal<string | null>(null);
 
+/** Returns a string that is equal for two accounts only if they are the same login. */
+export function identityOf(who: Account | null | undefined): string | null {
+  return who ? JSON.stringify([who.name, who.role, who.tenant]) : null;
+}
+
 /** True if the account is limited to one tenant. */
 export function isLimitedToTenant(): boolean {
   return account.value?.tenant !== undefined;
@@ -27,7 +34,7 @@ export function isLimitedToTenant(): boolean {
 
 /** Adds a tenant to an API path: the tenant of a listed item, or by default the selected tenant. */
 export function inTenant(path: string, tenant: string | null = selectedTenant.value): string {
-  return tenant === null ? path : `${path}${path.includes("?") ? "&" : "?"}tenant=${tenant}`;
+  return tenant === null ? path : `${path}${path.includes("?") ? "&" : "?"}tenant=${encodeURIComponent(tenant)}`;
 }
 
 /** The name of a client or topic, followed by its tenant while the page shows several tenants. */
@@ -95,8 +102,7 @@ export async function call<Result>(
     .then(parse)
     .catch(() => null)) as (Result & ErrorBody) | null;
   if (response.ok && result !== null) return result;
-  if (response.status === 401) account.value = null;
-  throw new ApiError(response.status, result ?? { detail: response.statusText });
+  throw failedResponse(response, result);
 }
 
 export { nameInProxiedPath as nameInPath } from "../../src/base/path-name.ts";
@@ -131,10 +137,15 @@ export async function writeText(path: string, { text, tag }: SharedText): Promis
   return response.headers.get("etag") ?? "";
 }
 
-async function errorOf(response: Response): Promise<ApiError> {
-  const result = (await response.json().catch(() => null)) as ErrorBody | null;
-  if (response.status === 401) account.value = null;
-  return new ApiError(response.status, result ?? { detail: response.statusText });
+async function errorOf(response: Response): Promise<Error> {
+  return failedResponse(response, (await response.json().catch(() => null)) as ErrorBody | null);
+}
+
+function failedResponse({ status, statusText }: Response, body: ErrorBody | null): Error {
+  if (status === 401) account.value = null;
+  // These responses come from a proxy.
+  if (body === null && status >= 502 && status <= 504) return new UnreachableError("the broker is unreachable");
+  return new ApiError(status, { detail: `HTTP ${status} ${statusText}`.trim(), ...body });
 }
 
 /** Login credentials: an API key, a one-time token, or a user name and password. */
@@ -143,15 +154,23 @@ export type Secret =
   | { readonly token: string }
   | { readonly userName: string; readonly password: string };
 
+/** The tabs of a browser share the session cookie, so a login or logout in one tab applies to all tabs. */
+const sessionChanges = new BroadcastChannel(`akasa session ${location.pathname}`);
+sessionChanges.addEventListener("message", () => void findAccount().catch(() => null));
+
 export async function logIn(secret: Secret): Promise<void> {
   account.value = await call<Account>("session", "POST", secret);
+  linkProblem.value = null;
+  sessionChanges.postMessage(null);
 }
 
 export async function logOut(): Promise<void> {
   await call("session", "DELETE");
-  selectedTenant.value = null;
   account.value = null;
+  sessionChanges.postMessage(null);
 }
+
+const retryMilliseconds = 2000;
 
 /** Returns the one-time token in the URL, or null. */
 export function tokenInLink(): string | null {
@@ -174,8 +193,13 @@ export async function begin(): Promise<void> {
     if (account.value) return;
   }
   await findAccount().catch((error: unknown) => {
+    if (!(error instanceof ApiError) || error.status >= 500) {
+      isUnreachable.value = true;
+      setTimeout(() => void begin(), retryMilliseconds);
+      return;
+    }
     // An authenticating proxy has named a user who has no role.
-    if (error instanceof ApiError && error.status === 403) linkProblem.value = error.message;
+    if (error.status === 403) linkProblem.value = error.message;
     account.value = null;
   });
 }
@@ -184,6 +208,7 @@ export async function begin(): Promise<void> {
 export async function findAccount(): Promise<Account | null> {
   // GET /session would return 401 when logged out, which browsers log as an error.
   const found = (await call<Account | undefined>("session/account")) ?? null;
+  isUnreachable.value = false;
   account.value = found;
   return found;
 }

@@ -1,153 +1,107 @@
-import { signal } from "@preact/signals";
-import { account, call, findAccount, isLimitedToTenant } from "./client.ts";
+import { batch as inOneUpdate, signal } from "@preact/signals";
+import { account, call, identityOf, isLimitedToTenant } from "./client.ts";
+import {
+  type Batch,
+  eventsMax,
+  type Happening,
+  type LogLine,
+  openEventStream,
+  type Sample,
+  type StreamState,
+} from "./event-stream.ts";
+import { shareStream } from "./shared-stream.ts";
 
-/** A sample of all metrics, named as in /metrics. */
-export interface Sample {
-  /** Seconds since the Unix epoch. */
-  readonly time: number;
-  readonly values: Readonly<Record<string, number>>;
-}
-
-/** A client or message event. */
-export interface Happening {
-  readonly number: number;
-  readonly kind: string;
-  readonly time: string;
-  readonly fields: Readonly<Record<string, string | number | boolean | null | undefined>>;
-}
-
-/** A line of the broker's log. */
-export interface LogLine {
-  readonly number: number;
-  readonly time: string;
-  readonly level: string;
-  readonly message: string;
-  readonly fields: Readonly<Record<string, unknown>>;
-}
+export type { Happening, LogLine, Sample } from "./event-stream.ts";
 
 /** Samples of the last five minutes, the newest last. */
 export const samples = signal<readonly Sample[]>([]);
-/** Chart history from before the page was opened: a few metrics without labels, at 10 s resolution. */
-export const past = signal<readonly Sample[]>([]);
-/** The last day's history of the metrics in {@link rememberedNames}. */
-export const remembered = signal<readonly Sample[]>([]);
 /** The newest first. */
 export const logLines = signal<readonly LogLine[]>([]);
 /** The newest first. */
 export const happenings = signal<readonly Happening[]>([]);
+/** The number of events that the broker has skipped because there were too many. */
+export const skippedEvents = signal(0);
 /** The state of the event stream. */
 export const connection = signal<"connecting" | "open" | "stopping">("connecting");
+/** Why there are no live updates. Null while they work, and during the first attempt to reconnect. */
+export const outage = signal<Exclude<StreamState, "connecting" | "open"> | null>(null);
 
 const samplesMax = 300;
-const happeningsMax = 500;
-const kinds = ["clients", "dropped", "denied"] as const;
-const retryMilliseconds = 2000;
 
-let stream: EventSource | null = null;
+let leaveStream: (() => void) | null = null;
 let count = 0;
 
-/** Follows the broker's events until {@link unfollow}. */
+/** Follows the broker's events until {@link unfollow}. All tabs of a login share one connection. */
 export function follow(): void {
-  if (stream !== null) return;
-  // The metric history and the log cover the whole broker.
-  if (!isLimitedToTenant()) void readPast();
-  stream = new EventSource("api/v1/events");
-  stream.addEventListener("open", () => {
-    connection.value = "open";
-    if (!isLimitedToTenant()) void readLog();
+  if (leaveStream !== null) return;
+  const name = `akasa events ${location.pathname} ${identityOf(account.value)}`;
+  leaveStream = shareStream({ name, open: openEventStream, apply, snapshot, restore });
+}
+
+function apply(batch: Batch): void {
+  const { state } = batch;
+  const prepend = <Item>(items: readonly Item[], list: readonly (Item & { readonly number: number })[]) =>
+    items.length === 0
+      ? list
+      : [...items.map((item) => ({ ...item, number: ++count })).toReversed(), ...list].slice(0, eventsMax);
+  // The log covers the whole broker.
+  if (state === "open" && connection.peek() !== "open" && !isLimitedToTenant()) void readLog();
+  inOneUpdate(() => {
+    // A new leader starts with "connecting", which says nothing about the broker.
+    if (state !== "connecting") outage.value = state === "open" ? null : state;
+    connection.value = state === "open" || state === "stopping" ? state : "connecting";
+    if (batch.samples.length > 0) samples.value = [...samples.peek(), ...batch.samples].slice(-samplesMax);
+    happenings.value = prepend(batch.happenings, happenings.peek());
+    logLines.value = prepend(batch.logLines, logLines.peek());
+    skippedEvents.value += batch.skipped;
   });
-  stream.addEventListener("error", lost);
-  stream.addEventListener("stopping", () => (connection.value = "stopping"));
-  stream.addEventListener("metrics", ({ data }: MessageEvent<string>) => {
-    const { time, values } = JSON.parse(data) as { time: string; values: Record<string, number> };
-    const next = { time: Date.parse(time) / 1000, values };
-    samples.value = [...samples.value.slice(1 - samplesMax), next];
+}
+
+function snapshot(): Batch {
+  return {
+    state: outage.peek() ?? connection.peek(),
+    samples: samples.peek(),
+    happenings: happenings.peek().toReversed(),
+    logLines: logLines.peek().toReversed(),
+    skipped: skippedEvents.peek(),
+  };
+}
+
+function restore(batch: Batch): void {
+  inOneUpdate(() => {
+    clearEvents();
+    apply(batch);
   });
-  stream.addEventListener("log", ({ data }: MessageEvent<string>) => {
-    const line = { ...(JSON.parse(data) as Omit<LogLine, "number">), number: ++count };
-    logLines.value = [line, ...logLines.value.slice(0, happeningsMax - 1)];
-  });
-  for (const kind of kinds) {
-    stream.addEventListener(kind, ({ data }: MessageEvent<string>) => {
-      const { time, ...fields } = JSON.parse(data) as { time: string };
-      happenings.value = [{ number: ++count, kind, time, fields }, ...happenings.value.slice(0, happeningsMax - 1)];
-    });
-  }
+}
+
+function clearEvents(): void {
+  samples.value = [];
+  happenings.value = [];
+  logLines.value = [];
+  skippedEvents.value = 0;
 }
 
 /** Prepends the log lines from before the page was opened. */
 async function readLog(): Promise<void> {
+  const stream = leaveStream;
   const { items } = await call<{ readonly items: readonly Omit<LogLine, "number">[] }>("log").catch(() => ({
     items: [],
   }));
+  // Another account may have logged in meanwhile.
+  if (stream !== leaveStream) return;
   const newest = items.at(-1)?.time ?? "";
   const since = logLines.value.filter(({ time }) => time > newest);
   logLines.value = [...since, ...items.toReversed().map((line) => ({ ...line, number: ++count }))];
 }
 
-const pastNames = ["akasa_clients", "akasa_messages_published_total", "akasa_messages_delivered_total"];
-const pastMax = 30;
-/** Metrics whose history shows when a problem started. */
-const rememberedNames = [
-  "akasa_messages_dropped_total",
-  "akasa_connections_refused_total",
-  "akasa_store_refuses",
-] as const;
-const rememberedSeconds = 86_400;
-
-/** Seeds the charts from the broker's metric history. Without it, they start empty. */
-async function readPast(): Promise<void> {
-  const hour = await readSeries([...pastNames, ...rememberedNames], {});
-  past.value = hour.slice(-pastMax);
-  remembered.value = hour;
-  const from = new Date(Date.now() - rememberedSeconds * 1000).toISOString();
-  const day = await readSeries(rememberedNames, { from, step: "60" });
-  const begin = hour[0]?.time ?? Infinity;
-  remembered.value = [...day.filter(({ time }) => time < begin), ...hour];
-}
-
-/** Returns an empty list if the request fails. */
-async function readSeries(names: readonly string[], parameters: Readonly<Record<string, string>>): Promise<Sample[]> {
-  const query = new URLSearchParams({ ...parameters, names: names.join() });
-  const series = await call<{
-    readonly from: string;
-    readonly stepSeconds: number;
-    readonly values: Readonly<Record<string, readonly (number | null)[]>>;
-  }>(`metrics?${query}`).catch(() => null);
-  if (series === null) return [];
-  const begin = Date.parse(series.from) / 1000;
-  return (series.values[names[0] ?? ""] ?? []).flatMap((known, index): Sample[] => {
-    if (known === null) return [];
-    const values = Object.fromEntries(names.map((name) => [name, series.values[name]?.[index] ?? 0]));
-    return [{ time: begin + index * series.stepSeconds, values }];
-  });
-}
-
-/**
- * Replaces the browser's automatic reconnect. A broker restart ends all sessions, and the browser would log every 401.
- */
-function lost(): void {
-  connection.value = "connecting";
-  stream?.close();
-  stream = null;
-  setTimeout(() => void followAgain(), retryMilliseconds);
-}
-
-async function followAgain(): Promise<void> {
-  if (!account.value || stream !== null) return;
-  const found = await findAccount().catch(() => undefined);
-  if (found === undefined) lost();
-  else if (found !== null) follow();
-}
-
 export function unfollow(): void {
-  stream?.close();
-  stream = null;
-  samples.value = [];
-  past.value = [];
-  remembered.value = [];
-  happenings.value = [];
-  logLines.value = [];
+  leaveStream?.();
+  leaveStream = null;
+  inOneUpdate(() => {
+    clearEvents();
+    connection.value = "connecting";
+    outage.value = null;
+  });
 }
 
 /** Returns a metric's value. A name without labels returns the sum over all labels. */

@@ -81,8 +81,13 @@ function settle(isConfirmed: boolean): void {
   pending.value = null;
 }
 
+/** Cancels the open question, if there is one. */
+export function cancelConfirmation(): void {
+  settle(false);
+}
+
 // After Back, the question would refer to a page that is gone.
-addEventListener("hashchange", () => settle(false));
+addEventListener("hashchange", cancelConfirmation);
 
 /** Shows the dialog of {@link confirm}. The application renders it once. */
 export function Confirmations() {

@@ -21,6 +21,11 @@ function dismiss(id: number): void {
   toasts.value = toasts.value.filter((other) => other.id !== id);
 }
 
+/** Removes all messages, because they may name data that the next account must not see. */
+export function clearToasts(): void {
+  toasts.value = [];
+}
+
 /** Shows a message for a few seconds. Errors stay longer. */
 export function toast(text: string, tone: Tone = "success"): void {
   const id = ++lastId;

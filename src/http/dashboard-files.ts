@@ -1,5 +1,5 @@
 import { existsSync } from "node:fs";
-import { join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import fastifyStatic from "@fastify/static";
 import type { FastifyInstance } from "fastify";
 
@@ -12,7 +12,7 @@ function securityHeaders(frameAncestors: readonly string[]): Readonly<Record<str
     // The charts use inline styles for positioning.
     "content-security-policy":
       "default-src 'none'; script-src 'self'; style-src 'self' 'unsafe-inline'; connect-src 'self'; " +
-      `img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors ${ancestors}`,
+      `font-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors ${ancestors}`,
     "referrer-policy": "no-referrer",
     "x-content-type-options": "nosniff",
   };
@@ -35,11 +35,14 @@ export async function addDashboard(app: FastifyInstance, frameAncestors: readonl
     // One route per file, so that unknown paths still reach the listener's 404 handler.
     wildcard: false,
     cacheControl: false,
+    // The build stores a Brotli and a gzip copy of each script and style sheet.
+    preCompressed: true,
+    globIgnore: ["**/*.br", "**/*.gz"],
     setHeaders(reply, path) {
       for (const [name, value] of Object.entries(headers)) reply.header(name, value);
-      // All other files have content hashes in their names.
-      const isPage = path.endsWith(".html");
-      reply.header("cache-control", isPage ? "no-store" : "public, max-age=31536000, immutable");
+      // The names of the assets contain content hashes.
+      const isAsset = basename(dirname(path)) === "assets";
+      reply.header("cache-control", isAsset ? "public, max-age=31536000, immutable" : "no-store");
     },
   });
 }
