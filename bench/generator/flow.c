@@ -110,7 +110,7 @@ static void on_delivery(struct connection *connection, const struct packet *pack
   if (publication.qos == 1) connection_ack(connection, PUBACK, publication.packet_id);
   if (publication.qos == 2) connection_ack(connection, PUBREC, publication.packet_id);
   if (publication.payload_length == 0) flow.earlier++;
-  if (publication.payload_length == 0 || publication.payload_length == BULK_BYTES) return;
+  if (publication.payload_length == 0 || (flow.options->bulk && publication.payload_length == BULK_BYTES)) return;
   memcpy(&stamp, publication.payload + PAYLOAD_STAMP, sizeof stamp);
   memcpy(&from, publication.payload + PAYLOAD_PUBLISHER, sizeof from);
   memcpy(&sequence, publication.payload + PAYLOAD_SEQUENCE, sizeof sequence);
