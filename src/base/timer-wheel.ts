@@ -81,6 +81,17 @@ export class TimerWheel {
     this.#size--;
   }
 
+  /** Returns the number of ticks after {@link now} in which no entry is due, up to `ticksMax`. */
+  emptyTicks(ticksMax: number): number {
+    for (let empty = 0; empty < ticksMax; empty++) {
+      const tick = this.#tick + empty + 1;
+      for (let entry = this.#slots[tick % slotCount] ?? null; entry !== null; entry = entry.wheelNext) {
+        if (entry.wheelDue <= tick) return empty;
+      }
+    }
+    return ticksMax;
+  }
+
   /** Fires everything that is due at `nowMilliseconds`. */
   advance(nowMilliseconds: number): void {
     const target = Math.floor(nowMilliseconds / this.#tickMilliseconds);

@@ -455,6 +455,11 @@ export class BatchMesh implements Mesh {
     this.#changedGroups.clear();
   }
 
+  get isIdle(): boolean {
+    if (this.#carrier.isDistributed || this.#lagging.size > 0 || this.#recentEvents.size > 0) return false;
+    return this.#backPressure.isIdle && this.#retained.isIdle;
+  }
+
   onTick(): void {
     this.#backPressure.update();
     if (this.#lagging.size > 0) this.#catchUp();

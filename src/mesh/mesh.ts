@@ -48,6 +48,8 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
   readonly limitUpdates: LimitUpdates;
   /** Sends the collected batches. Has to be called at the end of each turn, and before output that is sent earlier. */
   endTurn(): void;
-  /** Does periodic work. Has to be called about ten times a second. */
+  /** Does periodic work. Has to be called about ten times a second, unless {@link isIdle} is true. */
   onTick(): void;
+  /** True if {@link onTick} has nothing to do. Never true in a cluster, where ticks are heartbeats. */
+  readonly isIdle: boolean;
 }

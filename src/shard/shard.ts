@@ -6,7 +6,6 @@ import {
   type Timer,
   afterDeadline,
   BackgroundWork,
-  DeadlineGuard,
   RecentMaximum,
   TimerWheel,
 } from "../base/mod.ts";
@@ -46,6 +45,7 @@ import { BrokerActions } from "./broker-actions.ts";
 import { limitReached } from "./limit-reached.ts";
 import { SharedLimits } from "./shared-limits.ts";
 import type { BrokerSettings } from "./settings.ts";
+import { Ticker, tickMilliseconds } from "./ticker.ts";
 
 /** Approximate memory of one session, and of one connection. */
 const clientBytes = 1024;
@@ -70,9 +70,6 @@ export interface ShardDependencies {
   /** Required with a carrier. */
   readonly createMesh?: CreateMesh;
 }
-
-/** Tick of the timer wheel, and so the maximum delay of keep-alive, expiry and will timers. */
-const tickMilliseconds = 100;
 
 /** At shutdown, how long peers have to close their side after all output has been sent. */
 const lingerMilliseconds = 1000;
@@ -111,14 +108,11 @@ export class Shard {
   isDraining = false;
   readonly #clock: Clock;
   readonly #random: Random;
-  readonly #wheel: TimerWheel;
   readonly #background: BackgroundWork;
-  readonly #deadlines = new DeadlineGuard();
+  readonly #ticker: Ticker;
   /** Steps of the embedding application and of hooks. Each runs once per turn until it returns true. */
   #steps: (() => boolean)[] = [];
-  #tick: Timer;
   #nextSweep = 0;
-  #nextTick: number;
   #accepting = true;
 
   constructor(settings: BrokerSettings, services: ShardDependencies) {
@@ -223,7 +217,6 @@ export class Shard {
     });
     this.#clock = clock;
     this.#random = random;
-    this.#wheel = wheel;
     this.#background = background;
     this.turn = turn;
     this.router = router;
@@ -242,8 +235,22 @@ export class Shard {
     turn.onEnd = () => this.#endTurn();
     turn.onEarly = () => mesh?.endTurn();
     journal.onCommitted = () => this.#onCommitted();
-    this.#nextTick = clock.now() + tickMilliseconds;
-    this.#tick = clock.after(tickMilliseconds, () => this.#onTick());
+    this.#ticker = this.#startTicker(wheel);
+  }
+
+  #startTicker(wheel: TimerWheel): Ticker {
+    const { journal, mesh } = this;
+    return new Ticker({
+      clock: this.#clock,
+      wheel,
+      turn: this.turn,
+      beforeTimers: (now, late) => {
+        this.lateness.note(late, now);
+        this.admission.tick(now, late);
+      },
+      afterTimers: (now) => this.#onTick(now),
+      isIdle: () => journal.pending === 0 && !journal.refuses && (mesh === null || mesh.isIdle),
+    });
   }
 
   /** Returns a visitor that restores this shard from the store. Call its `finish` afterwards. */
@@ -319,7 +326,7 @@ export class Shard {
     await this.journal.close();
     await this.#drainConnections(timeoutMilliseconds);
     for (const connection of connections) connection.channel.destroy();
-    this.#tick.cancel();
+    this.#ticker.stop();
   }
 
   #warnOfDelayed(): void {
@@ -343,14 +350,7 @@ export class Shard {
     for (const timer of timers) timer.cancel();
   }
 
-  #onTick(): void {
-    this.turn.refreshNow();
-    const now = this.#clock.now();
-    const late = Math.max(0, now - this.#nextTick);
-    this.lateness.note(late, now);
-    this.admission.tick(now, late);
-    this.#nextTick = now + tickMilliseconds;
-    if (this.#deadlines.mayEnforce(now, late)) this.#wheel.advance(now);
+  #onTick(now: number): void {
     this.sessions.onTick(now);
     // Without a pending commit, nothing else would resume the paused clients.
     if (this.journal.refuses || this.journal.pending === 0) this.context.resumePausedForStore();
@@ -359,7 +359,6 @@ export class Shard {
     this.#sweepRetained();
     if (this.mesh !== null) this.mesh.onTick();
     if (this.sharedLimits !== null) this.sharedLimits.onTick();
-    this.#tick = this.#clock.after(tickMilliseconds, () => this.#onTick());
   }
 
   /** An estimate of the memory that the clients of all shards and their messages take. */
@@ -430,6 +429,7 @@ export class Shard {
     if (this.sharedLimits !== null) this.sharedLimits.endTurn();
     if (this.mesh !== null) this.mesh.endTurn();
     this.journal.commit();
+    this.#ticker.endTurn();
   }
 
   #runSteps(): void {

@@ -38,6 +38,29 @@ describe("the delay of the event loop", () => {
     assert.deepEqual(observed, [0]);
   });
 
+  it("is sampled four times a second while the thread is idle, and fifty times once it works again", () => {
+    const clock = new ManualClock();
+    let [samples, cpu] = [0, 0];
+    const sampler = new LoopDelaySampler(
+      clock,
+      () => samples++,
+      () => cpu,
+    );
+    const samplesIn = (milliseconds: number, load: number): number => {
+      samples = 0;
+      for (let passed = 0; passed < milliseconds; passed += 10) {
+        cpu += 10 * load;
+        clock.advance(10);
+      }
+      return samples;
+    };
+    samplesIn(500, 0);
+    assert.equal(samplesIn(1000, 0), 4);
+    samplesIn(500, 0.1);
+    assert.equal(samplesIn(1000, 0.1), 50);
+    sampler.stop();
+  });
+
   it("is not looked at any more after a stop", () => {
     const observed: number[] = [];
     const clock = new ManualClock();

@@ -40,6 +40,11 @@ export class BackPressure {
     this.#dependencies = dependencies;
   }
 
+  /** True if no shard is congested. */
+  get isIdle(): boolean {
+    return this.#congested.size === 0;
+  }
+
   /** See `SessionClaims.drained`. */
   drained(): Promise<void> | null {
     return this.#drained === null ? null : this.#drained.promise;

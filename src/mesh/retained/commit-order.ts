@@ -54,6 +54,11 @@ export class CommitOrder implements RetainedListener {
     this.#show(topic, { timestamp, committed: previous, deadline: Infinity });
   }
 
+  /** True while an uncommitted change is shown. */
+  get hasPreviews(): boolean {
+    return this.#previews.size > 0;
+  }
+
   /** Shows another shard's change, unless it is already committed or a later change is shown. */
   preview(change: Publication, timestamp: number): void {
     const { retained } = this.#dependencies;

@@ -141,6 +141,11 @@ export class RetainedReplication {
     });
   }
 
+  /** True if {@link onTick} has nothing to clean up. */
+  get isIdle(): boolean {
+    return this.#byClock.tombstones.size === 0 && !this.#byCommit.hasPreviews;
+  }
+
   /** Call about ten times per second. */
   onTick(): void {
     if (this.#dependencies.journal?.refuses === false) this.#byCommit.onTick();

@@ -119,6 +119,9 @@ const timeRecordMilliseconds = 3_600_000;
 /** Interval at which the store's size is measured. */
 const measureMilliseconds = 1000;
 
+/** Measurements that a store without changes skips in a row. Each one wakes the thread pool about twenty times. */
+const skippedMeasuresMax = 30;
+
 /**
  * Writes events to an embedded database: one write batch at a time, with at most one fsync each. A failed write is
  * retried until it succeeds.
@@ -165,6 +168,8 @@ export class StoreWriter {
   #full = false;
   #closing = false;
   #measure: Timer;
+  /** Measurements left to skip. Every write sets this to 0. */
+  #measuresToSkip = 0;
   readonly #pages = new PageMemory();
   readonly #reads = new Semaphore(readsMax);
   readonly #garbage = new GarbageEstimate();
@@ -184,7 +189,10 @@ export class StoreWriter {
       database: () => this.#writableDatabase(),
       counts: this.#counts.bodies,
       pace: this.#pace,
-      onDeleted: (keys) => this.#garbage.deleted(keys),
+      onDeleted: (keys) => {
+        this.#measuresToSkip = 0;
+        this.#garbage.deleted(keys);
+      },
       onFailed: (error) => {
         // An AkasaError is corruption found by a read. Any other error may be a failed write.
         if (!(error instanceof AkasaError)) this.#isTorn = true;
@@ -452,6 +460,7 @@ export class StoreWriter {
   #done(segments: readonly TurnEvents[], target: BatchTarget): void {
     this.#leavesLog = false;
     this.statistics.commits++;
+    this.#measuresToSkip = 0;
     for (const { events } of segments) this.statistics.committedBytes += events.length;
     this.#garbage.changed(target.added, target.deleted);
     if (this.#failing) {
@@ -554,9 +563,18 @@ export class StoreWriter {
   #onMeasure(): void {
     if (this.#closing) return;
     this.#compactWhenQuiet();
-    void Promise.all([this.#measureStore(), this.#recordTimeIfDue(), this.#store.keepReserve?.()]).then(() => {
+    if (this.#failing || this.#full || this.#compacting !== null) this.#measuresToSkip = 0;
+    void Promise.all([this.#measuresToSkip-- > 0 ? null : this.#checkDisk(), this.#recordTimeIfDue()]).then(() => {
       if (!this.#closing) this.#measure = this.#pace.after(measureMilliseconds, () => this.#onMeasure());
     });
+  }
+
+  async #checkDisk(): Promise<void> {
+    const before = this.statistics.storeBytes;
+    this.#measuresToSkip = this.#compacting === null ? skippedMeasuresMax : 0;
+    await Promise.all([this.#measureStore(), this.#store.keepReserve?.()]);
+    // LevelDB compacts in the background, so the size may keep changing after the last write.
+    if (this.statistics.storeBytes !== before) this.#measuresToSkip = 0;
   }
 
   async #measureStore(): Promise<void> {

@@ -7,7 +7,7 @@ export const eventLoopDelay: ObservedMetric = {
   type: "histogram",
   name: "akasa_event_loop_delay_seconds",
   unit: "seconds",
-  help: "Delay of a timer in the event loop, measured every 20 ms.",
+  help: "Delay of a timer in the event loop, measured every 20 ms, or every 250 ms while the thread is idle.",
   labels: {},
   buckets: [0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5],
 };

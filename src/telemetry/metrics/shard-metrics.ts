@@ -62,7 +62,7 @@ export const shardMetrics: readonly ReadMetric[] = [
     type: "gauge",
     name: "akasa_shard_loop_delay_max_seconds",
     unit: "seconds",
-    help: "Maximum delay of a timer on each shard in the last minute, measured every 100 ms.",
+    help: "Maximum delay of a timer on each shard in the last minute, measured every 100 ms unless it is idle.",
     labels: label,
     read: byShard(({ loopDelayMax }) => loopDelayMax / 1000),
   },
