@@ -152,6 +152,8 @@ export class RateLimitRegistry {
 
   /** Returns the run-time override if there is one, and `configured` otherwise. */
   ratesOf(scope: RateScope, name: string, configured: Rates): Rates {
+    // Every CONNECT gets here several times, and building the key costs more than the lookup.
+    if (this.#overrides.size === 0) return configured;
     return this.#overrides.get(keyOf(scope, name)) ?? configured;
   }
 

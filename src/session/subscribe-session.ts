@@ -20,9 +20,21 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   if (subscription === null) {
     subscription = router.subscribe(session, target, options, identifier);
     session.subscriptions.add(subscription);
+  } else if (hasOptions(subscription, wanted)) {
+    // Most clients subscribe again on every reconnect. The first record is committed, or SUBACK still waits for it.
+    return subscription;
   } else {
     router.update(subscription, options, identifier);
   }
   session.recordSubscription(subscription, options.retainHandling);
   return subscription;
+}
+
+function hasOptions(subscription: Subscription, { options, identifier }: WantedSubscription): boolean {
+  return (
+    subscription.qos === options.qos &&
+    subscription.noLocal === options.noLocal &&
+    subscription.retainAsPublished === options.retainAsPublished &&
+    (subscription.identifiers?.[0] ?? 0) === identifier
+  );
 }

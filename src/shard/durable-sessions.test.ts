@@ -370,3 +370,51 @@ describe("shared groups", () => {
     assert.equal(broker.shard.statistics.messagesDropped[5], 0);
   });
 });
+
+describe("a repeated SUBSCRIBE", () => {
+  it("writes nothing to the store if the subscription is unchanged", async () => {
+    using folder = testFolder();
+    await using broker = await DurableBroker.start(folder.path);
+    await away(broker, "device", "a");
+    const client = await broker.persistent("device");
+    await broker.stored();
+    const { committedBytes } = broker.journal.statistics;
+    client.subscribe("a");
+    await broker.words(client, 2);
+    await broker.stored();
+    assert.equal(broker.journal.statistics.committedBytes, committedBytes);
+  });
+
+  it("is not acknowledged before the first SUBSCRIBE of an earlier connection is committed", async () => {
+    using folder = testFolder();
+    await using broker = await DurableBroker.start(folder.path);
+    const first = await broker.persistent("device");
+    await broker.stored();
+    const { commits } = broker.journal.statistics;
+    first.subscribe("a");
+    const second = await broker.persistent("device");
+    second.subscribe("a");
+    await broker.words(second, 2);
+    assert.ok(broker.journal.statistics.commits > commits);
+  });
+
+  it("stores a changed QoS", async () => {
+    await twice(
+      0,
+      async (broker) => {
+        const client = await broker.persistent("device");
+        client.subscribe("a", { qos: 0 });
+        client.subscribe("a", { qos: 1 });
+        await broker.words(client, 3);
+      },
+      (broker) => {
+        const subscriptions = [...(broker.shard.sessions.get("device")?.subscriptions ?? [])];
+        assert.deepEqual(
+          subscriptions.map(({ qos }) => qos),
+          [1],
+        );
+        return Promise.resolve();
+      },
+    );
+  });
+});
