@@ -1,13 +1,106 @@
+import { SearchX } from "lucide-preact";
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { call } from "../../api/client.ts";
+import { usePoll } from "../../api/poll.ts";
+import { queryParameter, setQuery } from "../../app/router.ts";
+import { Badge } from "../../ui/badge.tsx";
+import { Card } from "../../ui/card.tsx";
+import { Code } from "../../ui/code.tsx";
+import { EmptyState, Loading } from "../../ui/empty-state.tsx";
+import { Checkbox, SearchInput } from "../../ui/field.tsx";
 import { PageHeader } from "../../ui/page-header.tsx";
-import { Settings } from "./settings.tsx";
+import { Problem } from "../../ui/problem.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+import "./settings.css";
 import { texts } from "./texts.ts";
 
-/** The Settings page. */
+type Configuration = ApiSchemas["Settings"];
+type Setting = readonly [key: string, value: string];
+
+/** The Settings page: the effective configuration, with the line that sets each key. */
 export function SettingsPage() {
+  const labels = texts();
+  const { data, problem } = usePoll(() => call<Configuration>("config"), null);
+  const source =
+    data?.file === null
+      ? labels.noFile
+      : data && (
+          <>
+            {labels.fromFile} <Code>{data.file}</Code>
+          </>
+        );
   return (
     <>
-      <PageHeader title={texts().settings} />
-      <Settings />
+      <PageHeader title={labels.settings} description={source} />
+      <Problem text={problem} />
+      {data === null ? problem === null && <Loading /> : <SettingList configuration={data} />}
     </>
   );
+}
+
+function SettingList({ configuration: { config, file, lines } }: { configuration: Configuration }) {
+  const labels = texts();
+  const search = queryParameter("q").trim().toLowerCase();
+  // A search also finds the keys that the file does not set.
+  const mustShowAll = file === null || search !== "";
+  const showsAll = mustShowAll || queryParameter("defaults") === "1";
+  const rows = settingsIn(config).filter(
+    ([key, value]) => (showsAll || lines[key] !== undefined) && `${key} ${value}`.toLowerCase().includes(search),
+  );
+  const sourceOf = ([key]: Setting) => {
+    const line = lines[key];
+    return line === undefined ? (
+      <span class="quiet">{labels.default}</span>
+    ) : (
+      <Badge tone="info">{labels.line(line)}</Badge>
+    );
+  };
+  const columns: Column<Setting>[] = [
+    { key: "key", title: labels.setting, kind: "name", cell: ([key]) => <Code>{key}</Code> },
+    { key: "value", title: labels.value, cell: ([, value]) => <Code>{value}</Code> },
+  ];
+  if (file !== null) columns.push({ key: "source", title: labels.source, isSecondary: true, cell: sourceOf });
+  return (
+    <Card class="settings-list" isFlush>
+      <div class="toolbar">
+        <SearchInput
+          label={labels.search}
+          value={queryParameter("q")}
+          onInput={(q) => setQuery({ q }, { replace: true })}
+        />
+        {file !== null && (
+          <Checkbox
+            label={labels.withDefaults}
+            checked={showsAll}
+            disabled={mustShowAll}
+            onChange={(isChecked) => setQuery({ defaults: isChecked ? 1 : null })}
+          />
+        )}
+      </div>
+      <Table
+        label={labels.settings}
+        columns={columns}
+        rows={rows}
+        rowKey={([key]) => key}
+        empty={<EmptyState icon={SearchX} title={labels.noMatches} />}
+      />
+    </Card>
+  );
+}
+
+/** Formats a value. Unset fields in list items are omitted, because they would fill the page. */
+function textOf(value: unknown): string {
+  const isSet = (inner: unknown): boolean => inner !== null && !(Array.isArray(inner) && inner.length === 0);
+  if (!Array.isArray(value)) return JSON.stringify(value);
+  return JSON.stringify(value, (_, inner: unknown) => {
+    if (typeof inner !== "object" || inner === null || Array.isArray(inner)) return inner;
+    const set = Object.entries(inner).filter(([, one]) => isSet(one));
+    return Object.fromEntries(set);
+  });
+}
+
+/** Flattens the configuration to key-value pairs. Lists are not expanded. */
+function settingsIn(value: unknown, path = ""): readonly Setting[] {
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return [[path, textOf(value)]];
+  return Object.entries(value).flatMap(([name, inner]) => settingsIn(inner, path === "" ? name : `${path}.${name}`));
 }

@@ -109,6 +109,26 @@ test("readers learn of events that were left out also if nothing happens afterwa
   assert.match(text, /event: gap\ndata: \{"events":20\}\n\nevent: stopping/);
 });
 
+test("a viewer cannot exceed the limit by selecting other tenants", async () => {
+  await using api = await startTestApi();
+  const abort = new AbortController();
+  const streams = await Promise.all(
+    Array.from({ length: 17 }, (_, index) =>
+      api.request(`/events?kinds=clients&tenant=t${index}`, { role: "viewer", signal: abort.signal }),
+    ),
+  );
+  assert.equal(streams.filter(({ ok }) => ok).length, 16);
+  abort.abort();
+});
+
+test("an open stream does not count towards the connection limit", () => {
+  const server = { maxConnections: 128 };
+  const release = new StreamLimit(server).acquire("viewer");
+  assert.equal(server.maxConnections, 129);
+  release();
+  assert.equal(server.maxConnections, 128);
+});
+
 test("viewers with all their streams open do not lock out an administrator", async () => {
   await using api = await startTestApi();
   const abort = new AbortController();

@@ -1,35 +1,26 @@
 import assert from "node:assert/strict";
 import { startTestApi } from "../../kit/api-under-test.ts";
-import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { oneMachine, TestCluster } from "../cluster-processes.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario("a page that does not learn what the broker is set up for says so, and asks again", async () => {
+scenario("the Nodes page reports a failed request, and retries it", async () => {
   await using api = await startTestApi();
-  await using dashboard = await browser.open(api.admin.url);
+  await using dashboard = await browser.open(`${api.admin.url}/#/nodes`);
   const { page } = dashboard;
-  await page.getByLabel("API key").fill(api.keys.admin);
-  // The first page asks as well.
-  const answered = page.waitForResponse("**/api/v1/node");
-  await page.getByRole("button", { name: "Log in" }).click();
-  await answered;
-  for (const [name, text] of [
-    ["Nodes", "This broker is not part of a cluster."],
-    ["Access", "set this configuration key: acl.file"],
-  ] as const) {
-    const detail = "too much is to be done";
-    await page.route("**/api/v1/node", (route) => route.fulfill({ status: 503, json: { detail } }), { times: 1 });
-    await page.getByRole("link", { name }).click();
-    await page.getByRole("alert").getByText(detail).waitFor();
-    await page.getByText(text).waitFor();
-  }
+  const detail = "the broker is busy";
+  await page.route("**/api/v1/node", (route) => route.fulfill({ status: 503, json: { detail } }), { times: 1 });
+  await logIn(page, api.keys.admin);
+  await page.getByRole("alert").getByText(detail).waitFor();
+  await page.getByText("This broker is not part of a cluster.").waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
 });
 
 scenario("the dashboard shows the nodes of a cluster, what to do about each, and what a new one needs", async () => {
   await using api = await startTestApi();
-  await using dashboard = await browser.open(api.admin.url);
+  await using dashboard = await browser.open(`${api.admin.url}/#/nodes`);
   const { page } = dashboard;
   const common = { lag: 0, version: "1.2.3", clockAheadSeconds: 0, isReachable: true, role: "storage" };
   const answer = {
@@ -38,7 +29,14 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
     drift: [{ node: "mqtt-1", document: "access", reason: "the file differs from other nodes" }],
     leader: "http://mqtt-1:2379",
     nodes: [
-      { ...common, name: "mqtt-1", state: "running", ownedSlots: ["mqtt-1", "192.0.2.102:7883"], clients: 17 },
+      {
+        ...common,
+        name: "mqtt-1",
+        state: "running",
+        ownedSlots: ["mqtt-1", "192.0.2.102:7883"],
+        clients: 17,
+        isDraining: true,
+      },
       {
         ...common,
         name: "192.0.2.102:7883",
@@ -52,27 +50,35 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
     ],
     refused: [{ name: "mqtt-3", host: "<b>box</b>", reason: "its clock is wrong", time: "2026-01-01T00:00:00Z" }],
   };
-  await page.route("**/api/v1/node", (route) => route.fulfill({ json: { features: ["cluster"], listeners: [] } }));
+  const node = { ...(await api.json("/node")), features: ["cluster"] };
+  await page.route("**/api/v1/node", (route) => route.fulfill({ json: node }));
+  const flows = { items: [{ name: "archive", node: "mqtt-1" }] };
+  await page.route("**/api/v1/flows", (route) => route.fulfill({ json: flows }));
   await page.route("**/api/v1/cluster", (route) => route.fulfill({ json: answer }));
   const addresses = { nodes: ["mqtt-1", "192.0.2.102:7883", "mqtt-4"], etcd: ["http://mqtt-1:2379"], newOwner: null };
   await page.route("**/api/v1/cluster/nodes", (route) => route.fulfill({ json: addresses }));
   await logIn(page, api.keys.admin);
-  await goTo(page, "Nodes");
   await page.getByRole("cell", { name: "mqtt-1, 192.0.2.102:7883" }).waitFor();
   await page.getByText("akasa cluster leave 192.0.2.102:7883").waitFor();
-  await page.getByText("Down, stateless").waitFor();
+  await page.getByRole("cell", { name: "Down Stateless" }).waitFor();
+  await page.getByRole("row", { name: "Running Draining" }).getByRole("link", { name: "archive" }).waitFor();
   await page.getByText("Configuration drift: mqtt-1, access").waitFor();
-  const lines = await page.getByRole("rowheader", { name: "192.0.2.102:7883" }).evaluate((cell) => {
-    const range = cell.ownerDocument.createRange();
-    range.selectNodeContents(cell);
-    return range.getClientRects().length;
-  });
+  const lines = await page
+    .getByRole("rowheader", { name: "192.0.2.102:7883" })
+    .locator("code")
+    .evaluate((cell) => {
+      const range = cell.ownerDocument.createRange();
+      range.selectNodeContents(cell);
+      return range.getClientRects().length;
+    });
   assert.equal(lines, 1);
   await page.getByText("Could not join: <b>box</b> (mqtt-3)").waitFor();
+  await page.getByRole("button", { name: "Add a node" }).click();
   await page.getByLabel("Cluster address of the new node").fill("mqtt-4");
   await page.getByRole("button", { name: "Add node" }).click();
   await page.getByText('node: "mqtt-4"').waitFor();
   assert.deepEqual(await dashboard.faults(), []);
+  await page.keyboard.press("Escape");
   await page.getByRole("button", { name: "中文" }).click();
   await page.getByRole("cell", { name: "未运行" }).waitFor();
   await page.getByText("mqtt-1: 此节点无法连接 etcd。").waitFor();
@@ -91,10 +97,11 @@ scenario(
     await row.getByText("Running").waitFor();
     await nodes.kill(1);
     await row.getByText("Down").waitFor();
-    page.once("dialog", (dialog) => void dialog.accept());
     await row.getByRole("button").click();
+    await confirmDialog(page, "Remove node");
     await row.waitFor({ state: "detached" });
-    assert.deepEqual(await page.getByRole("rowheader").allTextContents(), site.nodes.toSpliced(1, 1));
+    const members = page.getByRole("table", { name: "Cluster members" });
+    assert.deepEqual(await members.getByRole("rowheader").allTextContents(), site.nodes.toSpliced(1, 1));
   },
   { within: 180_000 },
 );

@@ -25,3 +25,15 @@ scenario("a phone shows settings beside their values", async () => {
   const { x = 0, width = 360 } = (await page.getByRole("cell", { name: '"memory"' }).first().boundingBox()) ?? {};
   assert.ok(x > 0 && x + width < 360, `the value is at ${x}`);
 });
+
+scenario("a link to the Settings page carries its search", async () => {
+  await using api = await startTestApi({ durability: "memory" });
+  await using dashboard = await browser.open(`${api.admin.url}/#/settings?q=DURABILITY`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await page.getByRole("row", { name: 'durability "memory"' }).waitFor();
+  await page.getByRole("searchbox").fill("no such key");
+  await page.getByText("No matching settings.").waitFor();
+  assert.equal(new URL(page.url()).hash, "#/settings?q=no+such+key");
+  assert.deepEqual(await dashboard.faults(), []);
+});
