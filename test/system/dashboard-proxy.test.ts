@@ -29,8 +29,8 @@ for (const [how, suffix] of [
     await page.getByLabel("API key").fill(api.keys.admin);
     await page.getByRole("button", { name: "Log in" }).click();
 
-    page.once("dialog", (dialog) => void dialog.accept());
     await page.getByRole("button", { name: "Disconnect hall/50%?" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
     await meter.expectDisconnect(0x98);
     const cookies = await page.context().cookies();
     assert.deepEqual(
@@ -53,7 +53,7 @@ scenario("a proxy's user sees the dashboard in a frame, without a second login",
     location /apps/1/ { proxy_pass ${api.admin.url}/; proxy_set_header Remote-User ann; }`);
   const meter = await RawClient.connected(api.admin, 5, { clientId: "meter" });
   await using dashboard = await browser.open(`http://portal.test:${nginx.port}/`);
-  dashboard.page.once("dialog", (dialog) => void dialog.accept());
   await dashboard.page.frameLocator("iframe").getByRole("button", { name: "Disconnect meter" }).click();
+  await dashboard.page.frameLocator("iframe").getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
   await meter.expectDisconnect(0x98);
 });

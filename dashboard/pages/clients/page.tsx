@@ -1,13 +1,63 @@
+import { Activity, ListOrdered, ShieldX, Snail, Split, Users } from "lucide-preact";
+import { useState } from "preact/hooks";
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { call, inTenant, type Page } from "../../api/client.ts";
+import { usePoll } from "../../api/poll.ts";
+import { links } from "../../app/links.ts";
+import { queryParameter } from "../../app/router.ts";
+import { Card } from "../../ui/card.tsx";
 import { PageHeader } from "../../ui/page-header.tsx";
-import { Clients } from "./clients.tsx";
+import { SplitView } from "../../ui/split-view.tsx";
+import { Tabs } from "../../ui/tabs.tsx";
+import { Busiest } from "./busiest.tsx";
+import { ClientDetails } from "./client-details.tsx";
+import { ClientList } from "./client-list.tsx";
+import { keyOf, openedClient } from "./client-name.ts";
+import "./clients.css";
+import { Conflicts } from "./conflicts.tsx";
+import { Refused } from "./refused.tsx";
 import { texts } from "./texts.ts";
+
+const icons = { all: Users, busiest: Activity, queues: ListOrdered, slow: Snail, refused: ShieldX, conflicts: Split };
+const views = Object.keys(icons) as (keyof typeof icons)[];
 
 /** The Clients page. */
 export function ClientsPage() {
+  const labels = texts();
+  const view = views.find((name) => name === queryParameter("view")) ?? "all";
+  const client = openedClient();
+  // Counts the changes made in the details, so that the list loads again.
+  const [changes, setChanges] = useState(0);
+  const conflicts = usePoll(() => call<Page<ApiSchemas["ClientConflict"]>>(inTenant("client-conflicts")), 3000);
+  const tabs = views.map((key) => ({
+    key,
+    title: labels.view[key],
+    icon: icons[key],
+    href: links.clients({ view: key === "all" ? null : key }),
+    count: (key === "conflicts" && conflicts.data?.items.length) || undefined,
+  }));
+  const detail = client !== null && (
+    <ClientDetails
+      key={keyOf(client)}
+      name={client}
+      conflict={conflicts.data?.items.find((each) => keyOf(each) === keyOf(client))}
+      onChange={() => setChanges(changes + 1)}
+    />
+  );
   return (
     <>
-      <PageHeader title={texts().clients} />
-      <Clients />
+      <PageHeader title={labels.clients} description={labels.about[view]} subject={client?.clientId} />
+      <Tabs label={labels.views} tabs={tabs} current={view} />
+      <SplitView detail={detail}>
+        <Card isFlush class="clients-list">
+          {(view === "all" || view === "queues" || view === "slow") && (
+            <ClientList key={view} view={view} changes={changes} />
+          )}
+          {view === "busiest" && <Busiest />}
+          {view === "refused" && <Refused />}
+          {view === "conflicts" && <Conflicts conflicts={conflicts} />}
+        </Card>
+      </SplitView>
     </>
   );
 }

@@ -50,8 +50,11 @@ export function addClientProblemRoutes(api: FastifyInstance, broker: Broker): vo
         response: { 200: Type.Object({ items: Type.Array(Type.Ref("RefusedClient")), incomplete }) },
       },
     },
-    async (request) => {
-      const report = await inTenant(broker, request).call("refusedClients", { limit: pageItemsMax, ...request.query });
+    async (incoming) => {
+      const report = await inTenant(broker, incoming).call("refusedClients", {
+        limit: pageItemsMax,
+        ...incoming.query,
+      });
       return { items: report.items.map(shownRefused), incomplete: report.incomplete };
     },
   );
@@ -65,8 +68,8 @@ export function addClientProblemRoutes(api: FastifyInstance, broker: Broker): vo
         response: { 200: Type.Object({ items: Type.Array(Type.Ref("ClientConflict")), incomplete }) },
       },
     },
-    async (request) => {
-      const report = await inTenant(broker, request).call("clientConflicts", {});
+    async (incoming) => {
+      const report = await inTenant(broker, incoming).call("clientConflicts", {});
       const items = report.items.map((each) => ({
         ...each,
         firstAt: timeText(each.firstAt),

@@ -56,15 +56,15 @@ export function addOfflineSessionRoutes(api: FastifyInstance, broker: Broker, cl
         response: { 200: Type.Ref("EndedSessions") },
       },
     },
-    async (request) => {
-      const { all = false, dryRun = false, ...filters } = request.body;
+    async (incoming) => {
+      const { all = false, dryRun = false, ...filters } = incoming.body;
       // An empty text matches every client, and is usually an unset variable in a script.
       if (!all && !dryRun && Object.values(filters).every((value) => value === "")) {
         throw wrongField("body.all", "true, because the request has no filter");
       }
       const args = readFilters(filters, "body");
       const offlineSince = Math.min(args.offlineSince ?? Infinity, Math.floor(clock.wallTime()));
-      const totals = await inTenant(broker, request).call("endOfflineSessions", { ...args, offlineSince, dryRun });
+      const totals = await inTenant(broker, incoming).call("endOfflineSessions", { ...args, offlineSince, dryRun });
       return { ...totals, offlineSince: timeText(offlineSince) };
     },
   );

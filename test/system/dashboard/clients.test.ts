@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { startTestApi } from "../../kit/api-under-test.ts";
-import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { scenario } from "../scenario.ts";
 
@@ -22,7 +22,25 @@ scenario("the first page says why a message did not arrive, and each client's pa
   await page.getByRole("button", { name: "English" }).click();
   await goTo(page, "Clients");
   await page.getByLabel("Search client, user or address").fill("PAN");
-  await page.getByRole("button", { name: "Details panel" }).click();
+  await page.getByRole("link", { name: "panel", exact: true }).click();
   await page.getByRole("listitem").getByText("Plant/hall").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
+});
+
+scenario("on a phone, only an operator can disconnect a client, and the details then give the reason", async () => {
+  await using api = await startTestApi();
+  await RawClient.connected(api.admin, 4, { clientId: "hall/1", cleanStart: false });
+  for (const role of ["viewer", "operator"] as const) {
+    await using dashboard = await browser.open(`${api.admin.url}/#/clients/hall%2F1`, { width: 390, height: 800 });
+    const { page } = dashboard;
+    await logIn(page, api.keys[role]);
+    await page.locator(".detail-pane").getByText("MQTT 3.1.1").waitFor();
+    const disconnect = page.getByRole("button", { name: "Disconnect", exact: true });
+    assert.equal(await disconnect.count(), role === "operator" ? 1 : 0);
+    if (role === "viewer") continue;
+    await disconnect.click();
+    await confirmDialog(page, "Disconnect");
+    await page.getByText("An operator or a hook disconnected the client.").waitFor();
+    assert.deepEqual([await dashboard.faults(), dashboard.errors], [[], []]);
+  }
 });

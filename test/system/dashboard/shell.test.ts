@@ -47,9 +47,9 @@ scenario(
     await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
     assert.deepEqual(await dashboard.faults(), []);
 
-    page.once("dialog", (dialog) => void dialog.accept());
     await goTo(page, "Clients");
     await page.getByRole("button", { name: "Disconnect <b>meter</b>" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
     await goTo(page, "Events");
     await page.getByText("ended because an operator or a hook closed it").waitFor();
     assert.deepEqual(await dashboard.faults(), []);
@@ -121,14 +121,14 @@ scenario(
       return found;
     };
     assert.deepEqual(await buttonsOf("viewer"), {
-      Clients: ["Details meter"],
+      Clients: ["Client", "Queue"],
       Access: ["Explain"],
       Limits: [],
       Rules: [],
       Flows: [],
     });
     const all = await buttonsOf("admin");
-    assert.ok(all["Clients"]?.includes("Disconnect meter") && all["Flows"]?.includes("Pause orders"));
+    assert.ok(all["Flows"]?.includes("Pause orders"));
   },
 );
 

@@ -24,17 +24,17 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   assert.equal(await links.count(), 5);
   for (const link of await links.all()) await link.click();
   await page.getByRole("link", { name: "Clients" }).click();
-  await page.getByRole("button", { name: "Details pump" }).click();
+  await page.getByRole("link", { name: "pump" }).click();
   await page.getByText("valves/#").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
 
   await page.getByRole("button", { name: "Log out" }).click();
   await page.getByLabel("API key").fill(keys.all);
   await page.getByRole("button", { name: "Log in" }).click();
-  await page.getByRole("button", { name: "Details pump (acme)" }).click();
+  await page.getByRole("link", { name: "pump (acme)" }).click();
   await page.getByText("valves/#").waitFor();
   await page.getByLabel("Tenant").selectOption("zeta");
-  await page.getByRole("button", { name: "Details pump", exact: true }).click();
+  await page.getByRole("link", { name: "pump", exact: true }).click();
   await page.getByText("No subscriptions").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
 });
