@@ -96,6 +96,8 @@ export interface TopArgs extends TenantArgs {
   readonly by: TalkerSum;
   /** The maximum number of clients and of topics in the result. */
   readonly limit: number;
+  /** Stops counting after this call, instead of a minute later. */
+  readonly isLast?: boolean;
 }
 
 /** A busy client or topic. Shards report qualified names, which {@link joinTalkers} splits. */

@@ -91,7 +91,7 @@ export class Watches implements MessageTap {
   }
 
   /** Returns the counts since the first call with the same `watch` ID, highest first. */
-  readTalkers({ watch, by, tenant }: TopArgs): TalkersReport {
+  readTalkers({ watch, by, tenant, isLast }: TopArgs): TalkersReport {
     const { hooks } = this.#context.dependencies;
     let known = this.#talkers.get(watch);
     if (known === undefined) {
@@ -109,6 +109,7 @@ export class Watches implements MessageTap {
       this.#scheduleTalkersExpiry(watch);
     }
     known.polledAt = this.#context.turn.now;
+    if (isLast === true) this.#endTalkers(watch);
     return known.talkers.report();
   }
 

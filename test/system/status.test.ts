@@ -8,6 +8,7 @@ import { RawClient } from "../kit/raw-client.ts";
 import { run } from "../kit/real-clients.ts";
 import { shardsUnderTest } from "../kit/shards-under-test.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
+import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
 
 const main = join(import.meta.dirname, "../../src/cli/main.ts");
 
@@ -60,4 +61,43 @@ it("the status has the message rates of the last seconds", async () => {
   for (let count = 0; count < 30; count++) await client.publishAcked("a", "1");
   await api.admin.advance(6000);
   assert.equal((await api.json("/status"))["messagesInPerSecond"], 5);
+});
+
+it("a tenant's status has only the tenant's clients and losses", async () => {
+  const { auth, http, keys } = await tenantFiles();
+  const file = join(temporaryFolder("status"), "access.acl");
+  writeFileSync(file, "deny receive secret/#\nallow all #\n");
+  const settings = { auth, acl: { file }, listeners: { http }, shards: shardsUnderTest() };
+  await using api = await startTestApi(settings);
+  const statusOf = async (key: string): Promise<ApiSchemas["Status"]> =>
+    (await api.json("/status", { headers: { authorization: `Bearer ${key}` } })) as unknown as ApiSchemas["Status"];
+  const subscriberOf = async (tenant: string): Promise<RawClient> => {
+    const properties = { maximumPacketSize: 200 };
+    const client = await RawClient.connected(api.admin, 5, { clientId: "panel", properties, ...loginOf(tenant) });
+    await client.subscribe("#");
+    return client;
+  };
+  const [acme, zeta] = [await subscriberOf("acme"), await subscriberOf("zeta")];
+  await acme.publishAcked("secret/code", "1234");
+  await zeta.publishAcked("image", "x".repeat(300));
+  await untilDropped(api, "denied", 1);
+  await untilDropped(api, "too_large", 1);
+  const own = await statusOf(keys.acme);
+  assert.deepEqual([own.clients, own.alerts], [1, []]);
+  await acme.publishAcked("image", "x".repeat(300));
+  await untilDropped(api, "too_large", 2);
+  assert.equal((await statusOf(keys.acme)).alerts[0]?.count, 1);
+  assert.equal((await statusOf(keys.all)).alerts[0]?.count, 2);
+});
+
+it("counting the busiest clients stops with the last call", async () => {
+  await using api = await startTestApi({ shards: shardsUnderTest() });
+  const { broker } = api.admin;
+  const args = { watch: "overview", by: "messagesIn", limit: 5 } as const;
+  const client = await RawClient.connected(api.admin, 5, { clientId: "meter" });
+  await broker.call("top", args);
+  await client.publishAcked("a", "1");
+  assert.equal((await broker.call("top", { ...args, isLast: true })).clients[0]?.count, 1);
+  await client.publishAcked("a", "1");
+  assert.deepEqual((await broker.call("top", args)).clients, []);
 });

@@ -49,7 +49,7 @@ export function addTalkerRoutes(api: FastifyInstance, { broker, clock }: { broke
       const args = { watch: randomToken(), by, limit };
       await inTenant(broker, incoming).call("top", args);
       await pause(clock, seconds * 1000);
-      return inTenant(broker, incoming).call("top", args);
+      return inTenant(broker, incoming).call("top", { ...args, isLast: true });
     },
   );
 }
