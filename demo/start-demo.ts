@@ -73,6 +73,7 @@ export async function startDemo(options: DemoOptions = {}): Promise<Demo> {
     const { items } = await broker.call("clients", { state: "offline", search: "tablet-" });
     return items.length === scene.offline.sessions;
   });
+  await until("the identifier conflict", async () => (await broker.call("clientConflicts", {})).items.length > 0);
   const owned = resources.move();
   const url = `http://${admin.address}`;
   return {

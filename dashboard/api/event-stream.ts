@@ -40,7 +40,7 @@ export interface Batch {
 /** The number of events, and of log lines, that the dashboard keeps. */
 export const eventsMax = 500;
 
-const happeningKinds = ["clients", "dropped", "denied"] as const;
+const happeningKinds = ["clients", "dropped", "denied", "flows"] as const;
 /** The pages render at most this often, however many events arrive. */
 const batchMilliseconds = 250;
 const retryMilliseconds = 2000;

@@ -113,15 +113,3 @@ export function valueOf(sample: Sample | undefined, name: string): number {
   for (const [key, value] of Object.entries(sample.values)) if (key.startsWith(`${name}{`)) sum += value;
   return sum;
 }
-
-/** Returns a counter's per-second rate at each sample except the first. */
-export function rates(list: readonly Sample[], name: string): number[] {
-  return list.slice(1).map((sample, index) => rateBetween(list[index], sample, name));
-}
-
-/** Returns a counter's per-second rate between two samples. */
-export function rateBetween(before: Sample | undefined, after: Sample | undefined, name: string): number {
-  if (before === undefined || after === undefined || after.time <= before.time) return 0;
-  // Counters reset when the broker restarts.
-  return Math.max(0, valueOf(after, name) - valueOf(before, name)) / (after.time - before.time);
-}

@@ -1,4 +1,4 @@
-import { formatDuration } from "../base/mod.ts";
+import { formatDuration, formatSize } from "../base/mod.ts";
 import { type ConnectionContext, type ClientStatus, clientStatusOf } from "../connection/mod.ts";
 import { filterCovers, type Qos, type TopicName } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
@@ -143,7 +143,7 @@ function fullQueue(session: Session): Reason | null {
   if (session.room > 0 && session.hasRoomFor(1)) return null;
   const countLimit = session.durable === null ? "max_in_mem_pending_messages" : "max_in_db_pending_messages";
   const limit = session.room === 0 ? countLimit : "max_queued_bytes_per_session";
-  const text = `the client's queue is full: ${queued} messages, ${queuedBytes} bytes (limited by ${limit})`;
+  const text = `the client's queue is full: ${queued} messages, ${formatSize(queuedBytes)} (limited by ${limit})`;
   return undelivered("queueFull", text, { queued, queuedBytes, limit });
 }
 

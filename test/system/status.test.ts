@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { it } from "node:test";
 import type { ApiSchemas } from "../../src/http/mod.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
-import { RawClient } from "../kit/raw-client.ts";
+import { prop, RawClient } from "../kit/mod.ts";
 import { run } from "../kit/real-clients.ts";
 import { shardsUnderTest } from "../kit/shards-under-test.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
@@ -72,7 +72,7 @@ it("a tenant's status has only the tenant's clients and losses", async () => {
   const statusOf = async (key: string): Promise<ApiSchemas["Status"]> =>
     (await api.json("/status", { headers: { authorization: `Bearer ${key}` } })) as unknown as ApiSchemas["Status"];
   const subscriberOf = async (tenant: string): Promise<RawClient> => {
-    const properties = { maximumPacketSize: 200 };
+    const properties = [[prop.maximumPacketSize, 200]] as const;
     const client = await RawClient.connected(api.admin, 5, { clientId: "panel", properties, ...loginOf(tenant) });
     await client.subscribe("#");
     return client;

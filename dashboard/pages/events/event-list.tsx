@@ -1,12 +1,14 @@
 import { X } from "lucide-preact";
 import { isLimitedToTenant } from "../../api/client.ts";
 import { dropText } from "../../api/explanations.ts";
-import { type Happening, happenings } from "../../api/live.ts";
+import { type Happening, happenings, skippedEvents } from "../../api/live.ts";
 import { queryParameter, setQuery } from "../../app/router.ts";
 import { Badge } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
 import { SearchInput } from "../../ui/field.tsx";
+import { exact } from "../../ui/format.ts";
+import { Notice } from "../../ui/problem.tsx";
 import { FeedRow } from "./feed-row.tsx";
 import { type Description, describe, eventKinds, Sentence, shortened } from "./sentence.tsx";
 import { texts } from "./texts.ts";
@@ -57,6 +59,7 @@ export function EventList({ isPaused }: { isPaused: boolean }) {
           </Button>
         )}
       </div>
+      <Skipped />
       {rows.length === 0 ? (
         <EmptyState title={isFiltered ? labels.noMatch : labels.noEvents}>{labels.noEventsHelp}</EmptyState>
       ) : (
@@ -71,4 +74,10 @@ export function EventList({ isPaused }: { isPaused: boolean }) {
       )}
     </>
   );
+}
+
+/** A component of its own, so that a changing count does not render the list again. */
+function Skipped() {
+  const count = skippedEvents.value;
+  return count === 0 ? null : <Notice tone="neutral">{texts().skipped(exact(count))}</Notice>;
 }

@@ -1,7 +1,7 @@
 import { useRef } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { call, isLimitedToTenant } from "../../api/client.ts";
-import { connection, samples, valueOf } from "../../api/live.ts";
+import { connection, outage, samples, valueOf } from "../../api/live.ts";
 import { type Node, useNode } from "../../api/node.ts";
 import { usePoll } from "../../api/poll.ts";
 import { hrefWith, queryParameter } from "../../app/router.ts";
@@ -11,7 +11,7 @@ import { Code, CodeBlock } from "../../ui/code.tsx";
 import { bytes, dateTime, duration, perSecond } from "../../ui/format.ts";
 import { KeyValues } from "../../ui/key-values.tsx";
 import { PageHeader } from "../../ui/page-header.tsx";
-import { Notice, Problem } from "../../ui/problem.tsx";
+import { Problem } from "../../ui/problem.tsx";
 import { Tabs } from "../../ui/tabs.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { Explain } from "../clients/explain.tsx";
@@ -33,8 +33,9 @@ export function OverviewPage() {
   const range = rangeNames.find((name) => !isLimited && name === queryParameter("range")) ?? "5m";
   const metrics = useMetrics(range);
   const [node, nodeProblem] = useNode();
-  const isOpen = connection.value === "open";
-  const { data: status, problem } = usePoll(isOpen ? () => call<ApiSchemas["Status"]>("status") : null, 3000);
+  // The layout reports an outage. Alerts from before the outage would be misleading.
+  const isReachable = connection.value === "open" || outage.value === "refused";
+  const { data: status, problem } = usePoll(isReachable ? () => call<ApiSchemas["Status"]>("status") : null, 3000);
   const explain = useRef<HTMLDivElement>(null);
   const showExplain = (): void => {
     explain.current?.scrollIntoView({ block: "center" });
@@ -60,12 +61,9 @@ export function OverviewPage() {
         }
       />
       <div class="overview-status" role="status">
-        {isOpen && problem === null && status !== null && <Alerts alerts={status.alerts} />}
-        {!isOpen && status !== null && (
-          <Notice tone="danger">{connection.value === "stopping" ? labels.stopping : labels.connecting}</Notice>
-        )}
+        {isReachable && problem === null && status !== null && <Alerts alerts={status.alerts} />}
       </div>
-      {isOpen && <Problem text={problem ?? metrics.problem ?? nodeProblem} />}
+      {isReachable && <Problem text={problem ?? metrics.problem ?? nodeProblem} />}
       {isUnused && node !== null && <FirstSteps node={node} />}
       <Tiles metrics={metrics} status={status} />
       <div class="overview-grid overview-lead">

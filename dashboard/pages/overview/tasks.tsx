@@ -26,7 +26,7 @@ export function Tasks({ node, onExplain }: { node: Node | null; onExplain: () =>
       links.access("users", { new: 1 }),
       mayCreate && node?.features.includes("users") === true,
     ],
-    [labels.createFlow, Workflow, links.flows({ new: 1 }), mayCreate],
+    [labels.createFlow, Workflow, links.flows({ edit: "form" }), mayCreate],
   ];
   return (
     <Card title={labels.title}>

@@ -83,7 +83,7 @@ const cases: readonly Case[] = [
       await publish(api, 2);
     },
     cause: "queueFull",
-    explanation: /^the client's queue is full: 2 messages, \d+ bytes \(limited by max_in_mem_pending_messages\)$/,
+    explanation: /^the client's queue is full: 2 messages, \d+ B \(limited by max_in_mem_pending_messages\)$/,
   },
   {
     name: "the message had expired when it came back",

@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
+import { formatDuration } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { deliveryCauses, requestCauses, type RequestExplanation, requestRemarks } from "../../operations/mod.ts";
 import { isTopicName, parseFilter, type Qos } from "../../protocol/mod.ts";
@@ -196,7 +197,7 @@ async function lastRejection(
   const refusal = await broker.call("refusal", { topic, ...(from === "" ? {} : { publisherId: from }) });
   if (refusal === null) return null;
   const { reason, secondsAgo: seconds, publisherId } = refusal;
-  const text = `a message that ${publisherId} published ${seconds} s ago was ${reason === "" ? "dropped" : `refused: ${reason}`}`;
+  const text = `a message that ${publisherId} published ${formatDuration(seconds)} ago was ${reason === "" ? "dropped" : `refused: ${reason}`}`;
   return { text, answer: { cause: "refused", about: { seconds, publisherId, reason } } };
 }
 

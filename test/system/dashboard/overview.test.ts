@@ -38,6 +38,7 @@ scenario(
     await using dashboard = await browser.open(demo.loginLink());
     const { page } = dashboard;
     await page.getByRole("status").getByText("Connections are being refused.").waitFor();
+    await page.getByRole("status").getByText(scene.conflict.clientId).waitFor();
     await page.getByRole("link", { name: "denied by access rules" }).waitFor();
     assert.equal(await page.getByText("Messages are being dropped").count(), 0);
     await page.getByRole("link", { name: scene.flood.clientId }).waitFor();
