@@ -49,6 +49,7 @@ const fixedShardTests = [
   "cluster",
   "container-memory",
   "dashboard",
+  "definition-policy",
   "flow-client-events",
   "flow-database-url",
   "flow-packages",

@@ -3,9 +3,11 @@ import { AkasaError, type CheckedFile } from "../base/mod.ts";
 import type { ConfigurationHost, NodeConfiguration } from "../cluster/mod.ts";
 import type { Config, HookReference } from "../config/mod.ts";
 import type { ChangeFlowArgs, ChangeRuleArgs, FilePlan } from "../operations/mod.ts";
-import type { Broker, ClusterFiles, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
+import type { Broker, ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "../shard/mod.ts";
 import { ConfigurationCatalog } from "./configuration-catalog.ts";
 import { literalSecretIn } from "./literal-secret.ts";
+
+const secretAdvice = "a cluster does not replicate secrets; put it in a connection file or an environment variable";
 
 /** The broker's side of the replicated configuration. It exists before the node joins. */
 export class FileHost implements ConfigurationHost {
@@ -67,6 +69,13 @@ export class ReplicatedFiles implements ClusterFiles {
     return this.#commit(plan, args.change.action);
   }
 
+  async swap(change: FileSwap): Promise<readonly string[] | null> {
+    const { document, content } = change;
+    const secret = content === null || document.startsWith("connections/") ? null : literalSecretIn(content);
+    if (secret !== null) throw new AkasaError("config_invalid", `${secret}: looks like a secret: ${secretAdvice}`);
+    return this.#options.configuration.swapFile(change);
+  }
+
   setHooks(hooks: readonly HookReference[]): void {
     this.#options.host.catalog.setHooks(hooks);
   }
@@ -80,10 +89,7 @@ export class ReplicatedFiles implements ClusterFiles {
   async #commit(plan: FilePlan | null, action: string): Promise<UploadOutcome> {
     if (plan?.ok !== true) return { problem: plan?.error ?? null, unapplied: [] };
     const secret = this.#secretIn(plan);
-    if (secret !== null) {
-      const advice = "a cluster does not replicate secrets; put it in a connection file or an environment variable";
-      return { problem: `${secret} looks like a secret: ${advice}`, unapplied: [] };
-    }
+    if (secret !== null) return { problem: `${secret} looks like a secret: ${secretAdvice}`, unapplied: [] };
     try {
       const isRollback = action === "back";
       const unapplied = await this.#options.configuration.replaceFile(plan.path, plan.content, { isRollback });

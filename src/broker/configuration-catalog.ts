@@ -1,9 +1,16 @@
 // Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
-import { basename, resolve } from "node:path";
+import { basename, join, resolve } from "node:path";
 import { scramUserOfLine, userOfLine } from "../auth/mod.ts";
+import { AkasaError } from "../base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
-import { clientListeners, type Config, type HookReference, namedAuthenticators } from "../config/mod.ts";
-import { flowDocumentsIn, flowPathFor, folderSignature, foreignFlowProblem } from "../flow/mod.ts";
+import { clientListeners, type Config, type HookReference, namedAuthenticators, ruleFilesIn } from "../config/mod.ts";
+import {
+  flowDocumentsIn,
+  flowPathFor,
+  folderSignature,
+  foreignConnectionProblem,
+  foreignFlowProblem,
+} from "../flow/mod.ts";
 
 const passwordLines: LineFormat = { nameOf: userOfLine, isAdditive: false };
 const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
@@ -11,17 +18,21 @@ const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
 const keyLines: LineFormat = { nameOf: (line) => /^\s*([^#:\s]+):/.exec(line)?.[1] ?? null, isAdditive: true };
 
 const flowPrefix = "flows/";
+const rulePrefix = "rules-dir/";
 const wasmMagic = Buffer.from("\0asm");
 
 /** The configuration files of this node. */
 export class ConfigurationCatalog implements DocumentCatalog {
   readonly #directory: string | null;
+  readonly #config: Pick<Config, "rules_dir" | "api_offers">;
   readonly #accessFiles: readonly DocumentFile[];
   #ruleFiles: readonly DocumentFile[];
+  #directoryRules: readonly DocumentFile[] = [];
   #flows: { readonly signature: string; readonly files: readonly DocumentFile[] } = { signature: "", files: [] };
 
   constructor(config: Config) {
     this.#directory = config.flows_dir === null ? null : resolve(config.flows_dir);
+    this.#config = config;
     this.#accessFiles = accessFilesOf(config);
     this.#ruleFiles = ruleFilesOf(config.hooks);
   }
@@ -32,15 +43,40 @@ export class ConfigurationCatalog implements DocumentCatalog {
   }
 
   list(): readonly DocumentFile[] {
-    const all = [...this.#accessFiles, ...this.#ruleFiles, ...this.#flowFiles()];
+    const all = [...this.#accessFiles, ...this.#ruleFiles, ...this.#rulesOfDirectory(), ...this.#flowFiles()];
     // A file that is referenced several times is one document.
     return Array.from(Map.groupBy(all, ({ path }) => path).values(), ([first]) => first as DocumentFile);
   }
 
   creatable(id: string): DocumentFile | null {
-    if (this.#directory === null || !id.startsWith(flowPrefix)) return null;
-    const path = flowPathFor(this.#directory, id.slice(flowPrefix.length));
-    return path === null ? null : flowFile(id, path);
+    const pathIn = (prefix: string, folder: string | null): string | null =>
+      folder === null || !id.startsWith(prefix) ? null : flowPathFor(folder, id.slice(prefix.length));
+    const rule = pathIn(rulePrefix, this.#config.rules_dir);
+    if (rule !== null) return directoryRule(id, rule);
+    const directory = this.#directory;
+    if (directory === null) return null;
+    const connection = pathIn("connections/", join(directory, "connections"));
+    if (connection !== null) return this.#connectionFile(id, connection, directory);
+    const flow = pathIn(flowPrefix, directory);
+    return flow === null ? null : flowFile(id, flow);
+  }
+
+  #connectionFile(id: string, path: string, directory: string): DocumentFile {
+    const policy = { directory, offers: this.#config.api_offers };
+    const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
+      foreignConnectionProblem(content, current, policy);
+    return { id, path, isPrivate: true, isRemovable: true, refusalOf };
+  }
+
+  #rulesOfDirectory(): readonly DocumentFile[] {
+    try {
+      const files = ruleFilesIn(this.#config.rules_dir);
+      this.#directoryRules = files.map(({ name, path }) => directoryRule(`${rulePrefix}${name}`, path));
+    } catch (error) {
+      // The shards report an unreadable directory, and keep their previous rules too.
+      if (!(error instanceof AkasaError)) throw error;
+    }
+    return this.#directoryRules;
   }
 
   #flowFiles(): readonly DocumentFile[] {
@@ -52,7 +88,7 @@ export class ConfigurationCatalog implements DocumentCatalog {
       const files = flowDocumentsIn(directory).map(({ kind, name, path }): DocumentFile => {
         if (kind === "flow") return flowFile(`${flowPrefix}${name}`, path);
         if (kind === "module") return moduleFile(`flow-modules/${name}`, path);
-        return { id: `connections/${name}`, path, isPrivate: true };
+        return this.#connectionFile(`connections/${name}`, path, directory);
       });
       this.#flows = { signature, files };
     } catch (error) {
@@ -110,7 +146,11 @@ function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
 }
 
 function flowFile(id: string, path: string): DocumentFile {
-  return { id, path, keepsPrevious: true, refusalOf: foreignFlowProblem };
+  return { id, path, keepsPrevious: true, isRemovable: true, refusalOf: foreignFlowProblem };
+}
+
+function directoryRule(id: string, path: string): DocumentFile {
+  return { id, path, keepsPrevious: true, isRemovable: true };
 }
 
 function moduleFile(id: string, path: string): DocumentFile {

@@ -1,14 +1,15 @@
 import { randomToken } from "../base/mod.ts";
-import type { Config } from "../config/mod.ts";
+import { allHooksOf, type Config } from "../config/mod.ts";
 import type { TopicPrediction, TopicPublisher } from "../hooks/mod.ts";
 
 /** Predicts the topic of a message after the configured hooks. Only built-in hooks are loaded, so no user code runs. */
 export async function predictConfiguredTopic(
-  { hooks, hook }: Config,
+  config: Config,
   topic: string,
   client: TopicPublisher,
 ): Promise<TopicPrediction> {
-  if (hooks.length === 0 || !hook.enable_publish) return { kind: "known", topic };
+  const hooks = allHooksOf(config);
+  if (hooks.length === 0 || !config.hook.enable_publish) return { kind: "known", topic };
   if (hooks.some(({ module }) => !module.startsWith("akasa:"))) return { kind: "unknown" };
   // Imported here so that other commands start without the hook library.
   const { loadHookModules } = await import("../builtins/mod.ts");

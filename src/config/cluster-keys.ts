@@ -106,4 +106,11 @@ export const clusterKeys = {
       "messages.",
     ],
   },
+  replicate_secrets: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Let the API save connections with literal passwords and tokens. The cluster then stores them unencrypted in etcd.",
+    ],
+  },
 } as const;

@@ -254,7 +254,8 @@ function completed(given: unknown, directory: string, placeOf: PlaceOf): Config 
     return { options: {}, from: directory, ...reference, ...(places === null ? {} : { places }) };
   });
   const flows_dir = config.flows_dir === null ? null : resolve(directory, config.flows_dir);
-  const sized = withBufferDefaults({ ...config, hooks, flows_dir }, isMapping(given) ? given : {});
+  const rules_dir = config.rules_dir === null ? null : resolve(directory, config.rules_dir);
+  const sized = withBufferDefaults({ ...config, hooks, flows_dir, rules_dir }, isMapping(given) ? given : {});
   return deepFreeze(withAliases(withMemoryDefaults(sized), given)) as Config;
 }
 

@@ -44,8 +44,10 @@ export {
 } from "./listeners.ts";
 export { memoryBudget, memoryWarning } from "./memory-budget.ts";
 export { memoryForObjects } from "./memory-defaults.ts";
-export { withDefaults } from "./defaults.ts";
-export { type KeySchema, type KeySchemas, section } from "./key-schema.ts";
+export { isMapping, withDefaults } from "./defaults.ts";
+export { patchYaml } from "./patch-yaml.ts";
+export { allHooksOf, type RuleDirectoryFile, ruleFilesIn, ruleReferenceOf } from "./rule-directory.ts";
+export { keyAt, type KeySchema, type KeySchemas, section } from "./key-schema.ts";
 export {
   type ConfigProblem,
   type ConfigSource,

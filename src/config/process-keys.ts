@@ -58,6 +58,43 @@ export const processKeys = {
       "docs/guide/flows.md.",
     ],
   },
+  rules_dir: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "Directory with one YAML file per rule, relative to this file. The rules run after `hooks`, in the order of their",
+      "names. The API and the dashboard create rules here. null: none. See docs/guide/rules.md.",
+    ],
+  },
+  api_offers: {
+    type: "array",
+    items: {
+      type: "object",
+      description: "One offer.",
+      properties: {
+        env: { type: ["string", "null"], default: null, description: "Name of an environment variable." },
+        path: {
+          type: ["string", "null"],
+          pattern: "^[^\\0]+$",
+          expects: "a path",
+          default: null,
+          description: "A file, or a directory with everything in it, relative to flows_dir.",
+        },
+        hosts: {
+          type: "array",
+          items: { type: "string", description: "A host, host:port, or the path of a Unix socket." },
+          default: [],
+          description: "The servers that may receive it. Not needed for CA certificates and output directories.",
+        },
+      },
+      additionalProperties: false,
+    },
+    default: [],
+    description: [
+      "Environment variables and local paths that a connection may use if it is created or changed through the API. See",
+      "docs/guide/flows-api.md.",
+    ],
+  },
   shards: {
     anyOf: [{ enum: ["auto"] }, { type: "integer", minimum: 1, maximum: 64 }],
     expects: "auto, or an integer from 1 to 64",

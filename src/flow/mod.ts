@@ -24,6 +24,19 @@ export { checkFlowFolder } from "./definition/check-flow-folder.ts";
 export { flowDocumentsIn, flowPathFor, foreignFlowProblem } from "./definition/flow-documents.ts";
 export { folderSignature, readFlowFolder } from "./definition/flow-files.ts";
 export { flowKeyNames } from "./definition/key-names.ts";
+export type { ConnectionDefinition, FlowDefinition } from "./definition/flow-definition.ts";
+export type { TriedMessage } from "./steps/flow-trial.ts";
+export { literalSecretsIn, maskedConnection } from "./editing/connection-values.ts";
+export {
+  connectionForTest,
+  type ConnectionPlan,
+  flowsUsing,
+  foreignConnectionProblem,
+  planConnection,
+  planFlow,
+} from "./editing/definition-plans.ts";
+export { type FlowSchemas, flowSchemas } from "./editing/flow-schemas.ts";
+export type { RemotePolicy } from "./editing/remote-policy.ts";
 // For benchmarks that run a driver without a broker.
 export { BatchWriter, readBatch } from "./batch.ts";
 export type { Row } from "./driver.ts";

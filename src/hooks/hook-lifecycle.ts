@@ -55,6 +55,17 @@ export async function replaceHooks(
   void release(runner, before, without(before.modules, persistent));
 }
 
+/**
+ * Activates a list of modules. Modules that are already active keep running with their state.
+ * @throws AkasaError `hook_invalid` if a new module fails to start; the old modules stay active
+ */
+export async function updateHooks(runner: HookRunner, modules: readonly HookModule[]): Promise<void> {
+  await startAll(runner, without(modules, runner.modules));
+  numberRules(modules);
+  const before = runner.use(modules);
+  void before.idle().then(() => stopAll(runner, without(before.modules, modules)));
+}
+
 /** Deactivates and stops all hooks. */
 export async function stopHooks(runner: HookRunner): Promise<void> {
   await stopAll(runner, runner.use([]).modules);

@@ -34,7 +34,7 @@ export type {
   UnsubscribeRequest,
   WillPublished,
 } from "./hook-events.ts";
-export { checkHooks, replaceHooks, startHooks, stopHooks } from "./hook-lifecycle.ts";
+export { checkHooks, replaceHooks, startHooks, stopHooks, updateHooks } from "./hook-lifecycle.ts";
 export { HookMessage } from "./hook-message.ts";
 export {
   type DecidingPoint,

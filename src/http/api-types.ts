@@ -450,6 +450,73 @@ export interface ApiSchemas {
     /** @deprecated */
     readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
   };
+  readonly Definition: {
+    readonly text?: string;
+    readonly values: {
+    };
+    readonly tag: string;
+  };
+  readonly DefinitionSchemas: {
+    readonly flow: {
+    };
+    readonly stepKinds: Readonly<Record<string, readonly string[]>>;
+    readonly sinks: {
+    };
+    readonly connections: {
+    };
+    readonly rule: {
+    };
+    readonly flowsProblem: string;
+    readonly rulesProblem: string;
+  };
+  readonly ConnectionTest: {
+    readonly problem: string;
+    readonly errors: readonly {
+      readonly field: string;
+      readonly expected: string;
+    }[];
+  };
+  readonly FlowPreview: {
+    readonly problem: string;
+    readonly errors: readonly {
+      readonly field: string;
+      readonly expected: string;
+    }[];
+    readonly text: string;
+    readonly values: {
+    };
+    readonly results: readonly {
+      readonly topic: string;
+      readonly payload: string;
+      readonly steps: readonly {
+        readonly name: string;
+        readonly payloads: readonly string[];
+      }[];
+      readonly rows: readonly Readonly<Record<string, unknown>>[];
+      readonly problem: string | null;
+      readonly log: readonly string[];
+    }[];
+  };
+  readonly RulePreview: {
+    readonly problem: string;
+    readonly errors: readonly {
+      readonly field: string;
+      readonly expected: string;
+    }[];
+    readonly text: string;
+    readonly values: {
+    };
+    readonly results: readonly {
+      readonly topic: string;
+      readonly payload: string;
+      readonly result: string;
+      readonly output: {
+        readonly topic: string;
+        readonly payload: string;
+      } | null;
+      readonly problem: string;
+    }[];
+  };
   readonly Ban: {
     readonly name: string;
     readonly tenant?: string;
@@ -545,6 +612,7 @@ export interface ApiSchemas {
       /** @deprecated */
       readonly isText: boolean;
     } | null;
+    readonly isRemovable: boolean;
     readonly comparison: {
       readonly equal: number;
       readonly different: number;

@@ -20,6 +20,7 @@ import { addConnectionRoutes } from "./routes/connection-routes.ts";
 import type { ConfigControl } from "./config-control.ts";
 import { addConfigRoutes } from "./routes/config-routes.ts";
 import { addEmqxRoutes } from "./emqx/emqx-routes.ts";
+import { addDefinitionRoutes } from "./routes/definition-routes.ts";
 import { addEventRoutes } from "./routes/event-routes.ts";
 import { addExplainRoutes } from "./routes/explain-routes.ts";
 import { fieldProblems } from "./field-problems.ts";
@@ -154,7 +155,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addOfflineSessionRoutes(api, broker, clock);
       addMessageRoutes(api, broker);
       addFlowRoutes(api, broker);
-      await api.register((part) => addRuleRoutes(part, broker));
+      await api.register((part) => addRuleRoutes(part, broker, control));
       await api.register((part) => addFlowFileRoutes(part, broker));
       addConnectionRoutes(api, broker);
       api.addSchema(waitingMessage);
@@ -169,6 +170,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       const thread = new FileThread(clock);
       const files = { broker, control, clock, thread: replicating(api, thread, broker) };
       api.addHook("onClose", async () => thread.close());
+      addDefinitionRoutes(api, files);
       addBanRoutes(api, files);
       addAccessRoutes(api, files);
       addUserRoutes(api, files);

@@ -1,11 +1,14 @@
 import { stat } from "node:fs/promises";
 import { loadTextFile, AkasaError } from "../base/mod.ts";
 import type {
+  ConnectionDefinition,
   ConnectionStatus,
   DeadLetter,
   FlowChange,
+  FlowDefinition,
   FlowDraft,
   FlowReport,
+  FlowTrialMessage,
   QueueChange,
   SentMessage,
   SentReport,
@@ -190,4 +193,31 @@ export async function moveFlowQueue(
 /** Returns null if this shard has no such queue. */
 export async function deleteFlowQueue({ flows }: OperationShard, { flow }: FlowArgs): Promise<QueueChange | null> {
   return (await flows?.deleteQueue(flow)) ?? null;
+}
+
+/** A validated flow, and the messages to run it on. */
+export interface PreviewFlowArgs extends FlowArgs {
+  readonly definition: FlowDefinition;
+  readonly messages: readonly FlowTrialMessage[];
+}
+
+/** Returns null unless this shard coordinates the flows. */
+export async function previewFlow({ flows }: OperationShard, args: PreviewFlowArgs): Promise<FlowDraft | null> {
+  const tried = (await flows?.preview(args.definition, args.messages)) ?? null;
+  return tried === null ? null : { problem: "", tried };
+}
+
+/** A validated connection. */
+export interface DraftConnectionArgs extends ConnectionArgs {
+  readonly definition: ConnectionDefinition;
+}
+
+/** Returns the error, an empty string on success, or null unless this shard coordinates the flows. */
+export async function testDraftConnection(
+  { flows }: OperationShard,
+  args: DraftConnectionArgs,
+): Promise<string | null> {
+  const outcome = (await flows?.testDraft(args.definition)) ?? null;
+  if (outcome === null) return null;
+  return outcome.ok ? "" : outcome.error || "the connection test failed";
 }

@@ -23,7 +23,7 @@ export {
 export { type CallOperation, operationOf, type OperationName, type ResultOf, type OperationArgs } from "./table.ts";
 export type { FilePlan } from "./file-plan.ts";
 export type { ChangeFlowArgs } from "./flows.ts";
-export type { ChangeRuleArgs } from "./rules.ts";
+export type { ChangeRuleArgs, TriedRule } from "./rules.ts";
 export { checkedTenant, joinTenants, listTenants, routedTopicOf, sessionKeyOf, type TenantReport } from "./tenants.ts";
 export {
   memoryOfSample,

@@ -85,15 +85,21 @@ export interface RuleDraft {
 }
 
 /** Dry-runs expressions on this shard's recent messages. Returns null if the rule does not exist. */
-export async function tryRule(
-  { context }: OperationShard,
-  { rule, file, text }: TryRuleArgs,
-): Promise<RuleDraft | null> {
-  const rules = context.dependencies.hooks.modules.map(({ hooks }) => hooks).filter(isRuleHooks);
+export async function tryRule(shard: OperationShard, { rule, file, text }: TryRuleArgs): Promise<RuleDraft | null> {
+  const rules = shard.context.dependencies.hooks.modules.map(({ hooks }) => hooks).filter(isRuleHooks);
   const hooks = rules.find(({ ruleName }) => ruleName === rule);
   if (hooks === undefined) return null;
   // Sample even if the expressions are invalid, so that messages are available once they are fixed.
-  const messages = hooks.samples();
+  return previewRule(shard, { file, text, messages: hooks.samples() });
+}
+
+/** Expressions, and the messages to run them on. */
+export interface PreviewRuleArgs extends Omit<TryRuleArgs, "rule"> {
+  readonly messages: readonly TrialMessage[];
+}
+
+/** The expressions may read only the `.proto` files that `file` already uses. */
+export async function previewRule(_: OperationShard, { file, text, messages }: PreviewRuleArgs): Promise<RuleDraft> {
   try {
     const builtins = await import("../builtins/mod.ts");
     const trial = await builtins.RuleTrial.ofExpressions(text, file);

@@ -8,7 +8,7 @@ import type {
   FlowAssignment,
   SlotReport,
 } from "../flow/mod.ts";
-import type { OutgoingMessage, PublishReport, RuleReport } from "../hooks/mod.ts";
+import type { OutgoingMessage, PublishReport, RuleReport, TrialMessage } from "../hooks/mod.ts";
 import type { ReasonCode } from "../protocol/mod.ts";
 import type { Takeover } from "../connection/mod.ts";
 import type { LastConnection } from "../store/mod.ts";
@@ -67,7 +67,12 @@ import {
   testConnection,
   tryFlow,
   type TryFlowArgs,
+  type DraftConnectionArgs,
+  previewFlow,
+  type PreviewFlowArgs,
+  testDraftConnection,
 } from "./flows.ts";
+import { joinSamples, type SampleArgs, sampleMessages, sampleMillisecondsMax } from "./samples.ts";
 import {
   onAllShards,
   onAnyShard,
@@ -91,6 +96,8 @@ import {
   joinDrafts,
   joinRules,
   planRuleChange,
+  previewRule,
+  type PreviewRuleArgs,
   readRules,
   type RuleDraft,
   tryRule,
@@ -260,6 +267,14 @@ export interface Operations {
   readonly flowFile: Single<FlowArgs, FlowText | null>;
   /** Validates a flow definition and dry-runs it on recent messages. Returns null if the flow does not exist. */
   readonly tryFlow: Single<TryFlowArgs, FlowDraft | null>;
+  /** Internal: collects up to ten live messages for a preview. */
+  readonly sampleMessages: Operation<SampleArgs, readonly TrialMessage[], readonly TrialMessage[]>;
+  /** Internal: dry-runs a flow that the caller has validated. Returns null if the broker runs no flows. */
+  readonly previewFlow: Single<PreviewFlowArgs, FlowDraft | null>;
+  /** Internal: validates a rule's expressions and dry-runs them on the given messages. */
+  readonly previewRule: Single<PreviewRuleArgs, RuleDraft | null>;
+  /** Internal: like `testConnection`, for a connection that the caller has validated and that need not have a file. */
+  readonly testDraftConnection: Single<DraftConnectionArgs, string | null>;
   /** Publishes a message through a flow with an HTTP source. Returns null if there is no such flow. */
   readonly sendToFlow: Single<SendToFlowArgs, SentReport | null>;
   /** Returns a flow's oldest dead letters without removing them. */
@@ -350,6 +365,10 @@ const operations: Operations = {
   changeFlow: onFlowsShard(changeFlow),
   flowFile: onFlowsShard(flowFile),
   tryFlow: onFlowsShard(tryFlow, 5000),
+  sampleMessages: { ...onAllShards([], sampleMessages, joinSamples), answerMilliseconds: sampleMillisecondsMax + 2000 },
+  previewFlow: onFlowsShard(previewFlow, 5000),
+  previewRule: onAnyShard(null, previewRule),
+  testDraftConnection: onFlowsShard(testDraftConnection, 7000),
   sendToFlow: onFlowsShard(sendToFlow, 9000),
   deadLetters: onFlowsShard(listDeadLetters),
   removeDeadLetters: onFlowsShard(removeDeadLetters),

@@ -69,6 +69,7 @@ export class Watches implements MessageTap {
   /** Null while tracing is inactive. */
   #tracer: Tracer | null = null;
   #spansPolledAt = 0;
+  readonly #observers = new Set<WatchTap>();
   readonly #services: WatchServices;
 
   constructor(context: ConnectionContext, services: WatchServices) {
@@ -146,6 +147,16 @@ export class Watches implements MessageTap {
     // The flows may have started since the previous call.
     this.#tapFlows();
     return this.#tracer.take();
+  }
+
+  /** Passes messages to `observer` until the returned function is called. */
+  observe(observer: WatchTap): () => void {
+    this.#observers.add(observer);
+    this.#updateTap();
+    return () => {
+      this.#observers.delete(observer);
+      this.#updateTap();
+    };
   }
 
   published(publication: Publication): void {
@@ -261,7 +272,7 @@ export class Watches implements MessageTap {
 
   /** Installs the tap on the publish path, or removes it if no collector needs messages. */
   #updateTap(): void {
-    const traces = [...this.#watches.values()].filter(({ kind }) => kind === "trace");
+    const traces = [...this.#observers, ...[...this.#watches.values()].filter(({ kind }) => kind === "trace")];
     this.#taps = [...traces, ...Array.from(this.#talkers.values(), ({ talkers }) => talkers)];
     const tap = this.#taps.length === 0 && this.#tracer === null ? null : this;
     this.#collectorsOf = Map.groupBy(this.#collectors.values(), ({ tenant }) => tenant);

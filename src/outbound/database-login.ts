@@ -18,6 +18,8 @@ export interface DatabaseSettings {
   readonly user: string | null;
   readonly password: string;
   readonly tls: DatabaseTls | null;
+  /** Only for PostgreSQL. Default: true. */
+  readonly read_environment?: boolean;
 }
 
 /** Where and how to log in. */

@@ -1,5 +1,5 @@
 import { Socket } from "node:net";
-import type { Client } from "pg";
+import type { Client, ClientConfig } from "pg";
 import { databaseLogin, type DatabaseSettings } from "./database-login.ts";
 import { optionalLibrary } from "./installed-packages.ts";
 import { postgresqlSetupErrorOr } from "./postgresql-errors.ts";
@@ -25,6 +25,7 @@ export async function connectPostgresql<Result>(
     user,
     password,
     ssl,
+    ...(connection.read_environment === false ? withoutEnvironment(password) : {}),
     ...application,
     stream: () => socket,
   });
@@ -41,6 +42,13 @@ export async function connectPostgresql<Result>(
   } finally {
     signal.removeEventListener("abort", stop);
   }
+}
+
+/** The library replaces each empty setting from the environment, so these settings must not be empty. */
+function withoutEnvironment(password: string): ClientConfig {
+  // Older connection poolers reject `options`, so it is only sent to displace the variable.
+  const options = process.env["PGOPTIONS"] === undefined ? {} : { options: " " };
+  return { password: () => password, application_name: "akasa", ...options };
 }
 
 /** Connects to one address, whatever host the library names. The library always sends its host as SNI. */

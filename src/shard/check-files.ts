@@ -1,7 +1,7 @@
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { readRuleFile } from "../access/mod.ts";
 import { type Logger, systemClock, AkasaError } from "../base/mod.ts";
-import { type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
+import { allHooksOf, type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
 import { loadModules } from "./hook-set.ts";
@@ -35,7 +35,7 @@ export async function problemsInFiles(
     ...tlsListeners(config.listeners).map(({ name, tls }) => () => {
       return checkTlsFiles({ ...tls, ticketSecret: null }, { ...services, name });
     }),
-    ...config.hooks.map((module) => async () => modules.push(...(await loadModules([module])))),
+    ...allHooksOf(config).map((module) => async () => modules.push(...(await loadModules([module])))),
   ];
   const problems: AkasaError[] = [];
   for (const check of checks) {

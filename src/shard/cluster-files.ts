@@ -17,6 +17,17 @@ export interface RemovalOutcome {
   readonly unapplied: readonly string[];
 }
 
+/** The creation, replacement or deletion of a validated flow, connection or rule file. */
+export interface FileSwap {
+  /** Identifies a file that does not exist yet: `flows/NAME`, `connections/NAME` or `rules-dir/NAME`. */
+  readonly document: string;
+  readonly path: string;
+  /** The content that the change is based on. Null: the file must not exist. */
+  readonly before: Uint8Array | null;
+  /** Null deletes the file. */
+  readonly content: Uint8Array | null;
+}
+
 /**
  * Changes configuration files on all nodes of a cluster. A change resolves when it is committed and the running nodes
  * have applied it, and throws AkasaError `broker_unreachable` if etcd has no quorum.
@@ -35,6 +46,11 @@ export interface ClusterFiles {
   removeElsewhere(path: string, name: string): Promise<RemovalOutcome>;
   changeRule(args: ChangeRuleArgs): Promise<UploadOutcome>;
   changeFlow(args: ChangeFlowArgs): Promise<UploadOutcome>;
+  /**
+   * Returns the nodes that have not applied the change, or null if the file no longer has the expected content.
+   * @throws AkasaError `config_invalid` if a flow or rule has a literal secret
+   */
+  swap(change: FileSwap): Promise<readonly string[] | null>;
   /** Updates the list of rule files after the hook modules were replaced. */
   setHooks(hooks: readonly HookReference[]): void;
   /** Calls `load` after files have changed. The change counts as applied when it resolves. */

@@ -1,5 +1,5 @@
-import { type Logger, randomToken } from "../base/mod.ts";
-import type { Config, HookReference } from "../config/mod.ts";
+import { AkasaError, type Clock, type Logger, pollFiles, randomToken, type Timer } from "../base/mod.ts";
+import { type Config, type HookReference, ruleFilesIn, ruleReferenceOf } from "../config/mod.ts";
 import {
   checkHooks,
   type HookLimits,
@@ -12,6 +12,7 @@ import {
   replaceHooks,
   startHooks,
   stopHooks,
+  updateHooks,
 } from "../hooks/mod.ts";
 
 /** Returns the limits for asynchronous hooks. */
@@ -36,13 +37,27 @@ export async function loadModules(references: readonly HookReference[]): Promise
   return loadHookModules(references, randomToken());
 }
 
-/** The hooks of one shard: the configured modules, followed by the embedding application's hooks. */
+/** An invalid rule prevents the start, because the broker would otherwise accept messages that the rule refuses. */
+async function loadRules(directory: string | null): Promise<ReadonlyMap<string, HookModule>> {
+  const files = ruleFilesIn(directory);
+  const modules = await loadModules(files.map(ruleReferenceOf));
+  return new Map(modules.map((module, index) => [files[index]?.path ?? "", module]));
+}
+
+/** The hooks of one shard: the configured modules, the rules in `rules_dir`, and the embedding application's hooks. */
 export class HookSet {
   readonly #runner: HookRunner;
   readonly #own: readonly HookModule[];
   readonly #logger: Logger;
   readonly #onLoaded: () => void;
   #references: readonly HookReference[] = [];
+  #configured: readonly HookModule[] = [];
+  #rulesDirectory: string | null = null;
+  /** The rules in the directory, by path. Each rule watches its own file for changes. */
+  #rules: ReadonlyMap<string, HookModule> = new Map();
+  /** The errors of the latest scan of the directory, so that each is logged once. */
+  #ruleProblems: ReadonlySet<string> = new Set();
+  #timer: Timer | null = null;
   /** Serializes reloads. */
   #last: Promise<void> = Promise.resolve();
 
@@ -58,11 +73,51 @@ export class HookSet {
     }));
   }
 
-  async start(references: readonly HookReference[]): Promise<void> {
-    this.#references = references;
-    const modules = [...(await loadModules(references)), ...this.#own];
+  async start({ hooks, rules_dir }: Pick<Config, "hooks" | "rules_dir">, clock: Clock): Promise<void> {
+    this.#references = hooks;
+    this.#configured = await loadModules(hooks);
+    this.#rules = await loadRules(rules_dir);
+    const modules = [...this.#configured, ...this.#rules.values(), ...this.#own];
     this.#warnOfSwitches(modules);
     await startHooks(this.#runner, modules);
+    this.#rulesDirectory = rules_dir;
+    if (rules_dir !== null) this.#timer = pollFiles(clock, () => this.scanRules());
+    this.#onLoaded();
+  }
+
+  /** Starts the rules that were added to `rules_dir`, and stops the rules that were removed. Logs invalid files. */
+  scanRules(): Promise<void> {
+    if (this.#rulesDirectory === null) return Promise.resolve();
+    this.#last = this.#last.then(async () => {
+      const problems = new Set<string>();
+      const onError = (error: unknown): void => void problems.add(error instanceof Error ? error.message : "unknown");
+      await this.#scanRules(onError).catch(onError);
+      for (const problem of [...problems].filter((each) => !this.#ruleProblems.has(each))) {
+        this.#logger.error("cannot load a rule from rules_dir; the rule is not active", { problem });
+      }
+      this.#ruleProblems = problems;
+    });
+    return this.#last;
+  }
+
+  async #scanRules(onError: (error: AkasaError) => void): Promise<void> {
+    if (this.#rulesDirectory === null) return;
+    const rules = new Map<string, HookModule>();
+    for (const file of ruleFilesIn(this.#rulesDirectory)) {
+      try {
+        const known = this.#rules.get(file.path);
+        for (const rule of known === undefined ? await loadModules([ruleReferenceOf(file)]) : [known]) {
+          rules.set(file.path, rule);
+        }
+      } catch (error) {
+        if (!(error instanceof AkasaError)) throw error;
+        onError(error);
+      }
+    }
+    if (rules.size === this.#rules.size && [...rules.keys()].every((path) => this.#rules.has(path))) return;
+    await updateHooks(this.#runner, [...this.#configured, ...rules.values(), ...this.#own]);
+    this.#rules = rules;
+    this.#warnOfSwitches([...rules.values()]);
     this.#onLoaded();
   }
 
@@ -74,6 +129,8 @@ export class HookSet {
   }
 
   async stop(): Promise<void> {
+    this.#timer?.cancel();
+    this.#rulesDirectory = null;
     await this.#last;
     await stopHooks(this.#runner);
   }
@@ -90,8 +147,9 @@ export class HookSet {
 
   async #reload(references: readonly HookReference[]): Promise<void> {
     const modules = await loadModules(references);
-    await replaceHooks(this.#runner, modules, this.#own);
+    await replaceHooks(this.#runner, modules, [...this.#rules.values(), ...this.#own]);
     this.#references = references;
+    this.#configured = modules;
     this.#warnOfSwitches(modules);
     this.#onLoaded();
     if (modules.length > 0) this.#logger.info("hooks loaded", { modules: modules.map(({ name }) => name).join(", ") });

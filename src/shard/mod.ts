@@ -41,6 +41,6 @@ export {
 } from "./start-shard.ts";
 export { openSystemTopics } from "./system-topics.ts";
 export type { SystemStats } from "./system-values.ts";
-export type { ClusterFiles, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
+export type { ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
 export type { ConfigurationDrift } from "./cluster-reading.ts";
 export type { ShardNode } from "./cluster-flows.ts";

@@ -235,7 +235,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await shard.mesh?.met();
     await restoreShard(shard, journal, logger);
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
-    await hookSet.start(config.hooks);
+    await hookSet.start(config, clock);
     if (warns) {
       await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
         // The flows report an unreadable folder themselves, and it does not prevent the start.
@@ -267,7 +267,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
     renewSettings(settings, next, descriptors);
     await listenerSet.apply(next);
   };
-  const reloadFiles = (): Promise<unknown> => {
+  const reloadFiles = async (): Promise<unknown> => {
+    await hookSet.scanRules();
     const flows = actions.flows?.loadChanges();
     const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
     return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), flows, ...rules]);

@@ -1,6 +1,6 @@
 // One cluster of three storage nodes and a stateless node, each with its own files.
 import assert from "node:assert/strict";
-import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -51,6 +51,7 @@ function settingsOf(machine: number, mqtt: string): ConfigSettings {
     auth: { enable: true, password_file: pathOf(machine, "passwords") },
     acl: { file: pathOf(machine, "access") },
     flows_dir: pathOf(machine, "flows"),
+    rules_dir: pathOf(machine, "rules"),
     hooks: [
       { module: "akasa:rule", options: { file: pathOf(machine, "limit.yaml") } },
       { module: "akasa:rule", options: { name: "module", filter: "unused", wasm: pathOf(machine, "rule.wasm") } },
@@ -162,6 +163,32 @@ describe("the configuration of a cluster", () => {
     for (const machine of all) await awaitApi(machine);
   });
   after(() => machines[Symbol.asyncDispose]());
+
+  it("creates and deletes a connection, a flow and a rule on all nodes", async () => {
+    const http = { url: `http://127.0.0.1:${httpPorts[0]}/` };
+    const files = {
+      "flows/connections/made.yaml": ["connections", { http }],
+      "flows/made.yaml": ["flows", { from: ["unused"], to: { connection: "made" } }],
+      "rules/made.yaml": ["rules", { filter: "made", refuse_unless: false }],
+    } as const;
+    const secret = { name: "made", values: { http: { ...http, signing_key: "literal" } } };
+    assert.match(await (await api(0, "POST /connections", { json: secret })).text(), /cluster\.replicate_secrets/);
+    for (const [file, [noun, values]] of Object.entries(files)) {
+      const attempts = [1, 3].map((machine) => api(machine, `POST /${noun}`, { json: { name: "made", values } }));
+      const statuses = (await Promise.all(attempts)).map(({ status }) => status);
+      assert.deepEqual(new Set(statuses), new Set([201, 409]));
+      for (const machine of all) await eventually(() => assert.ok(existsSync(pathOf(machine, file))));
+    }
+    await eventually(async () => assert.equal(await isPublished(2, "made", "1"), false));
+    const preview = await api(3, "POST /connections/try", { json: { values: { http } } });
+    assert.deepEqual(await preview.json(), { problem: "", errors: [] });
+    for (const [file, [noun]] of Object.entries(files).toReversed()) {
+      assert.equal(await change(2, `DELETE /${noun}/made/definition`), null);
+      for (const machine of all) assert.equal(existsSync(pathOf(machine, file)), false);
+    }
+    assert.equal(await isPublished(0, "made", "1"), true);
+    await eventually(async () => assert.deepEqual(await driftSeenBy(1), []));
+  });
 
   it("keeps users that are added on all nodes concurrently", async () => {
     await Promise.all(all.map((machine) => change(machine, `PUT /users/new${machine}`, { json: { password: "x" } })));

@@ -110,6 +110,8 @@ const impossible = [
   "POST /flows/{flow}/promote",
   "POST /flows/{flow}/rollback",
   "POST /flows/{flow}/back",
+  // These need a valid definition; definitions.test.ts covers them.
+  ...["flow", "connection", "rule"].flatMap((noun) => [`POST /${noun}s`, `PUT /${noun}s/{${noun}}/definition`]),
   // These need an orphaned queue; flow-orphans.test.ts covers them.
   "POST /flows/{flow}/move",
   "DELETE /flows/{flow}",
@@ -135,6 +137,8 @@ async function tryAllowed(found: Given, runs: number): Promise<void> {
     const name = `${route.method} ${route.path.replace("/api/v1", "")}`;
     // It counts for as long as it is told to.
     if (name === "GET /top") continue;
+    // The other routes need the files that these delete, and previews wait for messages. See definitions.test.ts.
+    if (/^DELETE .*\/definition$|^POST \/(?:flows|rules)\/try$/.test(name)) continue;
     if (/\{(?:clientId|topic)\}/.test(name)) {
       // The requests before may have disconnected it, and deleted the message.
       const client = await RawClient.connected(found.api.admin, 5, { clientId: "a" });

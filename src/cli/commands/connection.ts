@@ -2,8 +2,10 @@ import type { Command } from "commander";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
+import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText, tableLines } from "../safe-text.ts";
+import { addDefinitionCommands } from "./definitions.ts";
 
 type ConnectionItem = ApiSchemas["Connection"];
 
@@ -11,20 +13,26 @@ const more = `
 Examples:
   akasa connection list              list the connections that flows can use
   akasa connection test plant-db     connect and log in as a flow would, and report errors
+  akasa connection test plant-db --file plant-db.yaml
+                                     test a definition without saving it
+  akasa connection create plant-db plant-db.yaml
+                                     add the connection to the running broker
 `;
 
 /** `akasa connection` */
 export function addConnection(program: Command): void {
   const connection = program
     .command("connection")
-    .description("List and test the connections that flows use.")
+    .description("Manage and test the connections that flows use.")
     .addHelpText("after", more);
   const list = connection.command("list", { isDefault: true }).description("List the connections.");
   addApiOptions(list).action(listConnections);
+  addDefinitionCommands(connection, "connection");
   const test = connection
     .command("test")
     .description("Connect and log in as a flow would, and report errors.")
-    .argument("<connection>", "name of the connection");
+    .argument("<connection>", "name of the connection")
+    .option("--file <file>", "test this definition instead of the saved one");
   addApiOptions(test).action(testConnection);
 }
 
@@ -39,8 +47,10 @@ async function listConnections(options: ApiOptions): Promise<void> {
   process.stdout.write(`${tableLines([["CONNECTION", "SYSTEM", "PROBLEM"], ...rows]).join("\n")}\n`);
 }
 
-async function testConnection(name: string, options: ApiOptions): Promise<void> {
-  const response = await callApi(options, `/connections/${encodeURIComponent(name)}/test`, { method: "POST" });
+async function testConnection(name: string, options: ApiOptions & { readonly file?: string }): Promise<void> {
+  const response = await (options.file === undefined
+    ? callApi(options, `/connections/${encodeURIComponent(name)}/test`, { method: "POST" })
+    : callApi(options, "/connections/try", { method: "POST", json: { name, text: readWholeText(options.file) } }));
   const { problem } = (await response.json()) as { readonly problem: string };
   if (options.json === true) process.stdout.write(`${JSON.stringify({ problem })}\n`);
   if (problem !== "") throw new CommandError(ExitCode.failure, `${safeText(name)}: ${safeText(problem)}`);

@@ -9,6 +9,7 @@ import { printShadow } from "../output/print-shadow.ts";
 import { CommandError } from "../report-error.ts";
 import { payloadText } from "../output/payload-text.ts";
 import { safeText, tableLines } from "../safe-text.ts";
+import { addDefinitionCommands } from "./definitions.ts";
 import { addFlowTest } from "./flow-test.ts";
 
 type FlowItem = ApiSchemas["Flow"];
@@ -36,6 +37,8 @@ Examples:
   akasa flows test flows/readings.yaml messages.ndjson
                                                run a flow on sample messages, without a broker
   akasa flows                                  list the flows of a running broker, with state and backlog
+  akasa flows preview readings.yaml            run a flow on live messages, without writing
+  akasa flows create readings readings.yaml    add the flow to the running broker
   akasa flows pause readings                   stop writing; messages are queued
   akasa flows dead-letters readings --retry    retry the messages that the sink rejected
   akasa flows move readings samples            after a rename, give the old queue to the new flow
@@ -56,6 +59,7 @@ export function addFlows(program: Command): void {
   addFlowTest(flows);
   const list = flows.command("list", { isDefault: true }).description("List the flows.");
   addApiOptions(list).action(listFlows);
+  addDefinitionCommands(flows, "flow");
   for (const action of ["pause", "resume"] as const) {
     const command = flows
       .command(action)

@@ -5,6 +5,7 @@ import type { Command } from "commander";
 
 import { parseJson, AkasaError } from "../../base/mod.ts";
 import { type HookReference, RuleTrial, type Trial } from "../../builtins/mod.ts";
+import { allHooksOf } from "../../config/mod.ts";
 import type { TrialMessage } from "../../hooks/mod.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { isObject, type MessageLine, messageLinesHelp, readMessageLines } from "../message-lines.ts";
@@ -63,7 +64,7 @@ function referencesIn(file: string, fuel: string | undefined): readonly HookRefe
   }
   if (fuel !== undefined)
     throw new AkasaError("usage", `--fuel is for a .wasm file: ${file} sets the fuel of each rule`);
-  return loadConfigFile(file).config.hooks;
+  return allHooksOf(loadConfigFile(file).config);
 }
 
 type Expected = Readonly<Record<string, unknown>>;

@@ -7,6 +7,7 @@ import { printShadow } from "../output/print-shadow.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { addRuleNew } from "../rule-new.ts";
+import { addDefinitionCommands } from "./definitions.ts";
 import { addRuleTest } from "./rule-test.ts";
 
 type RuleItem = ApiSchemas["Rule"];
@@ -17,6 +18,7 @@ Examples:
                                                 create a module project
   akasa rules test akasa.yaml messages.ndjson   run the configured rules on sample messages
   akasa rules                                   list the rules of a running broker, with counters
+  akasa rules create guard guard.yaml           add a rule to rules_dir
   akasa rules upload guard guard.wasm --shadow  run a new version as a shadow of the active module
   akasa rules differences guard                 compare the output of the two modules
   akasa rules promote guard                     make the shadow module active
@@ -35,6 +37,7 @@ export function addRules(program: Command): void {
   addRuleNew(rules);
   addRuleTest(rules);
   addApiOptions(rules.command("list", { isDefault: true }).description("List the rules.")).action(listRules);
+  addDefinitionCommands(rules, "rule");
   const upload = rules
     .command("upload")
     .description("Replace the file of a rule: a WebAssembly module, or expressions in YAML.")

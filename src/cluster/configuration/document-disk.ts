@@ -1,6 +1,6 @@
 // File access for the replicated configuration. Each file has a hidden state directory beside it.
 import { scrypt } from "node:crypto";
-import { mkdir, readFile, realpath } from "node:fs/promises";
+import { mkdir, readFile, realpath, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { replaceFile } from "../../auth/mod.ts";
@@ -15,6 +15,8 @@ export interface DocumentDisk {
   read(file: DocumentFile): Promise<Buffer | null>;
   /** Replaces the file atomically, unless another program has changed it since `before` was read. */
   replace(file: DocumentFile, content: Buffer, before: Buffer | null): Promise<void>;
+  /** Deletes the file and its previous version. */
+  remove(file: DocumentFile): Promise<void>;
   /** Saves content that is about to be overwritten, and returns the path of the copy. */
   keep(file: DocumentFile, content: Buffer): Promise<string>;
   readState(file: DocumentFile): Promise<string | null>;
@@ -59,6 +61,9 @@ export function localDisk(node: string): DocumentDisk {
       if (before === null) await mkdir(dirname(path), { recursive: true });
       else if (keepsPrevious === true) replaceFile({ path: previousOf(path), content: before, expected: null });
       replaceFile({ path: before === null ? path : await realpath(path), content, expected: before });
+    },
+    async remove({ path }) {
+      for (const each of [path, previousOf(path)]) await rm(each, { force: true });
     },
     keep: (file, content) => writeBeside(file, `replaced-${digestOf(content)}`, content),
     readState: async ({ path }) => (await readIfPresent(join(stateFolderOf(path), stateName)))?.toString() ?? null,

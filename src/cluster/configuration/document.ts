@@ -18,13 +18,18 @@ export interface DocumentFile {
   readonly lines?: LineFormat;
   /** True for a WebAssembly module. */
   readonly isBinary?: boolean;
-  /** True if the file can contain secrets. Such a file is compared between nodes, but never replicated. */
+  /** True if the file can contain secrets. Unless it is removable, it is compared, but never replicated. */
   readonly isPrivate?: boolean;
+  /** True if the API can create and delete the file. */
+  readonly isRemovable?: boolean;
   /** True if the file's previous version is kept for a rollback. */
   readonly keepsPrevious?: boolean;
   /** Returns why the content must not replace the local file, or null. Default: all content is accepted. */
   readonly refusalOf?: (content: Buffer, current: Buffer | null) => string | null;
 }
+
+/** The content of a removable document whose file is deleted. It is not valid YAML. */
+export const removedContent: Buffer = Buffer.from("\0removed");
 
 /** Maps documents to local files. Only these files are ever written, whatever etcd contains. */
 export interface DocumentCatalog {

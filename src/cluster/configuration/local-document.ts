@@ -1,7 +1,14 @@
 // Keeps one local file up to date with its document in etcd, and distinguishes manual edits from outdated files.
 import { AkasaError, type Clock, decodeText, type Logger, systemReason } from "../../base/mod.ts";
 import { EtcdError, EtcdUnavailable } from "../etcd/etcd-client.ts";
-import { digestOf, type DocumentChange, type DocumentFile, type FileReport, type Head } from "./document.ts";
+import {
+  digestOf,
+  type DocumentChange,
+  type DocumentFile,
+  type FileReport,
+  type Head,
+  removedContent,
+} from "./document.ts";
 import { type DocumentDisk, isReadOnlyError, privateDigestOf } from "./document-disk.ts";
 import { type DocumentStore, type DocumentStoreOptions, SegmentReplaced } from "./document-store.ts";
 import { digestOfLines, withEntries } from "./entries.ts";
@@ -149,7 +156,12 @@ export class LocalDocument {
   }
 
   get #head(): Head | undefined {
-    return this.file.isPrivate === true ? undefined : this.#options.store.heads.get(this.file.id);
+    const { id, isPrivate, isRemovable } = this.file;
+    return isPrivate === true && isRemovable !== true ? undefined : this.#options.store.heads.get(id);
+  }
+
+  #isRemoval(content: Buffer | null): boolean {
+    return this.file.isRemovable === true && content?.equals(removedContent) === true;
   }
 
   async #update(head: Head | undefined, signature: string): Promise<boolean> {
@@ -173,7 +185,7 @@ export class LocalDocument {
         const copy = await disk.keep(file, before);
         logger.info("saved a local file before replacing it with the cluster's version", { file: file.path, copy });
       }
-      await disk.replace(file, content, before);
+      await (this.#isRemoval(content) ? disk.remove(file) : disk.replace(file, content, before));
       logger.info("applied the cluster configuration", { document: file.id, version: head.version });
       // Forces another read, which detects an edit that was made right after this write.
       this.#signature = "";
@@ -208,6 +220,7 @@ export class LocalDocument {
   /** @throws AkasaError if the catalog refuses the content */
   async #updateOf(head: Head, before: Buffer | null, applied: number): Promise<Update> {
     const update = await this.#compare(head, before, applied);
+    if (this.#isRemoval(update.content)) return update;
     const refusal = update.content === null ? null : (this.file.refusalOf?.(update.content, before) ?? null);
     if (refusal !== null) throw new AkasaError("config_invalid", `${this.file.path}: ${refusal}`);
     return update;
@@ -225,13 +238,13 @@ export class LocalDocument {
     }
     const [segment] = segments;
     const content = segment === undefined || segment.version <= applied ? null : await store.read(id, segment);
-    if (content === null || before?.equals(content) === true) return noUpdate;
+    if (content === null || (before === null ? this.#isRemoval(content) : before.equals(content))) return noUpdate;
     return { ...noUpdate, content, superseded: before === null ? [] : [await this.#digestOf(before)] };
   }
 
   async #digestOf(content: Buffer | null): Promise<string> {
     const { id, lines, isBinary, isPrivate } = this.file;
-    if (content === null) return "";
+    if (content === null || this.#isRemoval(content)) return "";
     if (lines !== undefined) return this.#options.finish(digestOfLines(content));
     if (isBinary === true) return digestOf(content);
     const text = decodeText(content).replaceAll(/\r\n?/g, "\n").trimEnd();

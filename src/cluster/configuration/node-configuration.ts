@@ -12,12 +12,19 @@ import {
   systemReason,
   unpredictableRandom,
 } from "../../base/mod.ts";
-import type { ConfigurationDrift, NodeStatus, RemovalOutcome } from "../../shard/mod.ts";
+import type { ConfigurationDrift, FileSwap, NodeStatus, RemovalOutcome } from "../../shard/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { EtcdSpace } from "../etcd/etcd-space.ts";
 import { readClusterState } from "../node/membership.ts";
 import { type ChangeRequest, type ChangeResponse, RequestInbox, withRealPath } from "./change-requests.ts";
-import type { DocumentCatalog, DocumentChange, DocumentFile, LineFormat, Member } from "./document.ts";
+import {
+  type DocumentCatalog,
+  type DocumentChange,
+  type DocumentFile,
+  type LineFormat,
+  type Member,
+  removedContent,
+} from "./document.ts";
 import { localDisk, readIfPresent } from "./document-disk.ts";
 import { changesOf, differenceOf } from "./entries.ts";
 import { ReplicatedConfiguration } from "./replicated-configuration.ts";
@@ -123,6 +130,19 @@ export class NodeConfiguration {
       const isRepeated = isRollback && local.takeRollback();
       return Promise.resolve(isRepeated ? null : { kind: "content", content: Buffer.from(content), isRollback });
     });
+  }
+
+  /** Creates, replaces or deletes a whole file. Returns null, and changes nothing, if its content is not `before`. */
+  async swapFile({ document, path, before, content }: FileSwap): Promise<readonly string[] | null> {
+    const file = this.#find(path) ?? this.#catalog.creatable(document) ?? this.#fileAt(path);
+    if (content === null && file.isRemovable !== true) throw new AkasaError("usage", `${path} cannot be deleted`);
+    let isCurrent = false as boolean;
+    const unapplied = await this.#replicated.change(file, async () => {
+      const current = await readIfPresent(file.path);
+      isCurrent = current === null || before === null ? current === before : current.equals(before);
+      return isCurrent ? { kind: "content", content: content === null ? removedContent : Buffer.from(content) } : null;
+    });
+    return isCurrent ? unapplied : null;
   }
 
   /** Removes a user or key that the local file does not have from the files of the other nodes. */

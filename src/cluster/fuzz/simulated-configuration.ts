@@ -89,6 +89,10 @@ export class MemoryDisk implements DocumentDisk {
     this.#write(path, content.toString());
   }
 
+  async remove({ path }: DocumentFile): Promise<void> {
+    this.files.delete(path);
+  }
+
   async keep({ path }: DocumentFile, content: Buffer): Promise<string> {
     this.#write(`${path}.kept`, content.toString());
     return `${path}.kept`;

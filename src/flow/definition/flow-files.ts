@@ -62,10 +62,16 @@ export function readFlowFolder(directory: string): FlowFolder {
 
 /**
  * Reads one flow, resolving its connections in `directory`.
+ * @param assumed a connection that has no file yet
  * @throws AkasaError if the flow is invalid
  */
-export function readFlowFile(file: string | FileDraft, directory: string): FlowDefinition {
-  const flow = orError(() => readFlow(file, readConnections(directory)));
+export function readFlowFile(
+  file: string | FileDraft,
+  directory: string,
+  assumed?: ConnectionDefinition,
+): FlowDefinition {
+  const further = assumed === undefined ? [] : [[assumed.name, assumed] as const];
+  const flow = orError(() => readFlow(file, new Map([...readConnections(directory), ...further])));
   if (flow instanceof AkasaError) throw flow;
   if (flow instanceof Error) throw new AkasaError("config_invalid", flow.message, { cause: flow });
   return flow;
@@ -108,15 +114,17 @@ export function yamlFiles(directory: string): string[] {
   }
 }
 
-function readConnection(path: string): ConnectionDefinition {
-  const settings = readSettingsFile(path, connectionSchema) as Settings;
+/** @throws AkasaError if the connection is invalid */
+export function readConnection(file: string | FileDraft): ConnectionDefinition {
+  const path = typeof file === "string" ? file : file.path;
+  const settings = readSettingsFile(file, connectionSchema) as Settings;
   const given = Object.entries(settings).filter(([, value]) => value !== null);
   const [system] = given;
   if (system === undefined || given.length > 1 || !isSinkType(system[0])) {
     throw new AkasaError("config_invalid", `${path}: expected exactly one connection type`);
   }
   const problem = connectionProblem(system[0], system[1] as Settings);
-  if (problem !== null) throw settingsError(path, `${system[0]}.${problem}`);
+  if (problem !== null) throw settingsError(file, `${system[0]}.${problem}`);
   return { name: parse(path).name, system: system[0], settings: system[1] as Settings };
 }
 
@@ -199,7 +207,7 @@ function sourceProblem(from: readonly string[], source: SourceKeys | null): stri
 }
 
 /** The keys that determine the kind of a step, each with the options that it allows. */
-const stepKinds = {
+export const stepKinds = {
   decode: [],
   where: [],
   select: [],

@@ -8,10 +8,10 @@ import {
   replaceChecked,
   AkasaError,
 } from "../../base/mod.ts";
-import { LiveGuest, type LiveGuestOptions, protoFilesOf } from "../../rules/mod.ts";
+import { LiveGuest, type LiveGuestOptions } from "../../rules/mod.ts";
 import type { FlowDefinition, StepDefinition } from "../definition/flow-definition.ts";
 import { isFlowName, pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
-import { protoProblemOf } from "../steps/decode-step.ts";
+import { checkModules } from "../editing/remote-policy.ts";
 import { guestOptions } from "../steps/wasm-step.ts";
 
 /** An update to a flow's files. */
@@ -93,33 +93,4 @@ async function changeModule(
   return change.action === "shadow"
     ? replace(shadowOptions, change.content)
     : replace(live, await contentOf(shadowOptions.file));
-}
-
-/**
- * Rejects modules and `.proto` files that the flow does not already use. JavaScript modules are not sandboxed, so only
- * local files may add them. A WebAssembly file can be uploaded remotely, so it must not become a `module`, which runs
- * without limits.
- */
-export function checkModules({ steps }: FlowDefinition, before: FlowDefinition | null, directory: string): void {
-  const guests = new Set(before?.steps.flatMap(({ wasm, shadow }) => (wasm === undefined ? [] : [wasm, shadow])));
-  const modules = new Set(
-    before?.steps.flatMap(({ module, shadow }) => (module === undefined ? [] : [module, shadow])),
-  );
-  const protoFiles = new Set(before?.steps.flatMap(({ decode }) => protoFilesOf(decode)));
-  for (const [index, { decode, wasm, module, shadow }] of steps.entries()) {
-    // Errors quote the file, so an upload must not choose it.
-    for (const path of protoFilesOf(decode).filter((one) => !protoFiles.has(one))) {
-      throw new AkasaError(
-        "config_invalid",
-        `steps.${index}: ${path} is not a .proto file that this flow already uses`,
-      );
-    }
-    const known = wasm === undefined ? modules : guests;
-    for (const path of [wasm ?? module, shadow]) {
-      if (path === undefined || known.has(path)) continue;
-      throw new AkasaError("config_invalid", `steps.${index}: ${path} is not a module that this flow already uses`);
-    }
-  }
-  const problem = protoProblemOf(steps, directory);
-  if (problem !== null) throw new AkasaError("config_invalid", problem);
 }

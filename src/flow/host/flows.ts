@@ -6,17 +6,17 @@ import { localName, type Properties, type Qos, tenantField } from "../../protoco
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
-import { readBatch } from "../batch.ts";
+import { BatchWriter, readBatch } from "../batch.ts";
 import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { hasQueue } from "../definition/has-queue.ts";
 import { Bridges, type BridgeStorage } from "./bridges.ts";
 import { changeFlow, type FlowChange } from "./change-flow.ts";
 import { Flow, type FlowStatus, type FlowTap } from "./flow.ts";
-import type { FlowDefinition } from "../definition/flow-definition.ts";
+import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
 import { decodesSparkplug } from "../steps/decode-step.ts";
 import type { StepStates } from "../steps/flow-steps.ts";
-import type { TriedMessage } from "../steps/flow-trial.ts";
+import { type FlowTrialMessage, publicationOf, type TriedMessage } from "../steps/flow-trial.ts";
 import { IncomingFlow, later, type SentMessage, type SentReport } from "./incoming-flow.ts";
 import { birthsClientIdOf } from "./stored-births.ts";
 import type { DeadLetters } from "./dead-letters.ts";
@@ -373,6 +373,23 @@ export class Flows {
       this.#thread.post({ kind: "try", test, definition, directory, messages }),
     );
     return { problem: "", tried };
+  }
+
+  /** Dry-runs a validated definition, which need not have a file. Returns null on a shard that does not coordinate. */
+  preview(definition: FlowDefinition, samples: readonly FlowTrialMessage[]): Promise<readonly TriedMessage[]> | null {
+    const directory = this.#directory;
+    if (directory === null || this.#stopping || this.#dependencies.share?.isCoordinator === false) return null;
+    const batch = new BatchWriter();
+    for (const [index, sample] of samples.entries()) batch.add(publicationOf(sample), index + 1, sample.at);
+    const messages = batch.take();
+    return this.#trials.call((test) => this.#thread.post({ kind: "try", test, definition, directory, messages }));
+  }
+
+  /** Tests a validated connection, which need not have a file. Returns null on a shard that does not coordinate. */
+  testDraft(connection: ConnectionDefinition): Promise<Outcome> | null {
+    const directory = this.#directory;
+    if (directory === null || this.#stopping || this.#dependencies.share?.isCoordinator === false) return null;
+    return this.#tests.call((test) => this.#thread.post({ kind: "test", test, connection, directory }));
   }
 
   /** The connections that flows can use. */

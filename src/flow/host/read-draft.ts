@@ -1,18 +1,23 @@
 import { basename } from "node:path";
 
 import { AkasaError } from "../../base/mod.ts";
-import { type ChangedFlow, checkModules } from "./change-flow.ts";
-import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { checkModules } from "../editing/remote-policy.ts";
+import type { ChangedFlow } from "./change-flow.ts";
+import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { pathOfFlow, readFlowFile } from "../definition/flow-files.ts";
 
 /**
  * Validates a draft of a flow file in memory, because a container's file system may be read-only.
  * @throws AkasaError with the file name and line if the draft is invalid
  */
-export function readDraft({ directory, name, definition }: ChangedFlow, text: string): FlowDefinition {
+export function readDraft(
+  { directory, name, definition }: ChangedFlow,
+  text: string,
+  assumed?: ConnectionDefinition,
+): FlowDefinition {
   const path = pathOfFlow(directory, name);
   try {
-    const draft = readFlowFile({ path, text }, directory);
+    const draft = readFlowFile({ path, text }, directory, assumed);
     checkModules(draft, definition, directory);
     return draft;
   } catch (error) {

@@ -9,7 +9,14 @@ import { tableExpressions, tableKeys, tableProblem, type TableTarget } from "./t
 
 /** The sink for PostgreSQL and compatible servers, such as TimescaleDB and CockroachDB. */
 export const postgresql: Sink<DatabaseSettings, TableTarget> = {
-  connectionKeys: databaseKeys,
+  connectionKeys: {
+    ...databaseKeys,
+    read_environment: {
+      type: "boolean",
+      default: true,
+      description: "Use PGPASSWORD, ~/.pgpass, PGOPTIONS and PGAPPNAME for what is not set. The API sets it to false.",
+    },
+  },
   connectionProblem: (connection) => databaseProblem("postgresql", connection),
   targetKeys: tableKeys,
   targetProblem: tableProblem,

@@ -100,7 +100,7 @@ export class FlowTrial {
 
   /** @throws Error if a module cannot be loaded */
   async run(input: FlowTrialMessage): Promise<FlowTrialResult> {
-    const { topic, payload, qos, retain, properties, clientId, userName, tenant, at } = input;
+    const { topic } = input;
     [this.#stepOutputs, this.#log] = [[], []];
     const { from, source } = this.#definition;
     const filters = source?.topics ?? from;
@@ -108,18 +108,7 @@ export class FlowTrial {
     if (filters.length > 0 && !filters.some((filter) => topicMatches(filter as TopicFilter, topic as TopicName))) {
       return { steps: [{ name: "from", payloads: [] }], rows: [], problem: null, log: [] };
     }
-    const name = qualified(tenant, topicName(topic));
-    const publication = new Publication({
-      topic: { name, bytes: Buffer.from(name) },
-      payload,
-      properties: encodeForwardedProperties(properties),
-      qos,
-      retain,
-      messageExpiryInterval: properties.messageExpiryInterval ?? -1,
-      receivedAt: at,
-      publisherId: clientId,
-      userName: userName === unknownUserName ? null : (userName ?? ""),
-    });
+    const publication = publicationOf(input);
     const slices = [await this.#steps.run([{ number: ++this.#count, publication }])];
     // The array grows while it is iterated.
     for (const { next } of slices) if (next !== null) slices.push(await next());
@@ -218,4 +207,21 @@ function jsonOrText(payload: Buffer): unknown {
     // The payload does not have to be JSON.
     return text;
   }
+}
+
+/** Converts an input message to the form that the steps read. */
+export function publicationOf(input: FlowTrialMessage): Publication {
+  const { topic, payload, qos, retain, properties, clientId, userName, tenant, at } = input;
+  const name = qualified(tenant, topicName(topic));
+  return new Publication({
+    topic: { name, bytes: Buffer.from(name) },
+    payload,
+    properties: encodeForwardedProperties(properties),
+    qos,
+    retain,
+    messageExpiryInterval: properties.messageExpiryInterval ?? -1,
+    receivedAt: at,
+    publisherId: clientId,
+    userName: userName === unknownUserName ? null : (userName ?? ""),
+  });
 }

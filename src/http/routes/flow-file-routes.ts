@@ -1,7 +1,9 @@
 import type { FastifyInstance, FastifyReply } from "fastify";
-import { type Static, Type } from "typebox";
+import { type Static, type TSchema, Type } from "typebox";
 import { parseJson } from "../../base/mod.ts";
 import type { Broker, FlowChange } from "../../broker/mod.ts";
+import type { TriedMessage } from "../../flow/mod.ts";
+import { tagOf } from "../definitions/definition-file.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
@@ -34,7 +36,8 @@ type Request = Params & { Querystring: Static<typeof stepQuery> };
 
 const Definition = Type.Object({ text: Type.String({ description: "YAML." }) }, { additionalProperties: false });
 
-const DraftResult = Type.Object({
+/** The dry run of one message. */
+export const flowResultSchema: TSchema = Type.Object({
   topic: Type.String(),
   payload: Type.String({ description: "In base64." }),
   steps: Type.Array(Type.Object({ name: Type.String(), payloads: Type.Array(Type.String()) }), {
@@ -50,16 +53,21 @@ const Draft = Type.Object(
     problem: Type.String({
       description: "Validation error with file, line and expected value. Empty if the definition is valid.",
     }),
-    results: Type.Array(DraftResult, {
+    results: Type.Array(flowResultSchema, {
       description: "One result for each recent message that reached the flow since the previous request.",
     }),
-    tried: deprecatedField(Type.Array(DraftResult), "results"),
+    tried: deprecatedField(Type.Array(flowResultSchema), "results"),
   },
   { $id: "FlowDraft" },
 );
 
 /** Allows a 1 MiB file: JSON escapes each line break and quotation mark as two bytes. */
 const draftBytesMax = 2 * 1024 * 1024;
+
+/** Converts a dry run to {@link flowResultSchema}. */
+export function shownFlowResult({ payload, rowsJson, ...others }: TriedMessage): object {
+  return { ...others, rows: parseJson(rowsJson), payload: Buffer.from(payload).toString("base64") };
+}
 
 function addDefinitionRoutes(api: FastifyInstance, broker: Broker): void {
   api.addSchema(Draft);
@@ -71,11 +79,17 @@ function addDefinitionRoutes(api: FastifyInstance, broker: Broker): void {
     "/flows/:flow/definition",
     {
       config: { role: "admin" },
-      schema: { summary: "Get a flow's definition", params: flowParameter, response: { 200: Definition } },
+      schema: {
+        summary: "Get a flow's definition",
+        description: "The ETag header, without its quotation marks, is the `tag` for a change.",
+        params: flowParameter,
+        response: { 200: Definition },
+      },
     },
-    async ({ params: { flow } }) => {
+    async ({ params: { flow } }, reply) => {
       const { text, problem, isTooLarge } = found(flow, await broker.call("flowFile", { flow }));
       if (problem !== "") throw new Problem(isTooLarge === true ? "not-shown" : "file-unwritable", problem);
+      reply.header("etag", `"${tagOf(text)}"`);
       return { text };
     },
   );
@@ -93,11 +107,7 @@ function addDefinitionRoutes(api: FastifyInstance, broker: Broker): void {
     },
     async ({ params: { flow }, body: { text } }) => {
       const { problem, tried } = found(flow, await broker.call("tryFlow", { flow, text }));
-      const results = tried.map(({ payload, rowsJson, ...others }) => ({
-        ...others,
-        rows: parseJson(rowsJson),
-        payload: Buffer.from(payload).toString("base64"),
-      }));
+      const results = tried.map(shownFlowResult);
       return { problem, results, tried: results };
     },
   );

@@ -1,9 +1,11 @@
-import { basename } from "node:path";
 import type { FastifyInstance, FastifyReply } from "fastify";
-import { type Static, Type } from "typebox";
+import { type Static, type TSchema, Type } from "typebox";
 import { loadTextFile } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { RuleChange, RuleOutput } from "../../hooks/mod.ts";
+import type { TriedRule } from "../../operations/mod.ts";
+import type { ConfigControl } from "../config-control.ts";
+import { isInRulesDirectory, withFileName } from "../definitions/definition-kinds.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
@@ -30,6 +32,7 @@ const Rule = Type.Object(
     filters: Type.Array(Type.String()),
     file: File,
     shadow: File,
+    isRemovable: Type.Boolean({ description: "Whether the rule is in `rules_dir`, so that the API can delete it." }),
     comparison: orNull(shadowSchema(), {
       description: "Comparison of the shadow and active modules since the shadow file last changed.",
     }),
@@ -71,7 +74,11 @@ const done = { 204: Type.Null({ description: "Done. All shards use it within a s
 type Params = { Params: Static<typeof ruleParameter> };
 
 /** Registers the /rules routes. */
-export async function addRuleRoutes(api: FastifyInstance, broker: Broker): Promise<void> {
+export async function addRuleRoutes(
+  api: FastifyInstance,
+  broker: Broker,
+  control: ConfigControl | null,
+): Promise<void> {
   takeFiles(api);
   api.addSchema(Rule);
   api.get(
@@ -86,6 +93,7 @@ export async function addRuleRoutes(api: FastifyInstance, broker: Broker): Promi
         items: rules.map(({ counts: { timed, timedMilliseconds, ...counts }, last, comparison, ...rule }) => ({
           ...rule,
           file: withKind(rule.file),
+          isRemovable: control !== null && rule.file !== null && isInRulesDirectory(control.current, rule.file.path),
           shadow: withKind(rule.shadow),
           problem: mayReadPayloads(owner) || rule.problem === "" ? rule.problem : hiddenProblem,
           comparison: comparison === null ? null : withoutDifferences(comparison, mayReadPayloads(owner)),
@@ -141,7 +149,8 @@ export async function addRuleRoutes(api: FastifyInstance, broker: Broker): Promi
 
 const Expressions = Type.Object({ text: Type.String({ description: "YAML." }) }, { additionalProperties: false });
 
-const DraftResult = Type.Object({
+/** The dry run of one message. */
+export const ruleResultSchema: TSchema = Type.Object({
   topic: Type.String(),
   payload: Type.String({ description: "In base64, like the output's payload." }),
   result: Type.String({ description: "passed, changed, dropped, refused, or ignored (not matched)." }),
@@ -156,10 +165,10 @@ const Draft = Type.Object(
     problem: Type.String({
       description: "Validation error with file, line and expected value. Empty if the expressions are valid.",
     }),
-    results: Type.Array(DraftResult, {
+    results: Type.Array(ruleResultSchema, {
       description: "One result for each recent message that reached the rule since the previous request.",
     }),
-    tried: deprecatedField(Type.Array(DraftResult), "results"),
+    tried: deprecatedField(Type.Array(ruleResultSchema), "results"),
   },
   { $id: "RuleDraft" },
 );
@@ -203,17 +212,19 @@ function addExpressionRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     async ({ params: { rule }, body: { text } }) => {
-      const file = basename(await fileOf(rule));
+      const file = await fileOf(rule);
       const { problem, tried } = (await broker.call("tryRule", { rule, file, text })) ?? { problem: "", tried: [] };
-      const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
-      const results = tried.map(({ payload, output, ...message }) => ({
-        ...message,
-        payload: base64(payload),
-        output: output === null ? null : { topic: output.topic, payload: base64(output.payload) },
-      }));
-      return { problem, results, tried: results };
+      const results = tried.map(shownRuleResult);
+      return { problem: withFileName(problem, file), results, tried: results };
     },
   );
+}
+
+/** Converts a dry run to {@link ruleResultSchema}. */
+export function shownRuleResult({ payload, output, ...message }: TriedRule): object {
+  const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+  const shown = output === null ? null : { topic: output.topic, payload: base64(output.payload) };
+  return { ...message, payload: base64(payload), output: shown };
 }
 
 function withKind(file: { readonly isText: boolean } | null): object | null {

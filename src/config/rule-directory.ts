@@ -1,0 +1,43 @@
+// The rules in `rules_dir`, as hook modules.
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { AkasaError, systemReason } from "../base/mod.ts";
+import type { Config, HookReference } from "./config.ts";
+
+const fileName = /^([A-Za-z0-9][\w.-]{0,63})\.ya?ml$/;
+
+/** A file in `rules_dir`. */
+export interface RuleDirectoryFile {
+  readonly name: string;
+  readonly path: string;
+}
+
+/**
+ * Lists the rule files in the order in which they run. A directory that does not exist has none.
+ * @throws AkasaError `file_unreadable`
+ */
+export function ruleFilesIn(directory: string | null): readonly RuleDirectoryFile[] {
+  if (directory === null) return [];
+  try {
+    return readdirSync(directory)
+      .toSorted()
+      .flatMap((file) => {
+        const name = fileName.exec(file)?.[1];
+        return name === undefined ? [] : [{ name, path: join(directory, file) }];
+      });
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return [];
+    const problem = `rules_dir: ${directory} cannot be read (${systemReason(error)})`;
+    throw new AkasaError("file_unreadable", problem, { cause: error });
+  }
+}
+
+/** The hook module that runs a rule file. */
+export function ruleReferenceOf({ name, path }: RuleDirectoryFile): HookReference {
+  return { module: "akasa:rule", options: { name, file: path }, from: "." };
+}
+
+/** The modules of `hooks`, followed by the rules in `rules_dir`. @throws AkasaError `file_unreadable` */
+export function allHooksOf({ hooks, rules_dir }: Pick<Config, "hooks" | "rules_dir">): readonly HookReference[] {
+  return [...hooks, ...ruleFilesIn(rules_dir).map(ruleReferenceOf)];
+}

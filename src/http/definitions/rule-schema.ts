@@ -1,0 +1,54 @@
+import type { KeySchema } from "../../config/mod.ts";
+import type { RuleOptions } from "../../hooks/mod.ts";
+
+type FileOption = Exclude<keyof RuleOptions, "name" | "file" | "wasm" | "shadow" | "fuel" | "memory_mb">;
+
+function expression(description: string): KeySchema {
+  return { type: ["string", "number", "boolean"], expects: "an expression, such as payload.celsius > 80", description };
+}
+
+function expressions(description: string): KeySchema {
+  return { type: "object", description, additionalProperties: expression("An expression.") };
+}
+
+/** The type makes the compiler report a rule option that is missing here. */
+const properties: Readonly<Record<FileOption, KeySchema>> = {
+  filter: {
+    type: ["string", "array"],
+    items: { type: "string", description: "A topic filter." },
+    default: "#",
+    description: "Topic filters that the rule applies to.",
+  },
+  decode: { description: "The payload format, such as cbor, or a list of formats." },
+  where: expression("The rule applies only to messages for which this is true."),
+  refuse_unless: expression("Refuses messages for which this is not true."),
+  reason: { type: "string", description: "Reason String of the refusal." },
+  reason_code: {
+    type: "integer",
+    minimum: 128,
+    maximum: 255,
+    default: 131,
+    description: "Reason code of the refusal.",
+  },
+  drop_unless: expression("Drops messages for which this is not true. The publisher gets no error."),
+  select: {
+    ...expressions("The new payload: an expression for each key of a JSON object, or one expression."),
+    type: ["object", "string", "number", "boolean"],
+  },
+  set: expressions("Keys to add to or replace in the JSON payload."),
+  topic: expression("The new topic."),
+  qos: expression("The new QoS."),
+  retain: expression("The new retain flag."),
+  user_properties: expressions("User Properties to add or replace."),
+  on_error: { enum: ["refuse", "drop", "pass"], default: "refuse", description: "The result if the rule fails." },
+  max_text_bytes: { type: "integer", default: 262_144, description: "Largest payload that is read as text or JSON." },
+  text_bytes_max: { type: "integer", deprecated: true, description: "Deprecated alias of max_text_bytes." },
+};
+
+/** Describes a rule file for forms. The rule compiler does the validation. */
+export const ruleSchema: KeySchema = {
+  type: "object",
+  description: "A rule.",
+  properties,
+  additionalProperties: false,
+};
