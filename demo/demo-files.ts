@@ -65,6 +65,7 @@ export function writeDemoFiles(folder: string, { mqttPort, httpPort, settings, h
   mkdirSync(join(folder, "rules"));
   write(`flows/connections/${scene.flow.connection}.yaml`, "file: { directory: ../archive }\n");
   write(`flows/${scene.flow.name}.yaml`, flow);
+  write(`rules/${scene.rule.name}.yaml`, rule);
   const keys = roles.map((role) => ({ role, ...makeApiKey(`demo-${role}`, role) }));
   const [passwordFile, loginFile] = [join(folder, "passwords"), join(folder, "dashboard-users")];
   const config = {
@@ -83,9 +84,7 @@ export function writeDemoFiles(folder: string, { mqttPort, httpPort, settings, h
     bans_file: join(folder, "bans"),
     data_dir: join(folder, "data"),
     flows_dir: join(folder, "flows"),
-    hooks: [
-      { module: "akasa:rule", options: { name: scene.rule.name, file: write(`rules/${scene.rule.name}.yaml`, rule) } },
-    ],
+    rules_dir: join(folder, "rules"),
     ...settings,
   };
   return {

@@ -1,7 +1,14 @@
+import { Trash2 } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { Problem } from "../../ui/problem.tsx";
-import { useRequest } from "../../api/request.ts";
 import { call } from "../../api/client.ts";
+import { links } from "../../app/links.ts";
+import { navigate } from "../../app/router.ts";
+import { Button } from "../../ui/button.tsx";
+import { confirm } from "../../ui/dialog.tsx";
+import { Field } from "../../ui/field.tsx";
+import { commonTexts } from "../../ui/texts.ts";
+import { perform } from "../../ui/toast.tsx";
+import { flowPath } from "./flow-list.ts";
 import { texts } from "./texts.ts";
 
 interface OrphanedQueueProps {
@@ -14,45 +21,40 @@ interface OrphanedQueueProps {
 /** Controls that move or delete the orphaned queue of a flow. */
 export function OrphanedQueue({ flow, targets, onChange }: OrphanedQueueProps) {
   const labels = texts();
-  const [, problem, ask] = useRequest<void>();
   const [chosen, setChosen] = useState("");
   const to = targets.includes(chosen) ? chosen : "";
-  const path = `flows/${encodeURIComponent(flow)}`;
+  const finish = (href: string): void => {
+    onChange();
+    navigate(href);
+  };
+  const move = async (): Promise<void> => {
+    if (await perform(call(`${flowPath(flow)}/move`, "POST", { to }), labels.moved(to))) finish(links.flow(to));
+  };
+  const remove = async (): Promise<void> => {
+    const question = { title: labels.reallyDelete, message: labels.notRecoverable, action: commonTexts().delete };
+    if (!(await confirm(question))) return;
+    const request = call<{ readonly messages: number; readonly deadLetters: number }>(flowPath(flow), "DELETE");
+    if (await perform(request, (counts) => labels.removed(counts.messages + counts.deadLetters))) finish(links.flows());
+  };
   return (
-    <section class="card">
-      <h2>
-        {labels.orphanedQueue}: {flow}
-      </h2>
+    <section class="flows-section">
+      <h3>{labels.orphanedQueue}</h3>
       <p class="quiet">{labels.orphanedQueueHelp}</p>
-      <Problem text={problem} />
       <div class="row">
-        <select
-          aria-label={`${labels.targetFlow} ${flow}`}
-          value={to}
-          onChange={(event) => setChosen(event.currentTarget.value)}
-        >
-          <option value="">{labels.targetFlow}</option>
-          {targets.map((name) => (
-            <option key={name}>{name}</option>
-          ))}
-        </select>
-        <button
-          type="button"
-          aria-label={`${labels.moveQueue} ${flow}`}
-          disabled={to === ""}
-          onClick={() => ask(call(`${path}/move`, "POST", { to }).then(onChange))}
-        >
+        <Field label={labels.targetFlow}>
+          <select value={to} onChange={(event) => setChosen(event.currentTarget.value)}>
+            <option value="">–</option>
+            {targets.map((name) => (
+              <option key={name}>{name}</option>
+            ))}
+          </select>
+        </Field>
+        <Button disabled={to === ""} onClick={move}>
           {labels.moveQueue}
-        </button>
-        <button
-          type="button"
-          aria-label={`${labels.deleteQueue} ${flow}`}
-          onClick={() => {
-            if (confirm(labels.reallyDelete)) ask(call(path, "DELETE").then(onChange));
-          }}
-        >
+        </Button>
+        <Button variant="danger" icon={Trash2} onClick={() => void remove()}>
           {labels.deleteQueue}
-        </button>
+        </Button>
       </div>
     </section>
   );

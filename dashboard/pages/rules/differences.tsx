@@ -1,52 +1,44 @@
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
-import { short } from "../../ui/format.ts";
+import { Code } from "../../ui/code.tsx";
+import { exact, short } from "../../ui/format.ts";
+import { KeyValues } from "../../ui/key-values.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
 import { texts } from "./texts.ts";
 
 /** The comparison of a shadow module with the active module. */
 export type Comparison = NonNullable<ApiSchemas["Rule"]["comparison"]>;
 
+type Difference = NonNullable<Comparison["differences"]>[number] & { readonly index: number };
+
 /** Shows how a shadow module's output differs from the active module's. */
 export function Differences({ of: comparison }: { of: Comparison }) {
   const labels = texts();
   const { equal, different, failed, skipped, microseconds, differences = [] } = comparison;
-  const counts = [
-    [labels.equal, equal],
-    [labels.different, different],
-    [labels.failed, failed],
-    [labels.skipped, skipped],
-  ] as const;
+  const columns: Column<Difference>[] = [
+    { key: "topic", title: labels.topic, kind: "name", cell: ({ topic }) => <Code>{topic}</Code> },
+    { key: "payload", title: labels.payload, cell: ({ payload }) => <Code>{payload}</Code> },
+    { key: "live", title: labels.inUse, cell: ({ live }) => <Code>{live}</Code> },
+    { key: "shadow", title: labels.shadow, cell: ({ shadow }) => <Code>{shadow}</Code> },
+  ];
   return (
     <>
-      <p>
-        {counts.map(([name, count]) => `${name}: ${short(count)}`).join(" · ")}
-        {microseconds !== null && ` · ${labels.timePerMessage}: ${short(microseconds)} µs`}
-      </p>
-      {differences.length === 0 ? (
-        <p class="quiet">{labels.noDifferences}</p>
-      ) : (
-        <div class="wide">
-          <table>
-            <thead>
-              <tr>
-                <th scope="col">{labels.topic}</th>
-                <th scope="col">{labels.payload}</th>
-                <th scope="col">{labels.inUse}</th>
-                <th scope="col">{labels.shadow}</th>
-              </tr>
-            </thead>
-            <tbody>
-              {differences.toReversed().map(({ topic, payload, live, shadow }, index) => (
-                <tr key={index}>
-                  <th scope="row">{topic}</th>
-                  <td>{payload}</td>
-                  <td>{live}</td>
-                  <td>{shadow}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-      )}
+      <KeyValues
+        layout="grid"
+        items={[
+          [labels.equal, exact(equal)],
+          [labels.different, exact(different)],
+          [labels.failed, exact(failed)],
+          [labels.skipped, exact(skipped)],
+          [labels.timePerMessage, microseconds !== null && `${short(microseconds)} µs`],
+        ]}
+      />
+      <Table
+        label={labels.different}
+        columns={columns}
+        rows={differences.map((difference, index) => ({ ...difference, index })).toReversed()}
+        rowKey={({ index }) => String(index)}
+        empty={different + failed === 0 && <p class="quiet">{labels.noDifferences}</p>}
+      />
     </>
   );
 }

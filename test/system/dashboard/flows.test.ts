@@ -1,15 +1,21 @@
 import assert from "node:assert/strict";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import type { Locator } from "playwright-core";
+import type { Locator, Page } from "playwright-core";
 import { startTestApi } from "../../kit/api-under-test.ts";
-import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { startHttpServer } from "../../kit/http-server.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
+
+/** Opens the YAML editor of a flow, and returns its text box. */
+async function editYaml(page: Page, flow: string): Promise<Locator> {
+  await page.evaluate(`location.hash = "#/flows/${flow}?edit=yaml"`);
+  return page.getByRole("dialog", { name: `Edit ${flow}` }).getByLabel("Definition (YAML)");
+}
 
 scenario("the dashboard tries the connection of a flow, steers it, and deals with its dead letters", async () => {
   const received: string[] = [];
@@ -32,24 +38,21 @@ scenario("the dashboard tries the connection of a flow, steers it, and deals wit
   const { page } = dashboard;
   await logIn(page, api.keys.operator);
   await goTo(page, "Flows");
-  await page.getByRole("button", { name: "Test connection shop" }).click();
+  await page.getByRole("link", { name: "orders" }).click();
+  await page.getByRole("button", { name: "Test connection" }).click();
   await page.getByText("shop: The connection works.").waitFor();
 
-  // What is opened comes into view, also below much else.
-  await page.setViewportSize({ width: 1200, height: 300 });
-  await page.getByRole("button", { name: "Dead letters orders" }).click();
-  const letter = page.getByRole("cell", { name: "<b>warm</b>" });
-  while (((await letter.boundingBox())?.y ?? 300) >= 300);
-  await page.setViewportSize({ width: 1200, height: 900 });
+  const letters = page.getByRole("region", { name: "Dead letters" });
+  await letters.getByText("<b>warm</b>").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
   const refused = refusals;
-  await page.getByRole("button", { name: "Retry" }).click();
+  await letters.getByRole("button", { name: "Retry" }).click();
   while (refusals === refused) await client.ping();
-  // Refused once more, it comes back by itself.
-  await page.getByRole("cell", { name: "<b>warm</b>" }).waitFor();
+  // The sink has rejected the message again, so it returns to the list.
+  while (!JSON.stringify(await api.json("/flows")).includes('"deadLetters":1'));
   isOpen = true;
-  await page.getByRole("button", { name: "Retry" }).click();
-  await page.getByText("No dead letters.").waitFor();
+  await letters.getByRole("button", { name: "Retry", exact: true }).and(page.locator(":not([aria-busy])")).click();
+  await letters.waitFor({ state: "detached" });
   while (received.length === 0) await client.ping();
   assert.deepEqual(received, ["<b>warm</b>"]);
 
@@ -63,14 +66,21 @@ scenario("the dashboard tries the connection of a flow, steers it, and deals wit
   isOpen = false;
   await goTo(page, "Flows");
   await page.getByRole("button", { name: "Resume orders" }).click();
-  await page.getByRole("button", { name: "Dead letters orders" }).click();
-  page.once("dialog", (dialog) => void dialog.accept());
-  await page.getByRole("button", { name: "Delete" }).click();
-  await page.getByText("No dead letters.").waitFor();
+  await page.getByRole("link", { name: "orders" }).click();
+  await letters.getByRole("heading", { name: "Dead letters (8)" }).waitFor();
+  await letters.getByRole("button", { name: "Delete" }).click();
+  await confirmDialog(page, "Delete");
+  await letters.waitFor({ state: "detached" });
   assert.equal(received.length, 1);
 
   isOpen = true;
-  while (!(await page.getByRole("cell", { name: "/s)" }).isVisible())) await client.publishAcked("r", "x");
+  while (
+    !(await page
+      .locator(".detail-pane")
+      .getByText(/[1-9].*\/s$/)
+      .isVisible())
+  )
+    await client.publishAcked("r", "x");
 });
 
 scenario("the dashboard shows an invalid flow, and moves an orphaned queue", async () => {
@@ -83,10 +93,16 @@ scenario("the dashboard shows an invalid flow, and moves an orphaned queue", asy
   rmSync(join(flows_dir, "a.yaml"));
   await using dashboard = await browser.open(`${api.admin.url}/#flows`);
   await logIn(dashboard.page, api.keys.operator);
-  await dashboard.page.getByRole("cell", { name: /^Invalid file: .*form/ }).waitFor();
-  await dashboard.page.getByLabel("Target flow a").selectOption("b");
-  await dashboard.page.getByRole("button", { name: "Move queue a" }).click();
-  await dashboard.page.getByRole("row", { name: /^b This broker Paused 0 1 / }).waitFor();
+  const { page } = dashboard;
+  await page.getByRole("row", { name: "broken Invalid file" }).getByRole("link").click();
+  await page
+    .locator(".detail-pane")
+    .getByText(/line 1: form/)
+    .waitFor();
+  await page.getByRole("row", { name: "a Orphaned" }).getByRole("link").click();
+  await page.getByLabel("Target flow").selectOption("b");
+  await page.getByRole("button", { name: "Move queue" }).click();
+  await page.getByRole("row", { name: /^b Paused 1 / }).waitFor();
 });
 
 scenario("the dashboard tries another text of a flow on live messages, and uses it when it is saved", async () => {
@@ -99,9 +115,8 @@ scenario("the dashboard tries another text of a flow on live messages, and uses 
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   await goTo(page, "Flows");
-  await page.getByRole("button", { name: "Edit large" }).click();
-  const text = page.getByLabel("Definition (YAML)");
-  while (!(await text.inputValue()).includes("payload > 100"));
+  const text = await editYaml(page, "large");
+  await text.getByText("payload > 100").waitFor();
   await text.fill(flow(10).replace("payload >", "paylod >"));
   await page
     .getByText(/large\.yaml: line \d+: steps\.0\.where: Unknown variable: paylod.*available: topic, levels/)
@@ -131,60 +146,86 @@ scenario("Escape closes the editor of a flow, gives the focus back, and asks bef
   await using dashboard = await browser.open(`${api.admin.url}/#flows`);
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
-  const edit = page.getByRole("button", { name: "Edit orders" });
-  const text = page.getByLabel("Definition (YAML)");
-  const hasFocus = (element: Locator): Promise<boolean> =>
-    element.evaluate((node) => node === node.ownerDocument.activeElement);
+  await page.getByRole("link", { name: "orders" }).click();
+  const edit = page.getByRole("link", { name: "Edit" });
+  const filter = page.getByLabel("Topic filters 1", { exact: true });
   await edit.click();
-  while (!(await hasFocus(text)));
-  await page.keyboard.press("Escape");
-  await text.waitFor({ state: "detached" });
-  assert.ok(await hasFocus(edit));
+  await filter.press("Escape");
+  await filter.waitFor({ state: "detached" });
+  assert.ok(await edit.evaluate((node) => node === node.ownerDocument.activeElement));
 
   await page.keyboard.press("Enter");
-  while (!(await hasFocus(text)));
-  await page.keyboard.type("# mine");
-  const questions: string[] = [];
-  page.once("dialog", (dialog) => {
-    questions.push(dialog.message());
-    void dialog.dismiss();
-  });
+  await filter.fill("mine");
   await page.keyboard.press("Escape");
-  assert.match(await text.inputValue(), /# mine/);
-  assert.deepEqual(questions, ["Close without saving the changes?"]);
-  await page.getByRole("button", { name: "Save" }).click();
-  await page.getByText("Saved and active.").waitFor();
-  await text.press("Escape");
-  await text.waitFor({ state: "detached" });
+  await page.getByRole("dialog", { name: "Close without saving the changes?" }).waitFor();
+  await confirmDialog(page, "Cancel");
+  assert.equal(await filter.inputValue(), "mine");
 });
 
-scenario("what is not saved yet is still there after a look at other texts and pages", async () => {
-  const folder = temporaryFolder("dashboard-drafts");
-  const [flows_dir, file] = [join(folder, "flows"), join(folder, "access.acl")];
-  mkdirSync(flows_dir);
+scenario("a form edit keeps comments, shows an error at its field, and detects a concurrent change", async () => {
+  const flows_dir = temporaryFolder("dashboard-form");
+  const [path, flow] = [
+    join(flows_dir, "copy.yaml"),
+    `# Copies r\nfrom: [r]\nto:\n  topic: topic + 'a' # the target\n`,
+  ];
+  writeFileSync(path, flow);
+  await using api = await startTestApi({ flows_dir });
+  await using dashboard = await browser.open(`${api.admin.url}/#/flows/copy?edit=form`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  const topic = page.getByLabel("Topic", { exact: true });
+  await topic.fill("topc");
+  await topic.and(page.locator("[aria-invalid]")).waitFor();
+  await topic.fill("topic + 'b'");
+  writeFileSync(path, `${flow}paused: true\n`);
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("The file was changed after you opened it.").waitFor();
+  await page.getByRole("button", { name: "Keep my version" }).click();
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("Saved copy.").waitFor();
+  assert.equal(readFileSync(path, "utf8"), flow.replace("'a'", "'b'"));
+  await page.getByRole("button", { name: "Delete copy" }).click();
+  await confirmDialog(page, "Delete");
+  await page.getByText("No flows yet").waitFor();
+});
+
+scenario("the connection form keeps a stored password, but not for another server", async () => {
+  await using shop = await startHttpServer(() => ({ body: "" }));
+  const flows_dir = temporaryFolder("dashboard-connection");
+  mkdirSync(join(flows_dir, "connections"));
+  writeFileSync(
+    join(flows_dir, "connections/shop.yaml"),
+    JSON.stringify({ http: { url: shop.url, signing_key: "k" } }),
+  );
+  await using api = await startTestApi({ flows_dir });
+  await using dashboard = await browser.open(`${api.admin.url}/#/flows?tab=connections`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await page.getByRole("link", { name: "Edit shop" }).click();
+  await confirmDialog(page, "Test connection");
+  await page.getByText("The connection works.").waitFor();
+  await page.getByLabel("URL", { exact: true }).fill(shop.url.replace("127.0.0.1", "localhost"));
+  await confirmDialog(page, "Save");
+  await page.getByText("enter it again").waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
+  await page.getByLabel("Signing key").fill("other");
+  await confirmDialog(page, "Save");
+  await page.getByText("Saved shop.").waitFor();
+});
+
+scenario("an unsaved draft survives a visit to another flow and another page", async () => {
+  const flows_dir = temporaryFolder("dashboard-drafts");
   for (const name of ["one", "two"])
     writeFileSync(join(flows_dir, `${name}.yaml`), `from: ["r"]\nto: { topic: "'out'" }\n`);
-  writeFileSync(file, "allow all #\n");
-  await using api = await startTestApi({ flows_dir, acl: { file } });
+  await using api = await startTestApi({ flows_dir });
   await using dashboard = await browser.open(`${api.admin.url}/#flows`);
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
-  const text = page.getByLabel("Definition (YAML)");
-  const edit = async (name: string, wanted: RegExp): Promise<void> => {
-    await page.getByRole("button", { name: `Edit ${name}` }).click();
-    while (!wanted.test(await text.inputValue()));
-  };
-  await edit("one", /^from/);
-  await text.fill("# mine");
-  await edit("two", /^from/);
-  await goTo(page, "Access");
-  const rules = page.getByLabel(/One rule per line/);
-  while ((await rules.inputValue()) === "");
-  await rules.fill("# my rules");
-  await goTo(page, "Flows");
-  await edit("one", /^# mine$/);
-  await goTo(page, "Access");
-  while ((await rules.inputValue()) !== "# my rules");
+  await (await editYaml(page, "one")).fill("# mine");
+  await (await editYaml(page, "two")).getByText("from").waitFor();
+  await page.evaluate('location.hash = "#/rules"');
+  await page.getByText("No rules yet").waitFor();
+  await (await editYaml(page, "one")).getByText("# mine").waitFor();
 });
 
 scenario("the dashboard takes a file in the place of one that is too large to be shown", async () => {
@@ -196,11 +237,10 @@ scenario("the dashboard takes a file in the place of one that is too large to be
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   await goTo(page, "Flows");
-  await page.getByRole("button", { name: "Edit large" }).click();
+  const text = await editYaml(page, "large");
   await page.getByText("is larger than 1 MiB and cannot be displayed").waitFor();
   const file = { name: "small.yaml", mimeType: "application/yaml", buffer: Buffer.from(`# small\n${flow}`) };
   await page.getByLabel("Upload a replacement file").setInputFiles(file);
-  const text = page.getByLabel("Definition (YAML)");
-  while (!(await text.inputValue()).startsWith("# small"));
+  await text.getByText("# small").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
 });

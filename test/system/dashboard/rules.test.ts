@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { textModule } from "../../../src/rules/fuzz/text-module.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
-import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { scenario } from "../scenario.ts";
@@ -19,12 +19,13 @@ scenario("the dashboard shows what a rule does, and goes back to its version fro
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   await goTo(page, "Rules");
-  await page.getByRole("rowheader", { name: "hot" }).waitFor();
+  await page.getByRole("link", { name: "hot" }).click();
   const client = await RawClient.connected(api.admin, 5);
   await client.publishAcked("r", "50");
-  await page.getByRole("cell", { name: "r 50" }).waitFor();
+  await page.getByText("r 50").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
-  await page.getByRole("button", { name: "Roll back hot" }).click();
+  await page.getByRole("button", { name: "Roll back" }).click();
+  await confirmDialog(page, "Roll back");
   while ((await client.publishAcked("r", "50")).reasonCode !== 0x83);
 });
 
@@ -36,9 +37,11 @@ scenario("the dashboard checks expressions while somebody types, and tries them 
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   await goTo(page, "Rules");
-  await page.getByRole("button", { name: "Edit hot" }).click();
+  await page.getByRole("link", { name: "hot" }).click();
+  await page.getByRole("link", { name: "Edit" }).click();
+  await page.getByRole("link", { name: "YAML" }).click();
   const expressions = page.getByLabel("Definition (YAML)");
-  while (!(await expressions.inputValue()).includes("payload < 100"));
+  await expressions.getByText("payload < 100").waitFor();
   await expressions.fill("filter: r\nrefuse_unless: paylod < 10\n");
   await page
     .getByText(/hot\.yaml: line 2: refuse_unless: Unknown variable: paylod.*available: topic, levels/)
@@ -47,7 +50,7 @@ scenario("the dashboard checks expressions while somebody types, and tries them 
 
   await expressions.fill("filter: r\nrefuse_unless: payload < 10\nreason: '<b>too hot</b>'\n");
   const client = await RawClient.connected(api.admin, 5);
-  const refused = page.getByRole("cell", { name: "refused (<b>too hot</b>)" }).first();
+  const refused = page.getByText("Refused <b>too hot</b>").first();
   // Nothing holds yet of what is tried.
   while (!(await refused.isVisible())) assert.equal((await client.publishAcked("r", "50")).reasonCode, 0x10);
   assert.deepEqual(await dashboard.faults(), []);
@@ -62,14 +65,17 @@ scenario("the dashboard goes on saying why expressions were not saved", async ()
   await using dashboard = await browser.open(api.admin.url);
   const { page } = dashboard;
   const detail = "hot.yaml: cannot be written (EROFS)";
-  await page.route("**/api/v1/rules/hot/file", (route) => route.fulfill({ status: 500, json: { detail } }));
+  await page.route("**/api/v1/rules/hot/definition", (route) =>
+    route.request().method() === "PUT" ? route.fulfill({ status: 500, json: { detail } }) : route.continue(),
+  );
   await logIn(page, api.keys.admin);
   await goTo(page, "Rules");
-  await page.getByRole("button", { name: "Edit hot" }).click();
+  await page.getByRole("link", { name: "hot" }).click();
+  await page.getByRole("link", { name: "Edit" }).click();
   await page.getByRole("button", { name: "Save" }).click();
   await page.getByText(detail).waitFor();
   // When the second check is answered, the page shows what came of the first.
-  for (let checks = 0; checks < 2; checks++) await page.waitForResponse("**/api/v1/rules/hot/try");
+  for (let checks = 0; checks < 2; checks++) await page.waitForResponse("**/api/v1/rules/try");
   assert.ok(await page.getByText(detail).isVisible());
 });
 
@@ -85,12 +91,31 @@ scenario("the dashboard shows what a module in shadow makes of messages, and put
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   await goTo(page, "Rules");
-  await page.getByRole("button", { name: "Compare guard" }).click();
+  await page.getByRole("link", { name: "guard" }).click();
   await page.getByRole("row", { name: "r <i>50</i> passed dropped" }).waitFor();
   assert.deepEqual(await dashboard.faults(), []);
-  await page.getByRole("button", { name: "Promote shadow guard" }).click();
+  await page.getByRole("button", { name: "Promote shadow" }).click();
   // Nobody subscribes to what goes on; what is dropped is acknowledged as a success.
   while ((await client.publishAcked("r", "1")).reasonCode !== 0);
-  await page.getByRole("button", { name: "Roll back guard" }).click();
+  await page.getByRole("button", { name: "Roll back" }).click();
+  await confirmDialog(page, "Roll back");
   while ((await client.publishAcked("r", "1")).reasonCode !== 0x10);
+});
+
+scenario("the empty Rules page leads to a form that creates a rule, which can be deleted again", async () => {
+  await using api = await startTestApi({ rules_dir: temporaryFolder("dashboard-new-rule") });
+  await using dashboard = await browser.open(`${api.admin.url}/#/rules`, { width: 390, height: 800 });
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await page.getByRole("link", { name: "New rule" }).click();
+  await page.getByLabel("Rule name").fill("limit");
+  await page.getByLabel("Refuse unless").fill("payload < 10");
+  assert.deepEqual(await dashboard.faults(), []);
+  await confirmDialog(page, "Create");
+  await page.getByText("Created limit.").waitFor();
+  const client = await RawClient.connected(api.admin, 5);
+  assert.equal((await client.publishAcked("r", "50")).reasonCode, 0x83);
+  await page.getByRole("button", { name: "Delete" }).click();
+  await confirmDialog(page, "Delete");
+  await page.getByText("No rules yet").waitFor();
 });

@@ -1,0 +1,52 @@
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { DefinitionEditor } from "../../editor/definition-editor.tsx";
+import { type FormSchema, SchemaForm } from "../../forms/schema-form.tsx";
+import { Badge, type Tone } from "../../ui/badge.tsx";
+import { payloadText } from "../../ui/format.ts";
+import { texts } from "./texts.ts";
+
+type Result = ApiSchemas["RulePreview"]["results"][number];
+
+const primary = ["filter", "where", "refuse_unless", "reason", "drop_unless", "set", "topic"];
+
+const tones: Readonly<Record<string, Tone>> = {
+  passed: "success",
+  changed: "info",
+  dropped: "warning",
+  refused: "danger",
+};
+
+/** The dialog in which a rule is created or changed. @param name null for a new rule */
+export function RuleEditor({ name, onClose }: { name: string | null; onClose: (saved: string | null) => void }) {
+  const labels = texts();
+  return (
+    <DefinitionEditor<Result>
+      collection="rules"
+      name={name}
+      title={name === null ? labels.newRule : labels.editNamed(name)}
+      nameLabel={labels.ruleName}
+      form={({ schemas, values, onChange, problems }) => (
+        <SchemaForm schema={{ ...(schemas.rule as FormSchema), primary }} value={values} {...{ onChange, problems }} />
+      )}
+      outcome={(result) => <Outcome {...result} />}
+      onClose={onClose}
+    />
+  );
+}
+
+/** What a rule would do with one message. */
+function Outcome({ result, output, problem }: Result) {
+  const names: Readonly<Record<string, string>> = texts().results;
+  return (
+    <>
+      <p>
+        <Badge tone={tones[result] ?? "neutral"}>{names[result] ?? result}</Badge> {problem}
+      </p>
+      {result === "changed" && output !== null && (
+        <pre>
+          → {output.topic} {payloadText(output.payload).slice(0, 2000)}
+        </pre>
+      )}
+    </>
+  );
+}
