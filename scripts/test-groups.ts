@@ -40,7 +40,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "src/cli/commands/{start,clients}.test.ts",
     "src/flow/steps/{endless-module,module-steps}.test.ts",
     "src/http/files/{changes-under-load,configured-files,list-export}.test.ts",
-    "src/http/routes/{backup-routes,explain-delivery}.test.ts",
+    "src/http/routes/{access-routes,account-routes,backup-routes,explain-delivery}.test.ts",
     "src/{listener,transport}/channel-contract.test.ts",
     "src/transport/native-transport.test.ts",
     "src/threads/{durable-threads,shard-threads,threaded-*}.test.ts",

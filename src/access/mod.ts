@@ -2,7 +2,18 @@
 export type { Fallback } from "./client-rules.ts";
 export { explain, type Explanation } from "./explain.ts";
 export { RuleAuthorizer, type RuleAuthorizerOptions, ruleOptionsOf } from "./rule-authorizer.ts";
-export { parseRules, readRuleFile, type RuleFormat } from "./rule-file.ts";
+export {
+  type EditedRules,
+  editRules,
+  fieldsOf,
+  type ListedRule,
+  listRules,
+  ruleActions,
+  type RuleEdit,
+  type RuleFields,
+  ruleWordsProblem,
+} from "./rule-edits.ts";
+export { isMosquittoText, parseRules, readRuleFile, type RuleFormat } from "./rule-file.ts";
 export { type Rule } from "./rule.ts";
 export type { RuleSet } from "./rule-set.ts";
 export { noRules } from "./rule-text.ts";

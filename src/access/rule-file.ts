@@ -97,6 +97,11 @@ function* rulesOf(
   return yield* parse(text, path, onInvalid);
 }
 
+/** True if the text is read in mosquitto's format. */
+export function isMosquittoText(text: string, format: RuleFormat): boolean {
+  return format === "mosquitto" || formatOf(text, "the access rules") === "mosquitto";
+}
+
 /** Detects the format from the first word of the first non-comment line. */
 function formatOf(text: LinedText, path: string): "akasa" | "mosquitto" {
   for (const line of lenientLinesOf(text, path)) {

@@ -107,7 +107,7 @@ function isNamed(name: string): name is "user" | "group" | "client" | "listener"
 }
 
 /** Splits at whitespace outside quotation marks. Returns null for an unterminated quotation mark. */
-function tokensOf(text: string): string[] | null {
+export function tokensOf(text: string): string[] | null {
   if (!text.includes('"')) return text.split(/\s+/u);
   const tokens: string[] = [];
   for (let rest = text; rest !== "";) {

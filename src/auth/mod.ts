@@ -34,6 +34,7 @@ export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export { type Digest, type PasswordEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
 export {
+  changeUsers,
   countUsers,
   type GeneratedUser,
   generateUsers,
@@ -62,5 +63,5 @@ export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticat
 export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
-export { userOfLine } from "./password-text.ts";
+export { type PasswordFormat, userOfLine } from "./password-text.ts";
 export { replaceFile } from "./replace-file.ts";

@@ -9,7 +9,7 @@ import {
 import type { PasswordEntry } from "./password-entry.ts";
 import { generateSecret } from "./password-hash.ts";
 import { userNameProblem } from "./password-line.ts";
-import { parsePasswords, withoutUser, withUser, withUsers } from "./password-text.ts";
+import { parsePasswords, type PasswordFormat, withoutUser, withUser, withUsers } from "./password-text.ts";
 import { changeUserFile, type FileMode, userFileOptions } from "./user-file.ts";
 
 /** A user to add to a password file. */
@@ -61,6 +61,38 @@ export function removeUser(path: string, userName: string): boolean {
     return after;
   });
   return isRemoved;
+}
+
+/** The users to remove from a password file, and the users to add or replace afterwards. */
+export interface UserChanges {
+  readonly remove: readonly string[];
+  readonly put: ReadonlyMap<string, PasswordEntry>;
+}
+
+/**
+ * Makes one atomic change that depends on the existing users.
+ *
+ * @param decide returns null to leave the file as it is
+ * @throws AkasaError as {@link insertUser}.
+ */
+export function changeUsers(
+  path: string,
+  decide: (entryOf: (userName: string) => PasswordEntry | null) => UserChanges | null,
+  mode: FileMode = "change",
+): void {
+  changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
+    const users = finishNow(parsePasswords(text, path));
+    const changes = decide((userName) => users.get(userName));
+    if (changes === null) return null;
+    const problem = changes.put.size === 0 ? null : wantedUsersProblem(Array.from(changes.put, toWantedUser));
+    if (problem !== null) throw new AkasaError("usage", problem);
+    const rest = changes.remove.reduce((kept, userName) => withoutUser(kept, userName) ?? kept, text);
+    return withUsers(rest, changes.put);
+  });
+}
+
+function toWantedUser([userName, { tenant }]: readonly [string, PasswordEntry]): WantedUser {
+  return tenant === undefined ? { userName } : { userName, tenant };
 }
 
 /** A user for which a secret is generated. */
@@ -136,13 +168,19 @@ export interface ListedUser extends WantedUser {
 /**
  * The users in a password file, sorted by name.
  *
- * @param page `after` skips the names up to and including this name
+ * @param page `after` skips the names up to and including this name; `search` is a part of the name, in any case
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`.
  */
-export function listUsers(path: string, page: { after?: string | null; limit?: number } = {}): ListedUser[] {
+export function listUsers(
+  path: string,
+  page: { after?: string | null; limit?: number; search?: string } = {},
+): ListedUser[] {
+  const search = page.search?.toLowerCase() ?? "";
   const { after = null, limit = Infinity } = page;
   const users = finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path));
-  const names = [...new Set(users.names())].filter((name) => after === null || name > after).toSorted();
+  const names = [...new Set(users.names())]
+    .filter((name) => (after === null || name > after) && name.toLowerCase().includes(search))
+    .toSorted();
   return names.slice(0, limit).map((userName) => {
     const entry = users.get(userName);
     const credential = entry?.hashing.kind === "generated" ? ({ generated: true } as const) : {};
@@ -155,6 +193,6 @@ export function listUsers(path: string, page: { after?: string | null; limit?: n
  *
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`.
  */
-export function countUsers(path: string): number {
-  return finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path)).size;
+export function countUsers(path: string, format: PasswordFormat = "auto"): number {
+  return finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path, format)).size;
 }

@@ -1,4 +1,5 @@
 import { undecodable } from "../base/mod.ts";
+import { isMosquittoLine } from "./mosquitto-line.ts";
 import { formatEntry, parseEntry, type PasswordEntry } from "./password-entry.ts";
 
 /** A line of a password file. */
@@ -29,6 +30,8 @@ export function userNameProblem(userName: string): string | null {
   if (userName === "") return "a user name must not be empty";
   if (userName.trim() !== userName) return "a user name must not begin or end with a space";
   if (userName.startsWith("#")) return "a user name must not begin with #, which starts a comment in the password file";
+  // The rest of the name would be read as a hash of mosquitto_passwd.
+  if (isMosquittoLine(userName)) return "a user name must not have $ or PBKDF2$ after its first colon";
   // A terminal that does not use UTF-8 can produce such a name, which would make the file unreadable.
   if (userName.includes(undecodable) || !userName.isWellFormed()) return "a character of the user name is not UTF-8";
   // oxlint-disable-next-line no-control-regex -- matches control characters on purpose

@@ -15,7 +15,13 @@ import {
 const passwordLines: LineFormat = { nameOf: userOfLine, isAdditive: false };
 const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
 /** Several keys can have the same name. */
-const keyLines: LineFormat = { nameOf: (line) => /^\s*([^#:\s]+):/.exec(line)?.[1] ?? null, isAdditive: true };
+const keyLines: LineFormat = {
+  nameOf: (line) => /^\s*([^#:\s]+):/.exec(line)?.[1] ?? null,
+  isAdditive: true,
+  isInterdependent: true,
+};
+/** A login has another name in each role, and the last admin must stay. */
+const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
 
 const flowPrefix = "flows/";
 const rulePrefix = "rules-dir/";
@@ -123,7 +129,7 @@ function accessFilesOf(config: Config): DocumentFile[] {
     ...fileOf("access", config.acl.file),
     ...ofListeners,
     ...fileOf("api-keys", http?.keys_file, keyLines),
-    ...fileOf("dashboard-users", http?.users_file, passwordLines),
+    ...fileOf("dashboard-users", http?.users_file, loginLines),
   ];
 }
 

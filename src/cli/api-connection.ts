@@ -66,6 +66,8 @@ export interface ApiRequest {
   readonly json?: unknown;
   /** The body, if it is a file. */
   readonly file?: RequestBody;
+  /** Preconditions such as `if-match`. */
+  readonly headers?: Readonly<Record<string, string>>;
 }
 
 /**
@@ -119,7 +121,7 @@ function trust(options: ApiOptions): void {
 export async function callApi(
   options: ApiOptions,
   path: string,
-  { method = "GET", json, file }: ApiRequest = {},
+  { method = "GET", json, file, headers: more }: ApiRequest = {},
 ): Promise<Response> {
   const { url, key } = contextOf(options);
   const address = apiAddress(url, path);
@@ -127,7 +129,11 @@ export async function callApi(
   let response: Response;
   try {
     const type = json === undefined ? file?.type : "application/json";
-    const headers = { authorization: `Bearer ${key}`, ...(type === undefined ? {} : { "content-type": type }) };
+    const headers = {
+      ...more,
+      authorization: `Bearer ${key}`,
+      ...(type === undefined ? {} : { "content-type": type }),
+    };
     const body = json === undefined ? file?.content : JSON.stringify(json);
     response = await fetch(address, { method, headers, ...(body === undefined ? {} : { body }) });
   } catch (error) {

@@ -34,6 +34,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["start", async (signals) => startWith((await import("./commands/start.ts")).addStart, signals)],
     ["default-config", async () => (await import("./commands/default-config.ts")).addDefaultConfig],
     ["check-config", async () => (await import("./commands/check-config.ts")).addCheckConfig],
+    ["reload", async () => (await import("./commands/reload.ts")).addReload],
   ],
   Messages: [
     ["pub", async () => (await import("./commands/publish.ts")).addPublish],
@@ -60,6 +61,8 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["remove-password", async () => (await import("./commands/remove-password.ts")).addRemovePassword],
     ["insert-scram-user", async () => (await import("./commands/insert-scram-user.ts")).addInsertScramUser],
     ["api-key", async () => (await import("./commands/api-key.ts")).addApiKey],
+    ["logins", async () => (await import("./commands/logins.ts")).addLogins],
+    ["access", async () => (await import("./commands/access.ts")).addAccess],
     ["explain", async () => (await import("./commands/explain.ts")).addExplain],
   ],
   "Rules and flows": [

@@ -104,9 +104,7 @@ export function startAdmin(options: AdminOptions): Promise<Admin> {
       health: () => healthOf(broker, build, uptime()),
       metrics: listener.prometheus ? new Metrics({ read: readNow, clock }) : null,
       async addApi(server, callers, reloadAccounts) {
-        const subscription = broker.clusterFiles?.onChange(reloadAccounts);
-        server.addHook("onClose", async () => subscription?.[Symbol.dispose]());
-        await addApi(server, { ...api, ...callers });
+        await addApi(server, { ...api, ...callers, reloadAccounts });
         await addDashboard(server, listener.frame_ancestors);
       },
     };

@@ -523,10 +523,55 @@ export interface ApiSchemas {
     readonly cause: "logins" | "flapping" | "address" | "client" | "user";
     readonly endsInSeconds: number | null;
   };
+  readonly AccessRule: {
+    readonly line: number;
+    readonly text: string;
+    readonly effect: "allow" | "deny";
+    readonly actions: readonly ("connect" | "publish" | "subscribe" | "receive" | "all")[];
+    readonly topic?: string;
+    readonly users?: readonly string[];
+    readonly groups?: readonly string[];
+    readonly clients?: readonly string[];
+    readonly addresses?: readonly string[];
+    readonly listeners?: readonly string[];
+    readonly anonymous?: boolean;
+    readonly wildcardName?: boolean;
+    readonly comment?: string;
+  };
+  readonly AccessPreview: {
+    readonly text: string;
+    readonly format: "akasa" | "mosquitto";
+    readonly default: "allow" | "deny";
+    readonly rules: readonly ApiSchemas["AccessRule"][];
+    readonly hasMore: boolean;
+    readonly decision?: {
+      readonly allowed: boolean;
+      readonly line: number;
+      readonly text: string;
+    };
+  };
   readonly User: {
     readonly userName: string;
     readonly generated?: boolean;
     readonly tenant?: string;
+  };
+  readonly ApiKey: {
+    readonly name: string;
+    readonly role: "viewer" | "operator" | "admin";
+    readonly tenant?: string;
+  };
+  readonly Login: {
+    readonly name: string;
+    readonly role: "viewer" | "operator" | "admin";
+    readonly tenant?: string;
+  };
+  readonly Capabilities: {
+    readonly authenticators: readonly string[];
+    readonly access: boolean;
+    readonly bans: boolean;
+    readonly apiKeys: boolean;
+    readonly logins: boolean;
+    readonly backup: boolean;
   };
   readonly Settings: {
     readonly file: string | null;
@@ -550,6 +595,7 @@ export interface ApiSchemas {
     readonly requiresRestart: readonly string[];
     /** @deprecated */
     readonly later: readonly string[];
+    readonly problems?: readonly string[];
   };
   readonly TopTalkers: {
     readonly clients: readonly {

@@ -11,6 +11,8 @@ import { AuditLog } from "./auth/audit-log.ts";
 import { addBackupRoutes } from "./routes/backup-routes.ts";
 import { addBanRoutes } from "./routes/ban-routes.ts";
 import { addAccessRoutes } from "./routes/access-routes.ts";
+import { addAccountRoutes } from "./routes/account-routes.ts";
+import { addCapabilityRoutes } from "./routes/capability-routes.ts";
 import { clientAddress } from "./auth/client-address.ts";
 import { addClientProblemRoutes } from "./routes/client-problem-routes.ts";
 import { addOfflineSessionRoutes } from "./routes/offline-session-routes.ts";
@@ -64,6 +66,8 @@ export interface ApiDependencies extends Omit<AccessDependencies, "audit"> {
   readonly log: LogFeed | null;
   /** Null if the embedding application configured the broker. */
   readonly control: ConfigControl | null;
+  /** Loads the key file and the users file if they have changed. */
+  readonly reloadAccounts: () => Promise<void>;
   /** Whether to also serve the EMQX-compatible routes. */
   readonly hasEmqxRoutes: boolean;
   /** Returns true if the address belongs to an HTTP proxy whose X-Forwarded-For header is trusted. */
@@ -167,13 +171,19 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addTopicExplorerRoutes(api, { broker, clock, logger });
       addTraceRoutes(api, broker);
       addExplainRoutes(api, broker, new PasswordTests({ clock, logger, audit }));
+      const endRevokedStreams = addEventRoutes(api, access, { broker, clock, read, log });
+      const reloadAccounts = (): Promise<void> => dependencies.reloadAccounts().then(endRevokedStreams);
+      const subscription = broker.clusterFiles?.onChange(reloadAccounts);
+      api.addHook("onClose", async () => subscription?.[Symbol.dispose]());
       const thread = new FileThread(clock);
-      const files = { broker, control, clock, thread: replicating(api, thread, broker) };
+      const files = { ...dependencies, reloadAccounts, thread: replicating(api, thread, broker) };
       api.addHook("onClose", async () => thread.close());
       addDefinitionRoutes(api, files);
       addBanRoutes(api, files);
       addAccessRoutes(api, files);
       addUserRoutes(api, files);
+      addAccountRoutes(api, files);
+      addCapabilityRoutes(api, files);
       addConfigRoutes(api, files);
       addTalkerRoutes(api, files);
       addBackupRoutes(api, files, logger, broker);
@@ -184,7 +194,6 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       api.addHook("onClose", async () => history.stop());
       addMetricRoutes(api, history, clock);
       addLogRoutes(api, log);
-      addEventRoutes(api, access, { broker, clock, read, log });
     },
     { prefix: "/api/v1" },
   );

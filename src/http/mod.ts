@@ -5,6 +5,7 @@
 export { type Admin, type AdminOptions, problemsInAccounts, startAdmin, startJoiningAdmin } from "./admin.ts";
 export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";
 export { apiReference } from "./document/api-reference.ts";
+export { listAccounts } from "./files/account-changes.ts";
 export type { ApiSchemas } from "./api-types.ts";
 export type { ConfigChange, ConfigCheck, ConfigControl, ConfigRemark } from "./config-control.ts";
 export { parseUserList, secretsCsv } from "./files/user-csv.ts";

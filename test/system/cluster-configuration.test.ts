@@ -255,6 +255,28 @@ describe("the configuration of a cluster", () => {
     for (const machine of all) assert.equal((await api(machine, "POST /session", { json })).status, 200);
   });
 
+  it("creates a key or login only once if all nodes are asked at the same time", async () => {
+    for (const [path, secret] of [
+      ["/api-keys", {}],
+      ["/logins", { password: "long enough" }],
+    ] as const) {
+      const create = async (machine: number): Promise<number> => {
+        const json = { name: "raced", role: machine % 2 === 0 ? "viewer" : "operator", ...secret };
+        return (await api(machine, `POST ${path}`, { json })).status;
+      };
+      const statuses = await Promise.all(all.map(create));
+      assert.deepEqual(
+        statuses.toSorted((one, other) => one - other),
+        [201, 409, 409, 409],
+      );
+      await change(1, `PATCH ${path}/raced`, { json: { tenant: "acme" } });
+      const file = path === "/logins" ? "logins" : "keys";
+      for (const machine of all) assert.match(readFileSync(pathOf(machine, file), "utf8"), /^raced:.*acme$/m);
+      await change(2, `DELETE ${path}/raced`);
+      for (const machine of all) assert.doesNotMatch(readFileSync(pathOf(machine, file), "utf8"), /raced/);
+    }
+  });
+
   it("uses a file that was edited on one node, and reports the drift until the files agree again", async () => {
     const line = `${passwordLine("local", "pw", "sha256")}\n`;
     appendFileSync(pathOf(2, "passwords"), line);

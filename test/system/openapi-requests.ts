@@ -5,7 +5,7 @@ import { nameInPath } from "../../src/base/mod.ts";
 /** What the schemas of the API are made of. */
 export interface Schema {
   readonly $ref?: string;
-  readonly type?: string;
+  readonly type?: string | readonly string[];
   readonly format?: string;
   readonly pattern?: string;
   readonly enum?: readonly unknown[];
@@ -197,10 +197,12 @@ export class Requests {
     const { minimum = 0, maximum = Number.MAX_SAFE_INTEGER, minLength = 0, minItems = 0 } = schema;
     if (schema.enum !== undefined) return fc.constantFrom(...schema.enum);
     if (schema.anyOf !== undefined) return fc.oneof(...schema.anyOf.map((one) => this.#allowed(one)));
+    if (typeof schema.type === "object")
+      return fc.oneof(...schema.type.map((type) => this.#allowed({ ...schema, type })));
     switch (schema.type) {
       case "string":
         if (schema.pattern !== undefined) return fc.stringMatching(new RegExp(schema.pattern));
-        return text.filter(({ length }) => length >= minLength);
+        return text.filter((value) => Array.from(value).length >= minLength);
       case "integer":
         return fc.oneof(fc.constantFrom(minimum, maximum), fc.integer({ min: minimum, max: Math.min(maximum, 1000) }));
       case "boolean":

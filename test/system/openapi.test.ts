@@ -8,6 +8,7 @@ import { failureReport } from "../kit/fuzz-run.ts";
 import type { ConfigOverrides } from "../kit/start-akasa.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { Answers, type ApiDocument, type MadeRequest, Requests, type Route, routesOf } from "./openapi-requests.ts";
+import { passwordLine } from "./password-file.ts";
 import { scenario } from "./scenario.ts";
 
 const seed = 20_261_220;
@@ -37,13 +38,25 @@ async function given(overrides: ConfigOverrides = {}): Promise<Given> {
   const hooks = [{ module: "akasa:rule", options: { file: rule } }];
   const bans_file = join(folder, "bans");
   const data_dir = join(folder, "data");
-  const api = await startTestApi({ auth, acl: { file }, bans_file, flows_dir, hooks, data_dir, ...overrides });
+  const listeners = { http: { users_file: join(folder, "logins") } };
+  writeFileSync(listeners.http.users_file, `${passwordLine("a:viewer", "pw", "sha256")}\n`);
+  const files = { acl: { file }, bans_file, flows_dir, data_dir };
+  const api = await startTestApi({ auth, hooks, listeners, ...files, ...overrides });
+  await api.json("/api-keys", { method: "POST", body: { name: "a", role: "viewer" } });
   const client = await RawClient.connected(api.admin, 5, { clientId: "a" });
   await client.subscribe("a/#");
   await client.publishAcked("a/b", "kept", { retain: true });
   const document = (await api.json("/openapi.json")) as unknown as ApiDocument;
   const state = async (): Promise<string> => {
-    const lists = ["/retained?payloads=true", "/bans", "/users", "/rates", "/clients/a/subscriptions"];
+    const lists = [
+      "/retained?payloads=true",
+      "/bans",
+      "/users",
+      "/api-keys",
+      "/logins",
+      "/rates",
+      "/clients/a/subscriptions",
+    ];
     const answers = await Promise.all(lists.map((path) => api.json(path)));
     return JSON.stringify([...answers, await (await api.request("/access")).text()]);
   };
@@ -100,7 +113,11 @@ const impossible = [
   "POST /cluster/nodes",
   "DELETE /cluster/nodes/{name}",
   "GET /backup",
+  // These need the If-Match header; access-routes.test.ts covers them.
   "PUT /access",
+  "PUT /access/rules/{line}",
+  "POST /access/rules/{line}/move",
+  "DELETE /access/rules/{line}",
   "POST /flows/{flow}/messages",
   "PUT /rules/{rule}/file",
   "POST /rules/{rule}/promote",

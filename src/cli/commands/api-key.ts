@@ -1,48 +1,108 @@
 import { existsSync } from "node:fs";
-import { Argument, type Command, Option } from "commander";
-import type { Role } from "../../http/mod.ts";
+import { Argument, type Command } from "commander";
 import { changeUserFile } from "../../auth/mod.ts";
+import { nameInPath } from "../../base/mod.ts";
+import {
+  type AccountOptions,
+  addRightsOptions,
+  changedRights,
+  connectionOf,
+  fetchAccounts,
+  newRights,
+  printAccounts,
+} from "../account-options.ts";
+import { addApiOptions, callApi, contextOf } from "../api-connection.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
 
-interface KeyOptions {
-  readonly path: string;
-  readonly role: Role;
-  readonly tenant?: string;
+interface KeyOptions extends AccountOptions {
+  readonly path?: string;
 }
 
-const more = `
-Use the file that listeners.http.keys_file names; it is created if it does not exist. The key itself is shown once
-and is not stored. A running broker picks up the change within a second.
+const actions = ["list", "create", "change", "remove", "revoke"] as const;
 
-Example:
-  akasa api-key create dashboard --role viewer --path api-keys
+const more = `
+With --path, the command edits the file that listeners.http.keys_file names, and creates it if necessary. A running
+broker picks up the change within a second. Without --path, the command calls the HTTP API with an admin key; the API
+refuses a name that exists and keeps the last admin. A new key is shown once and is not stored.
+
+Examples:
+  akasa api-key create admin --role admin --path api-keys    create the first key
+  akasa api-key list
+  akasa api-key change grafana --role operator
+  akasa api-key revoke grafana                               the same as remove
 `;
 
 const missing = "there is no such key file; create it with: akasa api-key create NAME --path FILE";
 
 /** `akasa api-key` */
 export function addApiKey(program: Command): void {
-  program
+  const command = program
     .command("api-key")
-    .description("Create or remove an API key.")
-    .addArgument(new Argument("<action>", "the action").choices(["create", "remove"]))
-    .argument("<name>", "name of the key, as shown in the log")
-    .requiredOption("--path <file>", "the key file (listeners.http.keys_file in the configuration)")
-    .addOption(
-      new Option("--role <role>", "viewer: read; operator: also publish, disconnect; admin: everything")
-        .choices(["viewer", "operator", "admin"])
-        .default("viewer"),
-    )
-    .option("--tenant <name>", "limit the key to the clients and messages of one tenant")
-    .addHelpText("after", `${more}\n${clusterHelp}`)
-    .action((action: "create" | "remove", name: string, options: KeyOptions) =>
-      action === "create" ? create(name, options) : remove(name, options),
-    );
+    .description("List, create, change or revoke API keys.")
+    .addArgument(new Argument("<action>", "the action").choices(actions))
+    .argument("[name]", "name of the key, as shown in the log")
+    .option("--path <file>", "the key file, listeners.http.keys_file in the configuration (default: use the HTTP API)")
+    .addHelpText("after", `${more}\n${clusterHelp}`);
+  addApiOptions(addRightsOptions(command)).action(run);
 }
 
-async function create(name: string, { path, role, tenant }: KeyOptions): Promise<void> {
+async function run(action: (typeof actions)[number], name: string | undefined, options: KeyOptions): Promise<void> {
+  const { path } = options;
+  if ((action === "list") !== (name === undefined))
+    throw usage(action === "list" ? "list takes no name" : "missing required argument 'name'");
+  if (path === undefined) checkApiKey(options);
+  if (name === undefined) return list(options);
+  if (action === "change") return change(name, options);
+  if (action === "create") {
+    const key = await (path === undefined ? createByApi(name, options) : createInFile(name, path, options));
+    process.stdout.write(`${options.json === true ? JSON.stringify({ name, ...newRights(options), key }) : key}\n`);
+    return;
+  }
+  if (path === undefined) await callApi(connectionOf(options), `/api-keys/${nameInPath(name)}`, { method: "DELETE" });
+  else await removeFromFile(name, path);
+  const place = path === undefined ? "" : `${path}: `;
+  if (options.json !== true) process.stdout.write(`${place}the keys of "${safeText(name)}" are removed\n`);
+}
+
+function checkApiKey(options: KeyOptions): void {
+  try {
+    contextOf(connectionOf(options));
+  } catch (error) {
+    if (!(error instanceof CommandError)) throw error;
+    throw usage("name the key file with --path FILE, or set an admin key for the HTTP API in AKASA_API_KEY or --key");
+  }
+}
+
+function usage(message: string): CommandError {
+  return new CommandError(ExitCode.usage, message);
+}
+
+async function list(options: KeyOptions): Promise<void> {
+  const { path } = options;
+  if (path === undefined) return printAccounts(await fetchAccounts(options, "/api-keys"), options);
+  const { listAccounts } = await import("../../http/mod.ts");
+  return printAccounts(listAccounts({ kind: "key", path }), options);
+}
+
+async function change(name: string, options: KeyOptions): Promise<void> {
+  const json = changedRights(options);
+  if (options.path !== undefined) throw usage("change uses the HTTP API; omit --path");
+  if (Object.keys(json).length === 0) throw usage("expected --role, --tenant or --no-tenant");
+  await callApi(connectionOf(options), `/api-keys/${nameInPath(name)}`, { method: "PATCH", json });
+  if (options.json !== true) process.stdout.write(`key "${safeText(name)}" changed\n`);
+}
+
+async function createByApi(name: string, options: KeyOptions): Promise<string> {
+  const json = { name, ...newRights(options) };
+  const response = await callApi(connectionOf(options), "/api-keys", { method: "POST", json });
+  return ((await response.json()) as { readonly key: string }).key;
+}
+
+async function createInFile(name: string, path: string, options: KeyOptions): Promise<string> {
+  const { role, tenant } = newRights(options);
   // Loaded on demand, so that other commands do not load the HTTP server.
   const { makeApiKey, readApiKeys } = await import("../../http/mod.ts");
   const { key, line } = makeApiKey(name, role, tenant);
@@ -54,10 +114,10 @@ async function create(name: string, { path, role, tenant }: KeyOptions): Promise
       return `${old}${separator}${line}\n`;
     }),
   );
-  process.stdout.write(`${key}\n`);
+  return key;
 }
 
-async function remove(name: string, { path }: Pick<KeyOptions, "path">): Promise<void> {
+async function removeFromFile(name: string, path: string): Promise<void> {
   const { readApiKeys } = await import("../../http/mod.ts");
   await readApiKeys(path);
   let removed = 0;
@@ -71,5 +131,4 @@ async function remove(name: string, { path }: Pick<KeyOptions, "path">): Promise
   const { wasRemovedElsewhere } = await changeCredentials(path, edit, name);
   if (removed === 0 && !wasRemovedElsewhere)
     throw new CommandError(ExitCode.failure, `${path}: no key named "${name}"`);
-  process.stdout.write(`${path}: the keys of "${name}" are removed\n`);
 }

@@ -8,14 +8,14 @@ import {
   type GeneratedUser,
   generateUsers,
   hashPassword,
-  insertUser,
+  changeUsers,
   type ListedUser,
   listUsers,
   removeUser,
   type WantedUser,
   wantedUsersProblem,
 } from "../../auth/mod.ts";
-import { decodeText } from "../../base/mod.ts";
+import { decodeText, nameInPath } from "../../base/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, contextOf, listItems } from "../api-connection.ts";
 import { askPassword } from "../ask-password.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
@@ -45,6 +45,7 @@ Examples:
   akasa users add meter- --count 10000 --generate --path passwords > m.csv  create meter-00001 to meter-10000
   akasa users add --from names.csv --generate --path passwords > out.csv    create the users in a list
   akasa users add ann --path passwords                                      prompt for a person's password
+  akasa users add ann --overwrite --path passwords                          change a password
   akasa users list --path passwords
 
 With --path, the commands edit that file, and a running broker picks up the change within a second. Without --path, they
@@ -201,10 +202,22 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
   if (path === undefined) {
     if (!isUtf8(password)) throw usage("the password is not UTF-8");
     const json = { password: password.toString(), ...attributes };
-    await callApi(api, apiPath(`/users/${encodeURIComponent(userName)}`, options), { method: "PUT", json });
+    // Another admin may have added the user during the prompt.
+    const headers = overwrite === true ? {} : { "if-none-match": "*" };
+    await callApi(api, apiPath(`/users/${nameInPath(userName)}`, options), { method: "PUT", json, headers });
   } else {
     const entry = { ...hashPassword(password, defaultHashing), ...attributes };
-    await changeCredentials(path, (file) => insertUser(file, { userName, entry, mode: "create" }));
+    const put = new Map([[userName, entry]]);
+    await changeCredentials(path, (file) =>
+      changeUsers(
+        file,
+        (entryOf) => {
+          if (overwrite !== true && entryOf(userName) !== null) throw existsError(userName);
+          return { remove: [], put };
+        },
+        "create",
+      ),
+    );
   }
   if (options.json !== true) process.stdout.write(`user "${safeText(userName)}" can connect with this password\n`);
 }
@@ -212,7 +225,7 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
 async function removeOne(userName: string, options: FileOptions): Promise<void> {
   const { path, json } = options;
   if (path === undefined) {
-    await callApi(options, apiPath(`/users/${encodeURIComponent(userName)}`, options), { method: "DELETE" });
+    await callApi(options, apiPath(`/users/${nameInPath(userName)}`, options), { method: "DELETE" });
   } else {
     const { result, wasRemovedElsewhere } = await changeCredentials(
       path,

@@ -7,6 +7,8 @@ export interface LineFormat {
   readonly nameOf: (line: string) => string | null;
   /** True if a name can have several lines, so that a new line does not replace the existing lines. */
   readonly isAdditive: boolean;
+  /** True if an edit can depend on the lines of other names, so that it is repeated after any concurrent change. */
+  readonly isInterdependent?: boolean;
 }
 
 /** A configuration file of this node. */

@@ -161,7 +161,7 @@ export class ReplicatedConfiguration {
       try {
         await this.#store.refresh();
         const head = this.#store.heads.get(file.id);
-        if (change === null || (await this.#conflicts(file.id, change, base, head))) {
+        if (change === null || (await this.#conflicts(file, change, base, head))) {
           await this.#exclusively(() => this.#update(local));
           const { problem, isReadOnly } = local.report;
           // New content replaces an outdated file, but a change to single lines depends on the other lines.
@@ -182,8 +182,8 @@ export class ReplicatedConfiguration {
   }
 
   /** True if a change that was computed from `base` has to be computed again. */
-  async #conflicts(id: string, change: DocumentChange, base?: Head, head?: Head): Promise<boolean> {
-    if (change.kind !== "entries") return true;
+  async #conflicts({ id, lines }: DocumentFile, change: DocumentChange, base?: Head, head?: Head): Promise<boolean> {
+    if (change.kind !== "entries" || lines?.isInterdependent === true) return true;
     const names = new Set(change.entries.map(({ name }) => name));
     const newer = await this.#store.entriesAfter(id, head?.segments ?? [], base?.version ?? 0);
     return newer.some(({ name }) => names.has(name));

@@ -1,5 +1,5 @@
 import { createHash, randomBytes } from "node:crypto";
-import { AkasaError, isTenantName, loadTextFile, tenantNameRule } from "../../base/mod.ts";
+import { AkasaError, isTenantName, loadTextFile, tenantNameRule, type TextFileOptions } from "../../base/mod.ts";
 import { isRole, type Role, roles } from "./role.ts";
 
 /** The owner of a key. */
@@ -16,11 +16,11 @@ export interface KeyOwner {
 export type ApiKeys = ReadonlyMap<string, KeyOwner>;
 
 /** A name has no colon, as Basic authentication sends `NAME:KEY`. */
-const namePattern = /^[A-Za-z0-9._@-]{1,64}$/;
+export const keyNamePattern: RegExp = /^[A-Za-z0-9._@-]{1,64}$/;
 
 /** Generates a key and its line for the key file. The key itself is never stored. */
 export function makeApiKey(name: string, role: Role, tenant?: string): { readonly key: string; readonly line: string } {
-  if (!namePattern.test(name)) {
+  if (!keyNamePattern.test(name)) {
     throw new AkasaError(
       "config_invalid",
       `"${name}": expected 1 to 64 letters, digits, dots, hyphens, @ or underscores`,
@@ -31,7 +31,12 @@ export function makeApiKey(name: string, role: Role, tenant?: string): { readonl
   }
   // 256 random bits cannot be brute-forced, so a fast hash is sufficient.
   const key = randomBytes(32).toString("base64url");
-  return { key, line: `${name}:${role}:${hashOfKey(key)}${tenant === undefined ? "" : `:${tenant}`}` };
+  return { key, line: apiKeyLine({ name, role, ...(tenant === undefined ? {} : { tenant }) }, hashOfKey(key)) };
+}
+
+/** Formats a line of the key file. */
+export function apiKeyLine({ name, role, tenant }: KeyOwner, hash: string): string {
+  return `${name}:${role}:${hash}${tenant === undefined ? "" : `:${tenant}`}`;
 }
 
 export function hashOfKey(key: string): string {
@@ -52,7 +57,7 @@ export function parseApiKeys(text: string, path: string): ApiKeys {
     const [name = "", role = "", hash = "", tenant, ...rest] = entry.split(":");
     const where = `${path}, line ${index + 1}`;
     if (
-      !namePattern.test(name) ||
+      !keyNamePattern.test(name) ||
       !/^[0-9a-f]{64}$/i.test(hash) ||
       rest.length > 0 ||
       (tenant !== undefined && !isTenantName(tenant))
@@ -65,9 +70,13 @@ export function parseApiKeys(text: string, path: string): ApiKeys {
   return keys;
 }
 
-const fileOptions = { missing: "create it with akasa api-key create", bytesMax: 1024 * 1024 };
+/** Read options for the key file. */
+export const keyFileOptions: TextFileOptions = {
+  missing: "create it with akasa api-key create",
+  bytesMax: 1024 * 1024,
+};
 
 /** @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`, `config_invalid` */
 export async function readApiKeys(path: string): Promise<ApiKeys> {
-  return parseApiKeys(await loadTextFile(path, fileOptions), path);
+  return parseApiKeys(await loadTextFile(path, keyFileOptions), path);
 }

@@ -9,6 +9,7 @@ import { completeDocument } from "./complete-document.ts";
 export async function apiReference(): Promise<object> {
   const app = fastify();
   await addApi(app, {
+    reloadAccounts: () => Promise.resolve(),
     // Only the route schemas are read, so the dependencies are stubs.
     broker: { call: () => Promise.resolve(null) } as unknown as Broker,
     build: { version: "1", nodeId: "node" },

@@ -105,6 +105,11 @@ export class EventStreams {
     for (const stream of this.#streams) this.#end(stream, "event: stopping\ndata: {}\n\n");
   }
 
+  /** Ends the streams whose credentials are no longer valid, without waiting for the next keep-alive. */
+  endUnauthorized(): void {
+    for (const stream of this.#streams) if (!stream.reader.isAuthorized()) this.#end(stream, ":\n\n");
+  }
+
   /** Removes the stream first: a slow reader may take a while to finish, and a write after the end would throw. */
   #end(stream: Stream, text: string): void {
     this.#remove(stream);

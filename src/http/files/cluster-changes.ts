@@ -2,13 +2,20 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { FastifyInstance, FastifyReply } from "fastify";
 import type { Broker } from "../../broker/mod.ts";
+import { type AccountChange, loginNames } from "./account-changes.ts";
 import type { ChangeName, FileThread } from "./file-thread.ts";
 
 /** The response header that lists the nodes which have not applied a committed change, separated by commas. */
 export const unappliedHeader = "akasa-unapplied-nodes";
 
 /** The operations that only read, and therefore need no quorum. */
-const reads: ReadonlySet<ChangeName> = new Set(["readText", "listUsers"]);
+const reads: ReadonlySet<ChangeName> = new Set([
+  "readText",
+  "previewRules",
+  "listUsers",
+  "listAccounts",
+  "problemInFile",
+]);
 
 /** Adds the {@link unappliedHeader} to a response, unless the list is empty. */
 export function reportUnapplied(reply: FastifyReply | undefined, nodes: readonly string[]): void {
@@ -45,8 +52,21 @@ export function replicating(
         reportUnapplied(replies.getStore(), removal.unapplied);
         result = removal.isRemoved;
       }
+      if (name === "changeAccount" && result === "missing") {
+        for (const entry of removedEntries(args as AccountChange)) {
+          const removal = await cluster.removeElsewhere(args.path, entry);
+          reportUnapplied(replies.getStore(), removal.unapplied);
+          if (removal.isRemoved) result = "done";
+        }
+      }
       // The result has the type of the operation.
       return result as never;
     },
   };
+}
+
+/** The names in the file that a change removes. Another node may have them although this node does not. */
+function removedEntries({ kind, name, update }: AccountChange): readonly string[] {
+  if (update !== null) return [];
+  return kind === "key" ? [name] : loginNames(name);
 }

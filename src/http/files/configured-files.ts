@@ -1,4 +1,4 @@
-import type { Clock } from "../../base/mod.ts";
+import { AkasaError, type Clock } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { Config } from "../../config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
@@ -22,4 +22,15 @@ export function configOf({ control }: Pick<ConfiguredFiles, "control">): Config 
 
 export function notConfigured(detail: string): Problem {
   return new Problem("not-configured", detail);
+}
+
+/** Awaits a change to the file that `setting` names. If the file is read-only, the error names the setting. */
+export async function changingFile<Result>(setting: string, change: Promise<Result>): Promise<Result> {
+  try {
+    return await change;
+  } catch (error) {
+    if (!(error instanceof AkasaError) || error.code !== "file_unwritable") throw error;
+    const advice = `${setting} must name a file in a directory that the broker can write`;
+    throw new Problem("file-unwritable", `${error.message}; ${advice}`);
+  }
 }

@@ -1,5 +1,3 @@
-import { createHash } from "node:crypto";
-import { type Fallback, parseRules, type RuleFormat } from "../../access/mod.ts";
 import { banFileBytesMax, type OperatorBan, withBan, withoutBan } from "../../admission/mod.ts";
 import {
   changeUserFile,
@@ -7,32 +5,16 @@ import {
   generateUsers,
   type GenerationResult,
   hashPassword,
-  insertUser,
+  changeUsers,
   type ListedUser,
   listUsers,
   removeUser,
   type WantedUser,
 } from "../../auth/mod.ts";
-import { readTextFile, systemClock, AkasaError } from "../../base/mod.ts";
-
-/** Maximum size of a file that the API reads or writes as a whole. */
-export const textBytesMax: number = 16 * 1024 * 1024;
-
-/** A file's content and its ETag. */
-export interface TaggedText {
-  readonly text: string;
-  readonly tag: string;
-}
-
-/** Arguments for replacing the access rules. */
-export interface RulesArgs {
-  readonly path: string;
-  readonly text: string;
-  /** The {@link TaggedText.tag} of the version to replace. */
-  readonly tag: string;
-  readonly format: RuleFormat;
-  readonly fallback: Fallback | null;
-}
+import { systemClock, AkasaError } from "../../base/mod.ts";
+import { addAccount, changeAccount, listAccounts } from "./account-changes.ts";
+import { problemInFile } from "./file-problems.ts";
+import { previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
 
 /** Selects a page of the user list. */
 export interface UsersArgs {
@@ -40,42 +22,38 @@ export interface UsersArgs {
   /** The page starts after this name. Null for the first page. */
   readonly after: string | null;
   readonly limit: number;
+  readonly search?: string;
+}
+
+/** Arguments for setting a user's password. */
+export interface PasswordArgs extends WantedUser {
+  readonly path: string;
+  readonly password: string;
+  /** Whether the user must already exist, or must not. Default: either. */
+  readonly mustExist?: boolean;
 }
 
 const missing = "there is no such file";
 
-/**
- * The API's operations on configured files. Hashing, parsing and disk I/O are slow, so they run in `FileThread`.
- * @throws AkasaError if the file cannot be read or written, or would become invalid. The file is left unchanged.
- */
-export const fileChanges = {
-  readText: ({ path }: { readonly path: string }): TaggedText => {
-    const text = readTextFile(path, { missing, bytesMax: textBytesMax });
-    return { text, tag: tagOf(text) };
-  },
-
-  /** Writes the rules unless the file was modified concurrently. Returns the tag of the file's resulting content. */
-  writeRules: ({ path, text, tag, format, fallback }: RulesArgs): { isWritten: boolean; tag: string } => {
-    parseRules(text, path, { format, fallback });
-    let found = "";
-    changeUserFile({ path, mode: "change", missing }, (before) => {
-      found = tagOf(before);
-      // A script that sends the same rules to each node of a cluster finds them already there.
-      if (found === tagOf(text)) found = tag;
-      return found === tag ? text : null;
-    });
-    return found === tag ? { isWritten: true, tag: tagOf(text) } : { isWritten: false, tag: found };
-  },
-
-  listUsers: ({ path, after, limit }: UsersArgs): { readonly items: ListedUser[]; readonly next: string | null } => {
-    const found = listUsers(path, { after, limit: limit + 1 });
+const userAndBanChanges = {
+  listUsers: ({ path, limit, ...page }: UsersArgs): { readonly items: ListedUser[]; readonly next: string | null } => {
+    const found = listUsers(path, { ...page, limit: limit + 1 });
     const items = found.slice(0, limit);
     return { items, next: found.length > limit ? (items.at(-1)?.userName ?? null) : null };
   },
 
-  putUser: ({ path, userName, password, tenant }: WantedUser & { path: string; password: string }): void => {
-    const entry = hashPassword(Buffer.from(password), defaultHashing);
-    insertUser(path, { userName, entry: tenant === undefined ? entry : { ...entry, tenant }, mode: "change" });
+  /** Returns false if `mustExist` is not met. */
+  putUser: ({ path, userName, password, tenant, mustExist }: PasswordArgs): boolean => {
+    const entry = {
+      ...hashPassword(Buffer.from(password), defaultHashing),
+      ...(tenant === undefined ? {} : { tenant }),
+    };
+    let isWritten = false;
+    changeUsers(path, (entryOf) => {
+      isWritten = mustExist === undefined || mustExist === (entryOf(userName) !== null);
+      return isWritten ? { remove: [], put: new Map([[userName, entry]]) } : null;
+    });
+    return isWritten;
   },
 
   generateUsers: (args: { path: string; users: readonly WantedUser[]; overwrite: boolean }): GenerationResult =>
@@ -107,6 +85,29 @@ export const fileChanges = {
   },
 } as const;
 
-function tagOf(text: string): string {
-  return createHash("sha256").update(text).digest("base64url").slice(0, 22);
+interface OtherChanges {
+  readonly readText: typeof readText;
+  readonly writeRules: typeof writeRules;
+  readonly writeRule: typeof writeRule;
+  readonly previewRules: typeof previewRules;
+  readonly listAccounts: typeof listAccounts;
+  readonly addAccount: typeof addAccount;
+  readonly changeAccount: typeof changeAccount;
+  readonly problemInFile: typeof problemInFile;
 }
+
+/**
+ * The API's operations on configured files. Hashing, parsing and disk I/O are slow, so they run in `FileThread`.
+ * @throws AkasaError if the file cannot be read or written, or would become invalid. The file is left unchanged.
+ */
+export const fileChanges: typeof userAndBanChanges & OtherChanges = {
+  ...userAndBanChanges,
+  readText,
+  writeRules,
+  writeRule,
+  previewRules,
+  listAccounts,
+  addAccount,
+  changeAccount,
+  problemInFile,
+};

@@ -44,11 +44,8 @@ export function addBackupRoutes(
     },
     async (request, reply) => {
       const config = configOf(files);
-      if (!storesAnything(config)) throw notConfigured("durability is memory: the broker stores nothing");
-      const { node, nodes = [] } = broker.cluster ?? {};
-      if (nodes.some(({ name, stores }) => name === node && !stores)) {
-        throw notConfigured("this node is stateless; request the backup from a storage node");
-      }
+      const obstacle = backupObstacle(config, broker);
+      if (obstacle !== null) throw notConfigured(obstacle);
       if (durabilityLevels(config).includes("interval") && (await broker.call?.("flushStore", null)) !== true) {
         throw new Problem("busy", "the latest changes cannot be written to the store; see the broker log");
       }
@@ -73,6 +70,13 @@ export function addBackupRoutes(
       return reply.type("application/x-ndjson").send(lines);
     },
   );
+}
+
+/** Returns why this node has no data to back up, or null. */
+export function backupObstacle(config: Config, { cluster }: Pick<Broker, "cluster">): string | null {
+  if (!storesAnything(config)) return "durability is memory: the broker stores nothing";
+  const isStateless = cluster?.nodes.some(({ name, stores }) => name === cluster.node && !stores) === true;
+  return isStateless ? "this node is stateless; request the backup from a storage node" : null;
 }
 
 function storesAnything(config: Config): boolean {

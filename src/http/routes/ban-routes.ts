@@ -3,7 +3,7 @@ import { type Static, Type } from "typebox";
 import { type BanKind, banKinds, banName } from "../../admission/mod.ts";
 import { tenantNamePattern } from "../../base/mod.ts";
 import { qualified } from "../../protocol/mod.ts";
-import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { orNull } from "../schemas/schema-types.ts";
@@ -96,7 +96,7 @@ export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void
       if (path === null) {
         await broker.changeClusterBans({ kind: "begin", ban });
       } else {
-        await thread.call("putBan", { path, ban });
+        await changingFile("bans_file", thread.call("putBan", { path, ban }));
         await broker.reload();
       }
       return reply.code(204).send();
@@ -128,7 +128,7 @@ async function endBan(files: ConfiguredFiles, kind: Static<typeof cause>, given:
   const wasOfCluster = isInCluster && (await broker.changeClusterBans({ kind: "end", ban }));
   // A cluster node may also have a local bans file.
   const path = isInCluster ? (files.control?.current.bans_file ?? null) : banFileOf(files);
-  if (path === null || !(await thread.call("removeBan", { path, ban }))) return wasOfCluster;
+  if (path === null || !(await changingFile("bans_file", thread.call("removeBan", { path, ban })))) return wasOfCluster;
   await broker.reload();
   return true;
 }

@@ -1,8 +1,9 @@
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
-import { withoutSecrets } from "../../config/mod.ts";
+import { clientListeners, type Config, namedAuthenticators, withoutSecrets } from "../../config/mod.ts";
 import { type ConfiguredFiles, configOf } from "../files/configured-files.ts";
-import { textBytesMax } from "../files/file-changes.ts";
+import type { PolledFile } from "../files/file-problems.ts";
+import { textBytesMax } from "../files/rule-changes.ts";
 import { deprecatedField, orNull } from "../schemas/schema-types.ts";
 
 const keys = Type.Array(Type.String());
@@ -40,13 +41,21 @@ const Reloaded = Type.Object(
     applied: { ...keys, description: "Changed keys that are now in effect." },
     requiresRestart: { ...keys, description: "Changed keys that take effect only after a restart." },
     later: deprecatedField(keys, "requiresRestart"),
+    problems: Type.Optional(
+      Type.Array(Type.String(), {
+        description: "Errors in access, password, ban and key files. Their previous content stays in effect.",
+      }),
+    ),
   },
   { $id: "Reloaded" },
 );
 
 /** Registers the /config and /reload routes. */
-export function addConfigRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
-  const { broker, control } = files;
+export function addConfigRoutes(
+  api: FastifyInstance,
+  files: ConfiguredFiles & { readonly reloadAccounts?: () => Promise<void> },
+): void {
+  const { broker, control, thread, reloadAccounts } = files;
   for (const schema of [Settings, ConfigCheck, Reloaded]) api.addSchema(schema);
   api.get(
     "/config",
@@ -89,17 +98,45 @@ export function addConfigRoutes(api: FastifyInstance, files: ConfiguredFiles): v
         summary: "Reload the configuration and its files, like SIGHUP",
         description: [
           "Reloads access rules, users, bans, certificates, the configuration and hooks. All but the last two are also",
-          "polled every second. If a file is invalid (422), nothing changes.",
+          "polled every second. If the configuration or a hook is invalid (422), it stays as it was.",
         ].join(" "),
         response: { 200: Type.Ref("Reloaded") },
       },
     },
     async () => {
+      await reloadAccounts?.();
       if (control === null) await broker.reload();
       const { applied, later } = (await control?.reload()) ?? { applied: [], later: [] };
-      return { applied, requiresRestart: later, later };
+      const problems = new Set<string>();
+      for (const file of control === null ? [] : polledFilesOf(control.current)) {
+        const problem = await thread.call("problemInFile", file);
+        if (problem !== null) problems.add(problem);
+      }
+      return { applied, requiresRestart: later, later, ...(problems.size > 0 && { problems: [...problems] }) };
     },
   );
+}
+
+/** The broker only logs an error in one of these files, so a reload would otherwise appear to have succeeded. */
+function polledFilesOf(config: Config): PolledFile[] {
+  const { acl, listeners, bans_file: bans } = config;
+  const files: PolledFile[] = [];
+  const ofListeners = clientListeners(listeners).flatMap(({ settings }) => (settings.acl ? [settings.acl] : []));
+  for (const { file, format, default: fallback } of [acl, ...ofListeners.map((own) => ({ ...acl, ...own }))]) {
+    if (file !== null) files.push({ kind: "access", path: file, format, fallback });
+  }
+  const addUsers = (path: string | null | undefined): void => {
+    if (typeof path === "string") files.push({ kind: "users", path, format: "auto" });
+  };
+  for (const { from } of namedAuthenticators(config)) {
+    if (from === "auth") addUsers(config.auth.password_file);
+    else if (typeof from !== "string" && from.password_file)
+      files.push({ kind: "users", path: from.password_file.file, format: from.password_file.format });
+  }
+  addUsers(listeners.http?.users_file);
+  if (typeof listeners.http?.keys_file === "string") files.push({ kind: "keys", path: listeners.http.keys_file });
+  if (bans !== null) files.push({ kind: "bans", path: bans });
+  return files;
 }
 
 function pathsIn(value: unknown, path: readonly string[] = []): string[][] {

@@ -34,8 +34,8 @@ const eventsQuery = Type.Object(
   { additionalProperties: false },
 );
 
-/** Registers the /events route. */
-export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependencies: EventDependencies): void {
+/** Registers the /events route. Returns a function that ends the streams of revoked accounts. */
+export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependencies: EventDependencies): () => void {
   const limit = new StreamLimit(api.server);
   const streams = new EventStreams(dependencies.clock, eventSources(dependencies), ["flows"]);
   // Each tenant has its own sources and limits, so that a tenant can neither read nor displace the events of another.
@@ -86,6 +86,9 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
       reply.hijack();
     },
   );
+  return () => {
+    for (const each of [streams, ...byTenant.values()]) each.endUnauthorized();
+  };
 }
 
 /** Returns the trace filter, or null if the query has neither a client nor a topic. */

@@ -1,9 +1,9 @@
-import type { FastifyInstance } from "fastify";
+import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import { userNameProblem, wantedUsersProblem } from "../../auth/mod.ts";
 import { AkasaError, decodeText, isTenantName, tenantNameRule } from "../../base/mod.ts";
 import { type Config, namedAuthenticators } from "../../config/mod.ts";
-import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { parseUserList, secretsCsv } from "../files/user-csv.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
@@ -23,7 +23,12 @@ const authenticator = Type.Optional(
     description: "The authenticator whose password file to use. Default: the first with a password file.",
   }),
 );
-const listQuery = Type.Object({ ...pageQuery, authenticator }, { additionalProperties: false });
+const search = Type.Optional(Type.String({ description: "Only users whose name contains this text, in any case." }));
+const conditions = Type.Object({
+  "if-none-match": Type.Optional(Type.String({ description: "*: only add the user; 412 if the user exists." })),
+  "if-match": Type.Optional(Type.String({ description: "*: only change the user; 412 if the user does not exist." })),
+});
+const listQuery = Type.Object({ ...pageQuery, authenticator, search }, { additionalProperties: false });
 const fileQuery = Type.Object({ authenticator }, { additionalProperties: false });
 const userParameter = Type.Object({ userName: Type.String({ description: "User name, URL-encoded." }) });
 
@@ -58,6 +63,8 @@ const generatedUser = Type.Object({
   tenant: Type.Optional(Type.String()),
 });
 
+const setting = "auth.password_file, or the authenticator's password_file,";
+
 type OfUser = { Params: Static<typeof userParameter>; Querystring: Static<typeof fileQuery> };
 
 /** Registers the /users routes. */
@@ -75,11 +82,12 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
         response: { 200: pageOf(Type.Ref("User")) },
       },
     },
-    async ({ query: { after = null, limit = 100, authenticator: name } }) => {
+    async ({ query: { after = null, limit = 100, authenticator: name, search: part = "" } }) => {
       const { items, next } = await thread.call("listUsers", {
         path: passwordFileOf(configOf(files), name),
         after,
         limit,
+        search: part,
       });
       return { items, next, incomplete: false };
     },
@@ -95,16 +103,21 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
         description: "Connected clients stay connected.",
         params: userParameter,
         querystring: fileQuery,
+        headers: conditions,
         body: credentials,
         response: { 204: Type.Null({ description: "The user can connect with this password." }) },
       },
     },
-    async ({ params: { userName }, query, body }, reply) => {
+    async ({ params: { userName }, query, headers, body }, reply) => {
       const problem = userNameProblem(userName);
       if (problem !== null) throw wrongField("path.userName", `another name: ${problem}`);
       if (body.tenant !== undefined && !isTenantName(body.tenant)) throw wrongField("body.tenant", tenantNameRule);
       const path = passwordFileOf(configOf(files), query.authenticator);
-      await thread.call("putUser", { path, userName, ...body });
+      const condition = conditionOf(headers);
+      if (!(await changingFile(setting, thread.call("putUser", { path, userName, ...body, ...condition })))) {
+        if (condition.mustExist === true) throw new Problem("changed", `user ${userName} does not exist`);
+        throw new Problem("already-exists", `user ${userName} already exists; nothing was changed`);
+      }
       await broker.reload();
       return reply.code(204).send();
     },
@@ -123,13 +136,20 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
     },
     async ({ params: { userName }, query }, reply) => {
       const path = passwordFileOf(configOf(files), query.authenticator);
-      if (!(await thread.call("removeUser", { path, userName }))) {
+      if (!(await changingFile(setting, thread.call("removeUser", { path, userName })))) {
         throw new Problem("user-not-found", `${path} has no user ${userName}`);
       }
       await broker.reload();
       return reply.code(204).send();
     },
   );
+}
+
+/** Users have no ETags, so only `*` is a condition. */
+function conditionOf(headers: FastifyRequest["headers"]): { readonly mustExist?: boolean } {
+  const [isNew, isKnown] = [headers["if-none-match"]?.trim() === "*", headers["if-match"]?.trim() === "*"];
+  if (isNew && isKnown) throw wrongField("headers.if-match", "no value, because If-None-Match is set");
+  return isNew || isKnown ? { mustExist: isKnown } : {};
 }
 
 /** @param scope a separate scope, because no other route reads CSV */
@@ -160,7 +180,7 @@ function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles): void 
       const problem = wantedUsersProblem(users);
       if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
       const path = passwordFileOf(configOf(files), name);
-      const result = await files.thread.call("generateUsers", { path, users, overwrite });
+      const result = await changingFile(setting, files.thread.call("generateUsers", { path, users, overwrite }));
       if (!result.ok) {
         throw new Problem("user-exists", `user ${result.existing} exists, so nothing was changed; see overwrite`);
       }
