@@ -115,6 +115,14 @@ export async function putFile(path: string, body: string | Blob): Promise<void> 
   if (!response.ok) throw await errorOf(response);
 }
 
+/** Sends a PUT request with preconditions such as `if-none-match`. */
+export async function putIf(path: string, json: unknown, conditions: Readonly<Record<string, string>>): Promise<void> {
+  const headers = { ...ownPage, "content-type": "application/json", ...conditions };
+  const response = await send(path, { method: "PUT", headers, body: JSON.stringify(json) });
+  noteUnapplied(response);
+  if (!response.ok) throw await errorOf(response);
+}
+
 /** A file's content and version, for optimistic concurrency control. */
 export interface SharedText {
   readonly text: string;

@@ -19,6 +19,7 @@ export const links = {
   rules: (query?: Query) => hrefOf(["rules"], query),
   rule: (name: string, query?: Query) => hrefOf(["rules", name], query),
   access: (tab?: string, query?: Query) => hrefOf(tab === undefined ? ["access"] : ["access", tab], query),
+  administration: (tab: string) => hrefOf(["administration", tab]),
   limits: (query?: Query) => hrefOf(["limits"], query),
   nodes: () => hrefOf(["nodes"]),
   /** `q` searches. */

@@ -1,6 +1,7 @@
 import {
   Braces,
   Gauge,
+  KeyRound,
   LayoutDashboard,
   ListTree,
   MonitorSmartphone,
@@ -111,6 +112,14 @@ export const pages: readonly PageEntry[] = [
     icon: Server,
     group: "manage",
     load: async () => (await import("../pages/nodes/page.tsx")).NodesPage,
+  },
+  {
+    name: "administration",
+    title: { en: "Administration", zh: "系统管理" },
+    icon: KeyRound,
+    group: "manage",
+    isForAdmins: true,
+    load: async () => (await import("../pages/administration/page.tsx")).AdministrationPage,
   },
   {
     name: "settings",

@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startTestApi } from "../../kit/api-under-test.ts";
-import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { confirmDialog, dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario("the dashboard explains a denial, changes the rule behind it, and shuts a client out", async () => {
+scenario("an admin tries and changes a rule, generates a secret, and bans a client", async () => {
   const folder = temporaryFolder("dashboard-access");
   const [file, password_file] = [join(folder, "access.acl"), join(folder, "passwords")];
-  writeFileSync(file, "deny publish garden/#\nallow all #\n");
+  writeFileSync(file, "# no watering\ndeny publish garden/#\nallow all #\n");
   writeFileSync(password_file, "");
   const auth = { enable: true, allow_anonymous: true, password_file };
   await using api = await startTestApi({ acl: { file }, auth, bans_file: join(folder, "bans") });
@@ -21,26 +21,43 @@ scenario("the dashboard explains a denial, changes the rule behind it, and shuts
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   await goTo(page, "Access");
-  await page.getByLabel("Question").selectOption("May the client publish?");
-  await page.getByLabel("Client", { exact: true }).fill("<b>pump</b>");
+  await page.getByRole("link", { name: "Access rules" }).click();
   await page.getByLabel("Topic", { exact: true }).fill("garden/pump");
-  await page.getByRole("button", { name: "Explain" }).click();
-  await page.getByRole("status").getByText("access.acl:1 denies it: deny publish garden/#").waitFor();
-
-  await page.getByLabel("One rule per line").fill("allow all #\n");
-  await page.getByRole("button", { name: "Save" }).last().click();
+  await page.getByRole("button", { name: "Try", exact: true }).click();
+  await page.getByText("Denied by line 2: deny publish garden/#").waitFor();
+  await page.getByRole("button", { name: "Add rule" }).click();
+  await page.getByLabel("Topic filter").fill("garden/pump");
+  await confirmDialog(page, "Add");
+  await page.getByRole("button", { name: "Move the rule in line 4 up" }).click();
+  await page.getByRole("row", { name: "garden/pump" }).getByRole("button", { name: "line 3 up" }).click();
+  await page.getByText("Allowed by line 1: allow all garden/pump").waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
+  assert.equal((await client.publishAcked("garden/pump", "on")).reasonCode, 0x87);
+  await page.getByRole("button", { name: "Save" }).click();
   await page.getByText("The rules are in effect").waitFor();
   assert.equal((await client.publishAcked("garden/pump", "on")).reasonCode, 0x10);
+  assert.match(readFileSync(file, "utf8"), /^allow all garden\/pump\n# no watering\ndeny /);
 
-  await page.getByLabel("User", { exact: true }).fill("ann");
-  await page.getByLabel("Password").fill("secret");
-  await page.getByRole("button", { name: "Save" }).first().click();
-  await page.getByRole("button", { name: "Delete ann" }).waitFor();
+  await page.getByRole("link", { name: "Users" }).click();
+  await page.getByRole("button", { name: "Add user" }).click();
+  await page.getByLabel("User name").fill("a/b");
+  await page.getByLabel("Credential").selectOption("Generated secret");
+  await confirmDialog(page, "Add");
+  const password = await page.getByRole("dialog").locator("pre").innerText();
+  await RawClient.connected(api.admin, 5, { userName: "a/b", password });
+  await confirmDialog(page, "Done");
+  await page.getByRole("button", { name: "Delete a/b" }).click();
+  await confirmDialog(page, "Delete");
+  await page.getByText("No users yet").waitFor();
 
-  await page.getByLabel("Name").fill("<b>pump</b>");
-  await page.getByRole("button", { name: "Ban", exact: true }).click();
+  await page.getByRole("link", { name: "Bans" }).click();
+  await page.getByRole("button", { name: "Add ban" }).click();
+  await page.getByLabel("Name", { exact: true }).fill("<b>pump</b>");
+  await page.getByLabel("Duration").selectOption("Permanent");
+  await confirmDialog(page, "Ban");
   await client.expectDisconnect(0x98);
   await page.getByRole("button", { name: "Unban <b>pump</b>" }).click();
+  await confirmDialog(page, "Unban");
   await page.getByText("No bans.").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
 });
@@ -56,6 +73,8 @@ scenario("the dashboard lets in again whoever is shut out, however many there ar
   await goTo(page, "Access");
   await page.getByRole("button", { name: "More" }).click();
   await page.getByRole("button", { name: "Unban pump-249" }).click();
+  await confirmDialog(page, "Unban");
+  await page.getByRole("button", { name: "Unban pump-248" }).waitFor({ state: "detached" });
   await page.getByRole("button", { name: "More" }).click();
   await page.getByRole("button", { name: "Unban pump-248" }).waitFor();
   assert.equal(await page.getByRole("button", { name: "Unban pump-249" }).count(), 0);
@@ -65,11 +84,10 @@ scenario("what is typed while a text is being saved is not taken for saved", asy
   const file = join(temporaryFolder("dashboard-typing"), "access.acl");
   writeFileSync(file, "allow all #\n");
   await using api = await startTestApi({ acl: { file } });
-  await using dashboard = await browser.open(`${api.admin.url}/#access`);
+  await using dashboard = await browser.open(`${api.admin.url}/#/access/rules?view=text`);
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
   const rules = page.getByLabel(/One rule per line/);
-  while ((await rules.inputValue()) === "");
   await rules.fill("allow all one");
   const isAsked = Promise.withResolvers<void>();
   const mayGoOn = Promise.withResolvers<void>();
@@ -86,10 +104,11 @@ scenario("what is typed while a text is being saved is not taken for saved", asy
   mayGoOn.resolve();
   await answered;
   await goTo(page, "Events");
-  await goTo(page, "Access");
-  while ((await rules.inputValue()) !== "allow all two");
+  await page.getByRole("heading", { name: "Events", level: 1 }).waitFor();
+  await page.goBack();
+  await rules.getByText("allow all two").waitFor();
   // As a change of what was saved before, which nobody else has changed.
   await save.click();
-  await page.getByText("Saved. The rules are in effect.").waitFor();
+  await page.getByText("Unsaved changes", { exact: true }).waitFor({ state: "detached" });
   assert.equal(readFileSync(file, "utf8"), "allow all two");
 });

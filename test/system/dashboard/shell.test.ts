@@ -55,7 +55,7 @@ scenario(
     assert.deepEqual(await dashboard.faults(), []);
     // What the broker is not set up for is no error either.
     await goTo(page, "Access");
-    await page.getByText("set this configuration key: acl.file").waitFor();
+    await page.getByText("Set auth.password_file in the configuration").waitFor();
     await goTo(page, "Nodes");
     await page.getByText("This broker is not part of a cluster.").waitFor();
     assert.deepEqual(dashboard.errors, []);
@@ -100,7 +100,7 @@ scenario(
       const found: Record<string, string[]> = {};
       for (const [name, shown] of [
         ["Clients", page.getByRole("rowheader", { name: "meter" })],
-        ["Access", page.getByText("No bans.")],
+        ["Access", page.getByText(/No bans\.|No password file/)],
         ["Limits", page.getByRole("heading", { name: "Limits" })],
         ["Rules", page.getByRole("rowheader", { name: "guard" })],
         ["Flows", page.getByRole("rowheader", { name: "orders" })],
@@ -122,7 +122,7 @@ scenario(
     };
     assert.deepEqual(await buttonsOf("viewer"), {
       Clients: ["Client", "Queue"],
-      Access: ["Explain"],
+      Access: [],
       Limits: [],
       Rules: [],
       Flows: [],

@@ -1,0 +1,146 @@
+import { Ban as BanIcon, Pencil, Plus, Undo2 } from "lucide-preact";
+import { useEffect, useState } from "preact/hooks";
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { call, inTenant, mayOperate } from "../../api/client.ts";
+import { useList } from "../../api/list.ts";
+import { RequestDialog } from "../../forms/request-dialog.tsx";
+import type { Values } from "../../forms/schema-form.tsx";
+import { Badge } from "../../ui/badge.tsx";
+import { Button } from "../../ui/button.tsx";
+import { Card } from "../../ui/card.tsx";
+import { Code } from "../../ui/code.tsx";
+import { confirm } from "../../ui/dialog.tsx";
+import { EmptyState } from "../../ui/empty-state.tsx";
+import { duration } from "../../ui/format.ts";
+import { Notice, Problem } from "../../ui/problem.tsx";
+import { type Column, Table } from "../../ui/table.tsx";
+import { commonTexts } from "../../ui/texts.ts";
+import { perform, toast } from "../../ui/toast.tsx";
+import { texts } from "./texts.ts";
+
+type Ban = ApiSchemas["Ban"];
+
+/** The choices for the duration of a ban, in seconds; 0 is permanent. */
+const durations = [600, 3600, 86_400, 7 * 86_400, 30 * 86_400, 0];
+
+function isAutomatic({ cause }: Ban): boolean {
+  return cause === "logins" || cause === "flapping";
+}
+
+function nameOf({ name, tenant }: Ban): string {
+  return tenant === undefined ? name : `${name} (${tenant})`;
+}
+
+/** The bans. `canAdd` is false if the broker has no place to store them. */
+export function BansTab({ canAdd }: { canAdd: boolean }) {
+  const [labels, common] = [texts(), commonTexts()];
+  const list = useList<Ban>();
+  const [edited, setEdited] = useState<Ban | "new" | null>(null);
+  const load = (): void => list.load("bans");
+  useEffect(load, []);
+  const unban = async (ban: Ban): Promise<void> => {
+    const { name, cause, tenant = null } = ban;
+    if (!(await confirm({ title: labels.reallyUnban(nameOf(ban)), action: labels.unban, isDestructive: false })))
+      return;
+    const path = inTenant(`bans?${new URLSearchParams({ name, cause })}`, tenant);
+    await perform(call(path, "DELETE"), labels.unbanned(nameOf(ban)));
+    load();
+  };
+  const actionsOf = (ban: Ban) => (
+    <>
+      {canAdd && !isAutomatic(ban) && (
+        <Button size="small" icon={Pencil} label={labels.changeBan(nameOf(ban))} onClick={() => setEdited(ban)} />
+      )}
+      <Button size="small" icon={Undo2} label={`${labels.unban} ${nameOf(ban)}`} onClick={() => unban(ban)}>
+        {labels.unban}
+      </Button>
+    </>
+  );
+  const columns: Column<Ban>[] = [
+    { key: "name", title: labels.name, kind: "name", cell: (ban) => <Code>{nameOf(ban)}</Code> },
+    {
+      key: "cause",
+      title: labels.kind,
+      cell: (ban) => <Badge tone={isAutomatic(ban) ? "warning" : "neutral"}>{labels.causes[ban.cause]}</Badge>,
+    },
+    {
+      key: "end",
+      title: labels.endsIn,
+      isSecondary: true,
+      cell: ({ endsInSeconds }) => (endsInSeconds === null ? labels.permanent : duration(endsInSeconds)),
+    },
+    ...(mayOperate() ? [{ key: "actions", title: common.actions, kind: "actions", cell: actionsOf } as const] : []),
+  ];
+  const add = (
+    <Button variant="primary" icon={Plus} onClick={() => setEdited("new")}>
+      {labels.addBan}
+    </Button>
+  );
+  return (
+    <>
+      {mayOperate() && !canAdd && <Notice tone="neutral">{labels.noBanFile}</Notice>}
+      <Problem text={list.problem} />
+      <Card isFlush title={labels.activeBans} actions={mayOperate() && canAdd ? add : undefined}>
+        {(list.items !== null || list.problem === null) && (
+          <Table
+            label={labels.bans}
+            columns={columns}
+            rows={list.items}
+            rowKey={({ cause, tenant, name }) => JSON.stringify([cause, tenant, name])}
+            empty={
+              <EmptyState icon={BanIcon} title={labels.noBans}>
+                {labels.noBansHelp}
+              </EmptyState>
+            }
+          />
+        )}
+        {list.hasMore && (
+          <div class="access-more">
+            <Button onClick={list.more}>{common.more}</Button>
+          </div>
+        )}
+      </Card>
+      {edited !== null && (
+        <BanDialog ban={edited === "new" ? null : edited} onSaved={load} onClose={() => setEdited(null)} />
+      )}
+    </>
+  );
+}
+
+function BanDialog({ ban, onSaved, onClose }: { ban: Ban | null; onSaved: () => void; onClose: () => void }) {
+  const labels = texts();
+  const save = async ({ endsInSeconds, ...target }: Values): Promise<void> => {
+    const { cause, name, tenant } = ban ?? (target as Pick<Ban, "cause" | "name" | "tenant">);
+    const path = inTenant("bans", tenant === undefined ? null : encodeURIComponent(tenant));
+    await call(path, "PUT", { cause, name, endsInSeconds: endsInSeconds === 0 ? null : endsInSeconds });
+    toast(labels.banned(name));
+    onClose();
+    onSaved();
+  };
+  return (
+    <RequestDialog
+      title={ban === null ? labels.addBan : labels.changeBan(nameOf(ban))}
+      operation="PUT /bans"
+      initial={{ cause: "client", endsInSeconds: ban?.endsInSeconds === null ? 0 : 3600 }}
+      fields={({ cause }) => ({
+        cause: ban === null && { title: labels.kind, enum: ["client", "user", "address"], enumTitles: labels.causes },
+        name: ban === null && { title: labels.name, placeholder: cause === "address" ? "192.0.2.0/24" : "" },
+        endsInSeconds: {
+          title: labels.duration,
+          anyOf: durations.map((seconds) => ({ const: seconds })),
+          enumTitles: Object.fromEntries(
+            durations.map((each) => [each, each === 0 ? labels.permanent : duration(each)]),
+          ),
+          isRequired: true,
+        },
+        tenant: ban === null &&
+          cause !== "address" && { title: labels.tenant, type: "string", description: labels.banTenantHelp },
+      })}
+      action={ban === null ? labels.ban : commonTexts().save}
+      onSubmit={save}
+      onClose={onClose}
+    >
+      <p class="quiet">{labels.banHelp}</p>
+    </RequestDialog>
+  );
+}
