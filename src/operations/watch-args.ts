@@ -18,6 +18,8 @@ export interface WatchArgs extends TenantArgs {
   readonly clientId?: string;
   /** Only events on topics that match this filter. */
   readonly topic?: string;
+  /** False omits the `sent` events of a trace. */
+  readonly deliveries?: boolean;
 }
 
 /** An event collected by a watch. */

@@ -291,6 +291,7 @@ class Watch implements WatchTap {
   readonly #clientId: string | null;
   readonly tenant: TenantChoice;
   readonly #filter: TopicFilter | null;
+  readonly #hasDeliveries: boolean;
   readonly #wallTime: () => number;
   #events: WatchedEvent[] = [];
   #missed = 0;
@@ -298,10 +299,11 @@ class Watch implements WatchTap {
   #topic = "";
   #isMatch = false;
 
-  constructor({ kind, clientId, topic, tenant }: WatchArgs, wallTime: () => number) {
+  constructor({ kind, clientId, topic, tenant, deliveries = true }: WatchArgs, wallTime: () => number) {
     const target = topic === undefined ? null : parseFilter(topic);
     if (topic !== undefined && target === null) throw new TypeError(`not a topic filter: ${topic}`.slice(0, 200));
     this.kind = kind;
+    this.#hasDeliveries = deliveries;
     this.#clientId = clientId ?? null;
     this.tenant = tenant;
     this.#filter = target?.filter ?? null;
@@ -329,6 +331,7 @@ class Watch implements WatchTap {
   }
 
   sent(sessionKey: string, publication: Publication, flags: number): void {
+    if (!this.#hasDeliveries) return;
     const clientId = localName(sessionKey);
     if (!this.wants(tenantOf(sessionKey), clientId, localName(publication.topic.name))) return;
     const publisherId = localName(publication.publisherId);

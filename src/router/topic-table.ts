@@ -97,6 +97,8 @@ export class Topic {
   isListed = true;
   /** True if a client has an alias for the topic, and so may keep it alive until it disconnects. */
   hasAlias = false;
+  /** True once a message had the retain flag. The topic explorer then does not list the topic after its deletion. */
+  wasRetained = false;
   /** Whether any hook matches the topic, cached for the hook filter version in `hookedAt`. */
   isHooked = true;
   hookedAt = -1;
@@ -281,12 +283,12 @@ export class TopicTable {
    * Returns matching topics, starting at bucket `start` (0 for the first page). Buckets are not split, so a page may
    * slightly exceed `limit`. A topic that is used between calls may appear twice.
    */
-  page(start: number, limit: number, matches: (name: TopicName) => boolean): TopicPage {
+  page(start: number, limit: number, matches: (name: TopicName, topic: Topic) => boolean): TopicPage {
     const names: TopicName[] = [];
     for (let slot = start, scanned = 0; slot < this.#half; slot++) {
       for (const half of [this.#young, this.#old]) {
         for (let topic = half[slot] ?? null; topic !== null; topic = topic.next, scanned++) {
-          if (matches(topic.name)) names.push(topic.name);
+          if (matches(topic.name, topic)) names.push(topic.name);
         }
       }
       if ((names.length >= limit || scanned >= scannedMax) && slot + 1 < this.#half) return { names, next: slot + 1 };

@@ -138,7 +138,7 @@ export class Dispatcher {
       this.#drop(DropReason.queueFull, null, publication);
       return PublishOutcome.queueRefused;
     }
-    if (publication.retain && !this.#retain(publication)) return PublishOutcome.retainRefused;
+    if (publication.retain && !this.#retain(publication, topic)) return PublishOutcome.retainRefused;
     const route = this.#router.route(topic);
     const { only } = topic;
     if (only !== null) {
@@ -289,7 +289,8 @@ export class Dispatcher {
   }
 
   /** Returns false if retaining the message would exceed a limit. */
-  #retain(publication: Publication): boolean {
+  #retain(publication: Publication, topic: Topic): boolean {
+    topic.wasRetained = true;
     const otherShards = this.#otherShards;
     const previous = otherShards === null ? null : this.#retained.get(publication.topic.name);
     // [MQTT-3.3.1-6] [MQTT-3.3.1-7]

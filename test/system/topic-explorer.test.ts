@@ -38,6 +38,7 @@ describe("the topic explorer's API", { timeout: 120_000 }, () => {
     const odd = ["/lead", "trail/", "a//b", "$app/x", "odd/100% <b>&温"];
     await Promise.all([...names, ...odd].map((topic) => publish(topic, "1", { retain: true })));
     await publish("earlier/not-retained", "1");
+    for (const payload of ["1", ""]) await publish("earlier/deleted", payload, { retain: true });
     await until<Tree>("/topics/tree", ({ status, retained }) => !status.loading && retained === 3005);
   });
   after(() => api[Symbol.asyncDispose]());
@@ -50,7 +51,7 @@ describe("the topic explorer's API", { timeout: 120_000 }, () => {
     assert.deepEqual([page.total, page.items.map(({ name }) => name)], [250, ["d248", "d249"]]);
   });
 
-  it("lists empty levels, $ topics, and topics that were used before it began", async () => {
+  it("lists empty levels, $ topics, and earlier topics unless they were deleted", async () => {
     const expanded = ["", "trail", "a", "a/", "$app", "odd", "earlier"];
     const { items } = (await api.json("/topics/tree", { method: "POST", body: { expanded } })) as Tree;
     assert.deepEqual(
@@ -134,6 +135,20 @@ describe("the topic explorer's API", { timeout: 120_000 }, () => {
     await until<Detail>(detailPath("old"), ({ level }) => level?.retained === 3);
     await until<{ deleted: number }>("/retained?filter=old/%23", () => true, { method: "DELETE" });
     await until<Detail>(detailPath("old"), ({ level }) => level === null);
+  });
+
+  it("omits deliveries from a polled trace on request", async () => {
+    const client = await RawClient.connected(api.admin, 5);
+    await client.subscribe("echo");
+    const path = "/trace?id=1&topic=echo&deliveries=false";
+    await api.json(path);
+    await client.publishAcked("echo", "1");
+    await client.receive();
+    const { events } = (await api.json(path)) as ApiSchemas["TraceBatch"];
+    assert.deepEqual(
+      events.map(({ event }) => event),
+      ["published"],
+    );
   });
 
   it("reports how many events a polled trace has skipped", async () => {

@@ -10,6 +10,7 @@ import { Badge, type Tone } from "../../ui/badge.tsx";
 import { Button } from "../../ui/button.tsx";
 import { Card } from "../../ui/card.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
+import { Checkbox } from "../../ui/field.tsx";
 import { clock, exact, short } from "../../ui/format.ts";
 import { Problem } from "../../ui/problem.tsx";
 import { commonTexts } from "../../ui/texts.ts";
@@ -38,7 +39,7 @@ interface TraceState {
 }
 
 const rowsMax = 200;
-/** Rows added per poll while the broker skips events anyway. More would be unreadable and would slow the page. */
+/** Rows added per poll during a flood. More would be unreadable and would slow the page. */
 const sampledRows = 25;
 const pollMilliseconds = 500;
 
@@ -51,7 +52,9 @@ const tones: Readonly<Record<string, Tone>> = {
 };
 
 function extended(state: TraceState, { events, missed }: Batch): TraceState {
-  const step = Math.ceil(events.length / (missed > 0 ? sampledRows : rowsMax));
+  // A single burst is shown in full.
+  const isFlood = missed > 0 || Math.min(events.length, state.polls.at(-1)?.all ?? 0) > 2 * sampledRows;
+  const step = Math.ceil(events.length / (isFlood ? sampledRows : rowsMax));
   // A problem is rare and is usually the reason for the trace, so it is kept if the broker has reported it.
   const chosen = events.filter(({ event }, at) => at % step === 0 || (event !== "published" && event !== "sent"));
   const last = state.events[0]?.number ?? 0;
@@ -68,7 +71,9 @@ function extended(state: TraceState, { events, missed }: Batch): TraceState {
 export function Trace({ of, tenant, title, onClose }: TraceProps) {
   const labels = texts();
   const [isPaused, setPaused] = useState(false);
-  const path = inTenant(`trace?${new URLSearchParams(of)}`, tenant);
+  const isOfClient = "client" in of;
+  const [hasDeliveries, setDeliveries] = useState(isOfClient);
+  const path = inTenant(`trace?${new URLSearchParams({ ...of, deliveries: String(hasDeliveries) })}`, tenant);
   const store = useMemo<{ state: TraceState }>(() => ({ state: { events: [], skipped: 0, polls: [] } }), [path]);
   // Resuming starts a new trace instead of showing old events. crypto.randomUUID is missing on plain HTTP.
   const id = useMemo(() => crypto.getRandomValues(new Uint32Array(3)).join("-"), [path, isPaused]);
@@ -84,6 +89,7 @@ export function Trace({ of, tenant, title, onClose }: TraceProps) {
   };
   const actions = (
     <>
+      {!isOfClient && <Checkbox label={labels.deliveries} checked={hasDeliveries} onChange={setDeliveries} />}
       <Button icon={isPaused ? Play : Pause} isPressed={isPaused} onClick={toggle}>
         {isPaused ? labels.resume : labels.pause}
       </Button>
@@ -96,7 +102,7 @@ export function Trace({ of, tenant, title, onClose }: TraceProps) {
       <Problem text={problem} />
       {data?.events.length === 0 && <EmptyState icon={Radio} title={labels.nothingYet} />}
       {data !== null && data.events.length > 0 && (
-        <div class="messages-events" tabIndex={0}>
+        <div class={`messages-events ${isOfClient ? "of-client" : ""}`} tabIndex={0}>
           <table aria-label={labels.traceOf(title)}>
             <thead>
               <tr>
@@ -141,7 +147,9 @@ function cellsOf(event: TraceEvent): ComponentChildren {
     <>
       <td class="quiet">{clock(time)}</td>
       <td>
-        <Badge tone={tones[event.event] ?? "neutral"}>{eventText(event.event)}</Badge>
+        <Badge tone={tones[event.event] ?? "neutral"}>
+          {event.event === "sent" ? texts().delivered : eventText(event.event)}
+        </Badge>
       </td>
       <td class="mono">
         {typeof clientId === "string" && clientId !== "" && (
@@ -155,7 +163,7 @@ function cellsOf(event: TraceEvent): ComponentChildren {
           (topic ?? filter)?.slice(0, 200)
         )}
       </td>
-      <td title={details}>{event.payload === undefined ? details : <PayloadPreview message={event} />}</td>
+      <td class="messages-details">{event.payload === undefined ? details : <PayloadPreview message={event} />}</td>
     </>
   );
 }

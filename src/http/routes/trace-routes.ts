@@ -11,6 +11,7 @@ const traceQuery = Type.Object(
     id: Type.String({ maxLength: 64, description: "A random ID, which the caller repeats in each request." }),
     client: Type.Optional(Type.String({ description: "Only the activity of this client ID." })),
     topic: Type.Optional(Type.String({ description: "Only messages that match this topic filter." })),
+    deliveries: Type.Optional(Type.Boolean({ description: "Include the `sent` events. Default true." })),
   },
   { additionalProperties: false },
 );
@@ -59,13 +60,21 @@ export function addTraceRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     async (incoming) => {
-      const { id, client, topic } = incoming.query;
+      const { id, client, topic, deliveries = true } = incoming.query;
       if (topic !== undefined) checkFilter(topic, "query.topic");
       // The caller chooses the ID, so the name includes everything that separates one caller's trace from another's.
-      const watch = JSON.stringify([incoming.owner?.name, { tenant: tenantOfRequest(incoming) }, id, client, topic]);
+      const watch = JSON.stringify([
+        incoming.owner?.name,
+        { tenant: tenantOfRequest(incoming) },
+        id,
+        client,
+        topic,
+        deliveries,
+      ]);
       const { events, missed } = await inTenant(broker, incoming).call("watch", {
         watch,
         kind: "trace",
+        deliveries,
         ...(client === undefined ? {} : { clientId: client }),
         ...(topic === undefined ? {} : { topic }),
       });

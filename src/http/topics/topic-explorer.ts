@@ -258,7 +258,7 @@ export class TopicExplorer {
   async #seed(): Promise<void> {
     this.#missedAtSeed = this.#missed;
     await this.#readPages(async (after) => {
-      const args = { tenant: this.#tenant, after, limit: 500 };
+      const args = { tenant: this.#tenant, after, limit: 500, skipsRetained: true };
       const page: ResultOf<"topics"> = await this.#dependencies.broker.call("topics", args);
       for (const { topic } of page.items) this.index.add(topic);
       return page;

@@ -4,6 +4,7 @@ import type { Role } from "../../../src/http/mod.ts";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
 import { confirmDialog, dashboardBrowser, logIn } from "../../kit/dashboard-page.ts";
 import { prop, RawClient } from "../../kit/mod.ts";
+import { tenantFiles } from "../../kit/tenants-under-test.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
@@ -102,14 +103,32 @@ withPage("watching a flood states the sampling rate, and can be paused", async (
   await page.getByRole("alert").getByText("Invalid topic filter").waitFor();
   await open("messages?filter=%23");
   await page.getByText("No events since").waitFor();
-  const flood = setInterval(() => {
-    for (let count = 0; count < 300; count++) void api.admin.broker.publish({ topic: "flood", payload: "1" });
-  }, 200);
-  try {
-    await page.getByText(/^Sampling [\d.]+ of [\d,]+ events per second/).waitFor();
-  } finally {
-    clearInterval(flood);
+  while (!(await page.getByText(/^Sampling [\d.]+ of [\d,]+ events per second/).isVisible())) {
+    for (let count = 0; count < 600; count++) void api.admin.broker.publish({ topic: "flood", payload: "1" });
+    await page.waitForResponse(/\/trace\?/);
   }
   await page.getByRole("button", { name: "Pause" }).click();
   await page.getByText("Paused.").waitFor();
+});
+
+scenario("each tenant has its own tree, which an account for the whole broker can open", async () => {
+  const { auth, http, keys } = await tenantFiles();
+  await using api = await startTestApi({ auth, listeners: { http } });
+  for (const tenant of ["acme", null]) {
+    await api.admin.broker.publish({ tenant, topic: "door", payload: `of ${tenant}`, retain: true });
+  }
+  await using dashboard = await browser.open(`${api.admin.url}/#/topics`);
+  const { page } = dashboard;
+  await logIn(page, keys.all);
+  await page.getByRole("treeitem", { name: "of null" }).waitFor();
+  await page.getByRole("link", { name: "acme" }).click();
+  await page.getByRole("treeitem", { name: "of acme" }).click();
+  await page.getByRole("button", { name: "Delete retained message" }).click();
+  await confirmDialog(page, "Delete");
+  await page.getByText("Deleted 1 retained message.").waitFor();
+  const { items } = await api.admin.broker.call("retained", { filter: "door" });
+  assert.deepEqual(
+    items.map(({ tenant }) => tenant),
+    [undefined],
+  );
 });
