@@ -54,7 +54,7 @@ export function usePoll<Data>(
     const pollIfVisible = (): void => {
       if (!document.hidden) void poll();
     };
-    void poll();
+    pollIfVisible();
     document.addEventListener("visibilitychange", pollIfVisible);
     return () => {
       phase = "stopped";

@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 
 interface PageHeaderProps {
   readonly title: string;
@@ -12,7 +12,7 @@ interface PageHeaderProps {
 
 /** The heading of a page. Each page has exactly one. It also sets the title of the browser tab. */
 export function PageHeader({ title, description, subject, actions }: PageHeaderProps) {
-  useEffect(() => {
+  useLayoutEffect(() => {
     document.title = [subject?.slice(0, 100), title, "Akasa"].filter((part) => part !== undefined).join(" · ");
   }, [title, subject]);
   return (

@@ -16,6 +16,7 @@ import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform } from "../../ui/toast.tsx";
 import { LimitForm } from "./limit-form.tsx";
+import "./limits.css";
 import { pathOf, type RateLimits, rates } from "./rate-limits.ts";
 import { texts } from "./texts.ts";
 
@@ -53,12 +54,18 @@ export function LimitsPage() {
   );
   const columns: Column<RateLimits>[] = [
     { key: "name", title: labels.name, kind: "name", cell: (limits) => <Target limits={limits} /> },
-    { key: "scope", title: labels.scope, cell: ({ scope }) => <span class="nowrap">{labels.scopes[scope]}</span> },
+    {
+      key: "scope",
+      title: labels.scope,
+      isSecondary: true,
+      cell: ({ scope }) => <span class="nowrap">{labels.scopes[scope]}</span>,
+    },
     { key: "state", title: labels.state, cell: (limits) => <State limits={limits} /> },
     ...rates.map((rate): Column<RateLimits> => ({
       key: rate,
       title: labels[rate],
       kind: "number",
+      isSecondary: true,
       cell: (limits) => rateText(rate, limits[rate] ?? 0),
     })),
   ];
@@ -103,7 +110,8 @@ function Target({ limits }: { limits: RateLimits }) {
   return limits.scope === "client" ? <a href={links.client(limits.name, limits.tenant)}>{name}</a> : name;
 }
 
-function State({ limits: { heldBackMilliseconds, isSet } }: { limits: RateLimits }) {
+function State({ limits }: { limits: RateLimits }) {
+  const { scope, heldBackMilliseconds, isSet } = limits;
   const labels = texts();
   const isThrottled = heldBackMilliseconds > 0;
   return (
@@ -112,6 +120,16 @@ function State({ limits: { heldBackMilliseconds, isSet } }: { limits: RateLimits
         {isThrottled ? labels.throttled(duration(heldBackMilliseconds / 1000)) : labels.withinLimit}
       </Badge>
       {!isSet && <Badge>{labels.inConfiguration}</Badge>}
+      <div class="limits-summary">
+        <p>{labels.scopes[scope]}</p>
+        {rates
+          .filter((rate) => (limits[rate] ?? 0) > 0)
+          .map((rate) => (
+            <p key={rate}>
+              {labels[rate]} {rateText(rate, limits[rate] ?? 0)}
+            </p>
+          ))}
+      </div>
     </div>
   );
 }

@@ -37,8 +37,14 @@ export function ClusterMembers() {
     { key: "name", title: labels.node, kind: "name", cell: ({ name }) => <code class="nowrap">{name}</code> },
     { key: "state", title: labels.state, cell: (member) => <MemberState member={member} /> },
     { key: "version", title: labels.version, isSecondary: true, cell: ({ version }) => version ?? "–" },
-    { key: "clients", title: labels.clients, kind: "number", cell: ({ clients }) => short(clients) },
-    { key: "lag", title: labels.lag, kind: "number", cell: ({ role, lag }) => (role === "storage" ? short(lag) : "–") },
+    { key: "clients", title: labels.clients, kind: "number", isSecondary: true, cell: ({ clients }) => short(clients) },
+    {
+      key: "lag",
+      title: labels.lag,
+      kind: "number",
+      isSecondary: true,
+      cell: ({ role, lag }) => (role === "storage" ? short(lag) : "–"),
+    },
     {
       key: "slots",
       title: labels.ownedSlots,

@@ -11,7 +11,7 @@ export const texts = defineTexts({
     value: "Value",
     source: "Source",
     line: (number: number) => `Line ${number}`,
-    default: "Default",
+    default: "Not in the file",
     noMatches: "No matching settings.",
   },
   zh: {
@@ -24,7 +24,7 @@ export const texts = defineTexts({
     value: "值",
     source: "来源",
     line: (number) => `第 ${number} 行`,
-    default: "默认",
+    default: "文件中未设置",
     noMatches: "没有匹配的设置项。",
   },
 });

@@ -18,7 +18,7 @@ scenario("the Nodes page reports a failed request, and retries it", async () => 
   assert.deepEqual(await dashboard.faults(), []);
 });
 
-scenario("the dashboard shows the nodes of a cluster, what to do about each, and what a new one needs", async () => {
+scenario("the Nodes page shows each node with advice, and the configuration of an added node", async () => {
   await using api = await startTestApi();
   await using dashboard = await browser.open(`${api.admin.url}/#/nodes`);
   const { page } = dashboard;
@@ -85,7 +85,7 @@ scenario("the dashboard shows the nodes of a cluster, what to do about each, and
 });
 
 scenario(
-  "the dashboard of a cluster that runs shows a node's death, and has that node leave",
+  "the Nodes page of a running cluster shows a failed node, and removes it",
   async () => {
     const site = await oneMachine(3);
     await using nodes = await TestCluster.start(site, 10);

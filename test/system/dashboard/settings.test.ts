@@ -5,17 +5,14 @@ import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario(
-  "a viewer who opens the settings by their address reads why they are not shown, and nothing else",
-  async () => {
-    await using api = await startTestApi();
-    await using dashboard = await browser.open(`${api.admin.url}/#settings`);
-    const { page } = dashboard;
-    await logIn(page, api.keys.viewer);
-    await page.getByText("the admin role is required").waitFor();
-    assert.equal(await page.getByRole("main").locator("input").count(), 0);
-  },
-);
+scenario("a viewer who opens the URL of the Settings page sees only the reason for the refusal", async () => {
+  await using api = await startTestApi();
+  await using dashboard = await browser.open(`${api.admin.url}/#settings`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.viewer);
+  await page.getByText("the admin role is required").waitFor();
+  assert.equal(await page.getByRole("main").locator("input").count(), 0);
+});
 
 scenario("a phone shows settings beside their values", async () => {
   await using api = await startTestApi({ durability: "memory" });

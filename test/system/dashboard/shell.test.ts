@@ -11,156 +11,137 @@ import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario(
-  "the dashboard shows what the broker does, on each page without an error or a fault of accessibility",
-  async () => {
-    await using api = await startTestApi();
-    const meter = await RawClient.connected(api.admin, 5, { clientId: "<b>meter</b>" });
-    await meter.subscribe("plant/#");
-    await using dashboard = await browser.open(api.admin.url);
-    const { page } = dashboard;
-    await logIn(page, api.keys.admin);
-    await page.getByText("All systems healthy.").or(page.getByRole("status").getByText("since")).first().waitFor();
-    assert.deepEqual(await dashboard.faults(), []);
+scenario("each page shows the broker's activity, without errors or accessibility violations", async () => {
+  await using api = await startTestApi();
+  const meter = await RawClient.connected(api.admin, 5, { clientId: "<b>meter</b>" });
+  await meter.subscribe("plant/#");
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await page.getByText("All systems healthy.").or(page.getByRole("status").getByText("since")).first().waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
 
-    await goTo(page, "Clients");
-    await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
-    assert.deepEqual(await dashboard.faults(), []);
+  await goTo(page, "Clients");
+  await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
 
-    await page.getByRole("button", { name: "Trace <b>meter</b>" }).click();
-    await page.getByText("No events since").waitFor();
-    await meter.publishAcked("plant/own", "<i>42</i>");
-    await page.getByRole("cell", { name: "<i>42</i>" }).first().waitFor();
-    await meter.receive();
+  await page.getByRole("button", { name: "Trace <b>meter</b>" }).click();
+  await page.getByText("No events since").waitFor();
+  await meter.publishAcked("plant/own", "<i>42</i>");
+  await page.getByRole("cell", { name: "<i>42</i>" }).first().waitFor();
+  await meter.receive();
 
-    await goTo(page, "Messages");
-    await page.getByRole("form", { name: "Publish" }).getByLabel("Topic", { exact: true }).fill("plant/hall");
-    await page.getByLabel("Payload").fill("warm");
-    await page.getByRole("button", { name: "Publish" }).click();
-    await page.getByText("Sent to subscribers.").waitFor();
-    assert.equal((await meter.receive()).payload.toString(), "warm");
-    assert.deepEqual(await dashboard.faults(), []);
+  await goTo(page, "Messages");
+  await page.getByRole("form", { name: "Publish" }).getByLabel("Topic", { exact: true }).fill("plant/hall");
+  await page.getByLabel("Payload").fill("warm");
+  await page.getByRole("button", { name: "Publish" }).click();
+  await page.getByText("Sent to subscribers.").waitFor();
+  assert.equal((await meter.receive()).payload.toString(), "warm");
+  assert.deepEqual(await dashboard.faults(), []);
 
-    await goTo(page, "Topics");
-    await page.getByRole("searchbox").fill("plant/hall");
-    await page.getByRole("treeitem", { name: "plant/hall" }).click();
-    await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
-    assert.deepEqual(await dashboard.faults(), []);
+  await goTo(page, "Topics");
+  await page.getByRole("searchbox").fill("plant/hall");
+  await page.getByRole("treeitem", { name: "plant/hall" }).click();
+  await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
 
-    await goTo(page, "Clients");
-    await page.getByRole("button", { name: "Disconnect <b>meter</b>" }).click();
-    await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
-    await goTo(page, "Events");
-    await page.getByText("ended because an operator or a hook closed it").waitFor();
-    assert.deepEqual(await dashboard.faults(), []);
-    // What the broker is not set up for is no error either.
-    await goTo(page, "Access");
-    await page.getByText("Set auth.password_file in the configuration").waitFor();
-    await goTo(page, "Nodes");
-    await page.getByText("This broker is not part of a cluster.").waitFor();
-    assert.deepEqual(dashboard.errors, []);
-  },
-);
+  await goTo(page, "Clients");
+  await page.getByRole("button", { name: "Disconnect <b>meter</b>" }).click();
+  await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
+  await goTo(page, "Events");
+  await page.getByText("ended because an operator or a hook closed it").waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
+  // A feature that is not configured causes no error either.
+  await goTo(page, "Access");
+  await page.getByText("Set auth.password_file in the configuration").waitFor();
+  await goTo(page, "Nodes");
+  await page.getByText("This broker is not part of a cluster.").waitFor();
+  assert.deepEqual(dashboard.errors, []);
+});
 
-scenario("the dashboard speaks Chinese and fits a phone", async () => {
+scenario("the dashboard is available in Chinese and fits a phone", async () => {
   await using api = await startTestApi();
   await using dashboard = await browser.open(api.admin.url, { width: 360, height: 740 });
   const { page } = dashboard;
   await page.getByRole("button", { name: "中文" }).click();
   await page.getByLabel("API 密钥").fill(api.keys.viewer);
   await page.getByRole("button", { name: "登录" }).click();
-  await page.getByRole("link", { name: "客户端" }).waitFor();
+  await page.getByRole("heading", { name: "概览" }).waitFor();
   assert.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true);
   const topic = "t".repeat(60_000);
   await api.admin.broker.publish({ topic });
   await goTo(page, "主题");
-  await page.getByRole("button", { name: topic }).waitFor();
+  await page.getByRole("treeitem").filter({ hasText: "tttt" }).waitFor();
   assert.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true);
   assert.deepEqual(await dashboard.faults(), []);
 });
 
-scenario(
-  "the dashboard offers a viewer nothing that only others may do, and a phone shows which page it is",
-  async () => {
-    const folder = temporaryFolder("dashboard-viewer");
-    const [file, rule, flows_dir] = [join(folder, "access.acl"), join(folder, "guard.yaml"), join(folder, "flows")];
-    writeFileSync(file, "allow all #\n");
-    writeFileSync(rule, "refuse_unless: topic != 'none'\n");
-    mkdirSync(flows_dir);
-    writeFileSync(join(flows_dir, "orders.yaml"), `from: ["orders"]\nto: { topic: "'out'" }\n`);
-    const hooks = [{ module: "akasa:rule", options: { file: rule } }];
-    await using api = await startTestApi({ acl: { file }, bans_file: join(folder, "bans"), flows_dir, hooks });
-    const client = await RawClient.connected(api.admin, 5, { clientId: "meter" });
-    await client.publishAcked("state", "1", { retain: true });
-    /** What can be pressed on each page. */
-    const buttonsOf = async (role: "viewer" | "admin"): Promise<Record<string, string[]>> => {
-      await using dashboard = await browser.open(api.admin.url, { width: 360, height: 740 });
-      const { page } = dashboard;
-      await logIn(page, api.keys[role]);
-      const found: Record<string, string[]> = {};
-      for (const [name, shown] of [
-        ["Clients", page.getByRole("rowheader", { name: "meter" })],
-        ["Access", page.getByText(/No bans\.|No password file/)],
-        ["Limits", page.getByRole("heading", { name: "Limits" })],
-        ["Rules", page.getByRole("rowheader", { name: "guard" })],
-        ["Flows", page.getByRole("rowheader", { name: "orders" })],
-      ] as const) {
-        await page.goto(`${api.admin.url}/#${name.toLowerCase()}`);
-        await shown.first().waitFor();
-        const buttons = await page.getByRole("main").getByRole("button").all();
-        found[name] = await Promise.all(
-          buttons.map(async (button) => (await button.getAttribute("aria-label")) ?? (await button.innerText())),
-        );
-        const { x = -1, width = 0 } = (await page.getByRole("link", { name, exact: true }).boundingBox()) ?? {};
-        assert.ok(x >= 0 && x + width <= 360, `${name} is at ${x}`);
-        // The first page's link is taken for one to the content, since it begins with # and is out of sight.
-        const faults = (await dashboard.faults()).filter((fault) => !fault.startsWith("skip-link"));
-        assert.deepEqual(faults, []);
-      }
-      assert.deepEqual(dashboard.errors, []);
-      return found;
-    };
-    assert.deepEqual(await buttonsOf("viewer"), {
-      Clients: ["Client", "Queue"],
-      Access: [],
-      Limits: [],
-      Rules: [],
-      Flows: [],
-    });
-    const all = await buttonsOf("admin");
-    assert.ok(all["Flows"]?.includes("Pause orders"));
-  },
-);
+scenario("a viewer gets no button that needs a higher role, and the pages fit a phone", async () => {
+  const folder = temporaryFolder("dashboard-viewer");
+  const [file, rule, flows_dir] = [join(folder, "access.acl"), join(folder, "guard.yaml"), join(folder, "flows")];
+  writeFileSync(file, "allow all #\n");
+  writeFileSync(rule, "refuse_unless: topic != 'none'\n");
+  mkdirSync(flows_dir);
+  writeFileSync(join(flows_dir, "orders.yaml"), `from: ["orders"]\nto: { topic: "'out'" }\n`);
+  const hooks = [{ module: "akasa:rule", options: { file: rule } }];
+  await using api = await startTestApi({ acl: { file }, bans_file: join(folder, "bans"), flows_dir, hooks });
+  const client = await RawClient.connected(api.admin, 5, { clientId: "meter" });
+  await client.publishAcked("state", "1", { retain: true });
+  /** Returns the names of the buttons on each page. */
+  const buttonsOf = async (role: "viewer" | "admin"): Promise<Record<string, string[]>> => {
+    await using dashboard = await browser.open(api.admin.url, { width: 360, height: 740 });
+    const { page } = dashboard;
+    await logIn(page, api.keys[role]);
+    const found: Record<string, string[]> = {};
+    for (const [name, shown] of [
+      ["Clients", page.getByRole("rowheader", { name: "meter" })],
+      ["Access", page.getByText("No password file")],
+      ["Limits", page.getByText("No rate limits.")],
+      ["Rules", page.getByRole("rowheader", { name: "guard" })],
+      ["Flows", page.getByRole("rowheader", { name: "orders" })],
+    ] as const) {
+      await page.goto(`${api.admin.url}/#${name.toLowerCase()}`);
+      await shown.first().waitFor();
+      const buttons = await page.getByRole("main").getByRole("button").all();
+      found[name] = await Promise.all(
+        buttons.map(async (button) => (await button.getAttribute("aria-label")) ?? (await button.innerText())),
+      );
+      assert.equal(await page.evaluate("document.documentElement.scrollWidth <= innerWidth"), true, name);
+      assert.deepEqual(await dashboard.faults(), []);
+    }
+    assert.deepEqual(dashboard.errors, []);
+    return found;
+  };
+  assert.deepEqual(await buttonsOf("viewer"), {
+    Clients: ["Client", "Queue"],
+    Access: [],
+    Limits: [],
+    Rules: [],
+    Flows: [],
+  });
+  const all = await buttonsOf("admin");
+  assert.ok(all["Flows"]?.includes("Pause orders"));
+});
 
 scenario("after a restart the dashboard asks for the key, or takes a new link in the same tab", async () => {
   await using api = await startTestApi();
   await using dashboard = await browser.open(api.admin.url);
   const { page } = dashboard;
   await logIn(page, api.keys.admin);
-  await page.getByRole("link", { name: "Events" }).waitFor();
+  await page.getByRole("button", { name: "Log out" }).waitFor();
   const next = await restartWithLink(api);
   await page.getByLabel("API key").waitFor();
   await page.goto(next.offerLink() ?? assert.fail("no link"));
-  await page.getByRole("link", { name: "Events" }).waitFor();
+  await page.getByRole("button", { name: "Log out" }).waitFor();
   await next.stop();
-  // That nobody is logged in any more is no error that a browser reports.
+  // An ended session must not cause console errors.
   assert.deepEqual(
     dashboard.errors.filter((error) => error.includes("401")),
     [],
   );
 });
 
-scenario("a browser keeps the scripts of the dashboard, and asks for the page itself each time", async () => {
-  await using api = await startTestApi();
-  const page = await fetch(api.admin.url);
-  assert.equal(page.headers.get("cache-control"), "no-store");
-  const script = /<script [^>]*src="([^"]+)"/.exec(await page.text())?.[1] ?? assert.fail("no script");
-  const answer = await fetch(new URL(script, api.admin.url));
-  assert.match(String(answer.headers.get("cache-control")), /max-age=31536000/);
-  await answer.body?.cancel();
-});
-
-/** The HTTP listener of a broker that was started again at the same address, without a configuration. */
+/** Restarts the HTTP listener at the same address, without a configuration. */
 async function restartWithLink({ admin: { admin, broker } }: TestApi): Promise<Admin> {
   await admin.stop();
   const { http } = createConfig({

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { startTestAdmin } from "../../kit/admin-under-test.ts";
-import { dashboardBrowser } from "../../kit/dashboard-page.ts";
+import { dashboardBrowser, goTo } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
-import { tenantFiles } from "../../kit/tenants-under-test.ts";
+import { loginOf, tenantFiles } from "../../kit/tenants-under-test.ts";
 import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
@@ -23,7 +23,7 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   const links = page.getByRole("navigation", { name: "Menu" }).getByRole("link");
   assert.equal(await links.count(), 5);
   for (const link of await links.all()) await link.click();
-  await page.getByRole("link", { name: "Clients" }).click();
+  await goTo(page, "Clients");
   await page.getByRole("link", { name: "pump" }).click();
   await page.getByText("valves/#").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
@@ -33,8 +33,14 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   await page.getByRole("button", { name: "Log in" }).click();
   await page.getByRole("link", { name: "pump (acme)" }).click();
   await page.getByText("valves/#").waitFor();
-  await page.getByLabel("Tenant").selectOption("zeta");
+  await page.getByLabel("Tenant", { exact: true }).selectOption("zeta");
   await page.getByRole("link", { name: "pump", exact: true }).click();
   await page.getByText("No subscriptions").waitFor();
   assert.deepEqual(await dashboard.faults(), []);
+
+  // The selection is in the URL, and follows the user to other pages.
+  await goTo(page, "Topics");
+  await page.waitForURL(({ hash }) => hash === "#/topics?inTenant=zeta");
+  await page.reload();
+  assert.equal(await page.getByLabel("Tenant", { exact: true }).inputValue(), "zeta");
 });
