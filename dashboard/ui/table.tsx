@@ -48,10 +48,13 @@ function classOf<Row>({ kind, isSecondary }: Column<Row>): string {
   return `${kind === undefined ? "" : `cell-${kind}`} ${isSecondary === true ? "cell-secondary" : ""}`;
 }
 
-function followRowLink({ target, currentTarget }: MouseEvent): void {
-  if ((target as Element).closest("a, button, input, select, label, .cell-select") !== null) return;
+const controls = "a, button, input, select, label, .cell-select";
+
+function followRowLink(event: MouseEvent): void {
+  // The target may be detached by now: a clicked button replaces its icon with a spinner.
+  if (event.composedPath().some((node) => node instanceof Element && node.matches(controls))) return;
   if (getSelection()?.type === "Range") return;
-  (currentTarget as Element).querySelector<HTMLElement>(".row-link")?.click();
+  (event.currentTarget as Element).querySelector<HTMLElement>(".row-link")?.click();
 }
 
 export function Table<Row>(props: TableProps<Row>) {
