@@ -1,6 +1,8 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Checkbox, Field } from "../ui/field.tsx";
+import { language } from "../ui/i18n.ts";
+import { chineseHelp } from "./help-texts.ts";
 import { type FormSchema, messageOf, type PathProblem, typesOf } from "./schema.ts";
 import { texts } from "./texts.ts";
 
@@ -19,7 +21,11 @@ const secretMask = "********";
 
 /** The description of a key. In a form, null is an empty field. */
 export function helpOf({ description = [] }: FormSchema): string | undefined {
-  return [description].flat().join(" ").replaceAll("null:", "Default:").replaceAll("`", "") || undefined;
+  const text = [description].flat().join(" ");
+  // A single word, such as "Password.", only repeats the label.
+  if (!text.includes(" ")) return undefined;
+  const translated = language.value === "zh" ? chineseHelp.get(text) : undefined;
+  return translated ?? text.replaceAll("null:", "Default:").replaceAll("`", "");
 }
 
 /** A value as the text of an input. */

@@ -51,6 +51,8 @@ const chinese: KeyLabels = {
   path: "路径",
   format: "格式",
   body: "请求体",
+  line: "行内容",
+  signing_key: "签名密钥",
   prefix: "前缀",
   connection: "连接",
   source: "外部来源",

@@ -191,6 +191,25 @@ describe("a definition from the API", () => {
     assert.match((await send("POST /connections/try", { name: "echo", values })).text, /401/);
   });
 
+  it("does not follow a redirect with an existing secret", async () => {
+    const redirect = createServer((socket) => {
+      socket.on("error", () => {});
+      socket.once("data", () =>
+        socket.end(`HTTP/1.1 307 Moved\r\nlocation: ${other.url}\r\ncontent-length: 0\r\n\r\n`),
+      );
+    });
+    await once(redirect.listen(0, "127.0.0.1"), "listening");
+    await using _closing = redirect;
+    const url = `http://127.0.0.1:${(redirect.address() as AddressInfo).port}/`;
+    const http = { url, headers: { Authorization: "${env:TEST_SECRET}" } };
+    writeFileSync(join(flows_dir, "connections/moved.yaml"), JSON.stringify({ http }));
+    await send("POST /connections/try", { name: "moved", values: { http } });
+    await send("POST /flows", { name: "moved", values: { from: ["moved"], to: { connection: "moved" } } });
+    await (await RawClient.connected(api.admin, 5)).publishAcked("moved", "1");
+    await until("the error", async () => (await send("GET /flows")).text.includes("redirects are not followed"));
+    assert.deepEqual(other.requests, []);
+  });
+
   it("cannot load a module or schema file in a flow or rule", async () => {
     const decode = { protobuf: secretFile, message: "A" };
     for (const step of [{ module: secretFile }, { wasm: secretFile }, { decode }]) {
@@ -199,6 +218,13 @@ describe("a definition from the API", () => {
         assert.match((await send(request, { name: "new", values })).text, /that this flow already uses/);
       }
     }
+    await send("POST /flows", { name: "plain", values: { from: ["unused"], to: { topic: "'b'" } } });
+    const upload = await fetch(`${api.admin.url}/api/v1/flows/plain/file`, {
+      method: "PUT",
+      headers: { authorization: `Bearer ${api.keys.admin}`, "content-type": "text/yaml" },
+      body: JSON.stringify({ from: ["unused"], steps: [{ decode }], to: { topic: "'b'" } }),
+    });
+    assert.match(await upload.text(), /that this flow already uses/);
     for (const values of [{ decode }, { wasm: secretFile }, { file: secretFile }]) {
       assert.equal((await send("POST /rules", { name: "new", values })).status, 422);
       assert.doesNotMatch((await send("POST /rules/try", { values, wait: false })).text, /"problem":""/);

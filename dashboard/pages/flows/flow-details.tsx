@@ -6,13 +6,14 @@ import { Badge } from "../../ui/badge.tsx";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { confirm } from "../../ui/dialog.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
-import { bytes, duration, exact, perSecond } from "../../ui/format.ts";
+import { bytes, duration, exact } from "../../ui/format.ts";
 import { type KeyValue, KeyValues } from "../../ui/key-values.tsx";
 import { Notice } from "../../ui/problem.tsx";
 import { DetailPane } from "../../ui/split-view.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform } from "../../ui/toast.tsx";
 import { Differences } from "../rules/differences.tsx";
+import { rateText } from "../rules/rule-list.ts";
 import { DeadLetters } from "./dead-letters.tsx";
 import { type Flow, flowPath, isActive, stateTones, testConnection, togglePause } from "./flow-list.ts";
 import { OrphanedQueue } from "./orphaned-queue.tsx";
@@ -122,15 +123,12 @@ function factsOf(flow: Flow): KeyValue[] {
   return [
     [labels.destination, connection === "" ? isActive(flow) && labels.thisBroker : link],
     [labels.node, flow.node],
-    [labels.rate, perSecond(flow.writtenPerSecond)],
+    [labels.rate, rateText(flow.writtenPerSecond)],
     [labels.written, exact(flow.written)],
     [labels.filtered, exact(flow.filtered)],
     [labels.waiting, exact(queuedMessages)],
-    [
-      labels.queueSize,
-      queuedMessages > 0 && `${bytes(flow.queuedBytes)}, ${labels.full(Math.floor(flow.queueUsage * 100))}`,
-    ],
-    [labels.oldest, queuedMessages > 0 && duration(flow.oldestSeconds)],
+    [labels.queueSize, `${bytes(flow.queuedBytes)}, ${labels.full(Math.floor(flow.queueUsage * 100))}`],
+    [labels.oldest, queuedMessages > 0 ? duration(flow.oldestSeconds) : "–"],
     [labels.deadLetters, exact(flow.deadLetters)],
     [labels.failedWrites, exact(flow.errors)],
     [labels.expired, flow.expired > 0 && exact(flow.expired)],

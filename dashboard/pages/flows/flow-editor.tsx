@@ -2,7 +2,7 @@ import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { DefinitionEditor, type DefinitionFormProps } from "../../editor/definition-editor.tsx";
 import { SchemaForm } from "../../forms/schema-form.tsx";
-import { type FormSchema, type Values, valuesOf } from "../../forms/schema.ts";
+import { type FormSchema, isValues, type Values, valuesOf } from "../../forms/schema.ts";
 import { Badge } from "../../ui/badge.tsx";
 import { Choices } from "./choices.tsx";
 import { ConnectionFields, type ConnectionForm, useConnectionForm } from "./connection-editor.tsx";
@@ -158,7 +158,7 @@ function FlowForm({ schemas, values, onChange, problems, connections, form, isCr
   );
 }
 
-/** Everything except `to`. A module step is offered only if the flow has one, because the API cannot add modules. */
+/** Everything except `to`. The API cannot add modules, so only a flow that has a module is offered that step. */
 function inputSchemaOf(schemas: DefinitionFormProps["schemas"], values: Values): FormSchema {
   const { to: _, from, steps, ...others } = (schemas.flow as FormSchema).properties ?? {};
   const used = new Set([values["steps"]].flat().flatMap((step) => Object.keys(valuesOf(step))));
@@ -200,8 +200,10 @@ function Outcome({ result: { steps, rows, problem, log } }: { result: ApiSchemas
           {line}
         </code>
       ))}
-      {rows.slice(0, 5).map((row, index) => (
-        <pre key={index}>→ {JSON.stringify(row).slice(0, 2000)}</pre>
+      {rows.slice(0, 5).map(({ all_fields: fields, ...row }, index) => (
+        <pre key={index}>
+          → {JSON.stringify({ ...row, ...(isValues(fields) ? fields : { all_fields: fields }) }).slice(0, 2000)}
+        </pre>
       ))}
       {problem !== null && (
         <p class="field-error">

@@ -6,8 +6,8 @@ import type { Tone } from "../../ui/badge.tsx";
 import { perform, toast } from "../../ui/toast.tsx";
 import { texts } from "./texts.ts";
 
-/** A flow, with its write rate since the previous poll. */
-export type Flow = ApiSchemas["Flow"] & { readonly writtenPerSecond: number };
+/** A flow, with its write rate since the previous poll. The rate is null after the first poll. */
+export type Flow = ApiSchemas["Flow"] & { readonly writtenPerSecond: number | null };
 
 export type Connection = ApiSchemas["Connection"];
 
@@ -33,7 +33,7 @@ export function useFlows(): Poll<readonly Flow[]> {
     // The counters reset when the flow restarts.
     const rateOf = (flow: ApiSchemas["Flow"]): number =>
       Math.max(0, flow.written - (written.get(flow.name) ?? flow.written)) / seconds;
-    return items.map((flow) => ({ ...flow, writtenPerSecond: rateOf(flow) }));
+    return items.map((flow) => ({ ...flow, writtenPerSecond: written.has(flow.name) ? rateOf(flow) : null }));
   }, refreshMilliseconds);
 }
 

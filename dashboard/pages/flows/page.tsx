@@ -6,13 +6,14 @@ import { Badge } from "../../ui/badge.tsx";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { Card } from "../../ui/card.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
-import { perSecond, short } from "../../ui/format.ts";
+import { short } from "../../ui/format.ts";
 import { PageHeader } from "../../ui/page-header.tsx";
 import { Problem } from "../../ui/problem.tsx";
 import { SplitView } from "../../ui/split-view.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { Tabs } from "../../ui/tabs.tsx";
 import { commonTexts } from "../../ui/texts.ts";
+import { rateText } from "../rules/rule-list.ts";
 import { ConnectionEditor } from "./connection-editor.tsx";
 import { ConnectionTable } from "./connection-table.tsx";
 import { FlowDetails, StateBadge } from "./flow-details.tsx";
@@ -116,7 +117,7 @@ function columnsOf(flows: readonly Flow[], refresh: () => void): Column<Flow>[] 
       />
     );
   const destination = (flow: Flow): string => flow.connection || (isActive(flow) ? labels.thisBroker : "–");
-  const rate = (flow: Flow): string => perSecond(flow.writtenPerSecond);
+  const rate = (flow: Flow): string => rateText(flow.writtenPerSecond);
   const columns: (Column<Flow> | false)[] = [
     { key: "name", title: labels.flow, kind: "name", cell: (flow) => flow.name },
     { key: "state", title: labels.state, cell: (flow) => <StateBadge flow={flow} /> },

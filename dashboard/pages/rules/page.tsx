@@ -7,14 +7,14 @@ import { LinkButton } from "../../ui/button.tsx";
 import { Card } from "../../ui/card.tsx";
 import { Code } from "../../ui/code.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
-import { perSecond, short } from "../../ui/format.ts";
+import { short } from "../../ui/format.ts";
 import { PageHeader } from "../../ui/page-header.tsx";
 import { Problem } from "../../ui/problem.tsx";
 import { SplitView } from "../../ui/split-view.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { RuleDetails } from "./rule-details.tsx";
 import { RuleEditor } from "./rule-editor.tsx";
-import { type Rule, useRules } from "./rule-list.ts";
+import { rateText, type Rule, useRules } from "./rule-list.ts";
 import { texts } from "./texts.ts";
 
 /** The Rules page. `#/rules/NAME` shows a rule, and the parameter `edit` opens the editor. */
@@ -52,7 +52,7 @@ export function RulesPage() {
       isSecondary: true,
       cell: (rule) => <Code>{rule.filters.join(", ")}</Code>,
     },
-    { key: "rate", title: labels.messages, kind: "number", cell: (rule) => perSecond(rule.rate) },
+    { key: "rate", title: labels.messages, kind: "number", cell: (rule) => rateText(rule.rate) },
     counter("changed", labels.changed),
     counter("refused", labels.refusals),
     counter("dropped", labels.dropped),

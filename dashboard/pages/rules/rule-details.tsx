@@ -7,14 +7,14 @@ import { Code } from "../../ui/code.tsx";
 import { confirm } from "../../ui/dialog.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
 import { Field } from "../../ui/field.tsx";
-import { exact, payloadText, perSecond, short } from "../../ui/format.ts";
+import { exact, payloadText, short } from "../../ui/format.ts";
 import { KeyValues } from "../../ui/key-values.tsx";
 import { Notice } from "../../ui/problem.tsx";
 import { DetailPane } from "../../ui/split-view.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform } from "../../ui/toast.tsx";
 import { Differences } from "./differences.tsx";
-import type { Rule } from "./rule-list.ts";
+import { rateText, type Rule } from "./rule-list.ts";
 import { texts } from "./texts.ts";
 
 interface DetailsProps {
@@ -47,7 +47,7 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
       <KeyValues
         layout="grid"
         items={[
-          [labels.messages, perSecond(rule.rate)],
+          [labels.messages, rateText(rule.rate)],
           [labels.passed, exact(rule.passed)],
           [labels.changed, exact(rule.changed)],
           [labels.refusals, exact(rule.refused)],

@@ -2,9 +2,10 @@ import { useRef } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { call } from "../../api/client.ts";
 import { type Poll, usePoll } from "../../api/poll.ts";
+import { perSecond } from "../../ui/format.ts";
 
-/** A rule, with its message rate since the previous poll. */
-export type Rule = ApiSchemas["Rule"] & { readonly rate: number };
+/** A rule, with its message rate since the previous poll. The rate is null after the first poll. */
+export type Rule = ApiSchemas["Rule"] & { readonly rate: number | null };
 
 /** Polls all rules. The broker reports each sampled message once, so the latest sample is kept here. */
 export function useRules(): Poll<readonly Rule[]> {
@@ -15,7 +16,7 @@ export function useRules(): Poll<readonly Rule[]> {
     const rules = items.map((rule) => {
       const known = before.current.rules.get(rule.name);
       const rate = (Math.max(0, countOf(rule) - countOf(known ?? rule)) * 1000) / (time - before.current.time);
-      return { ...rule, rate, last: rule.last ?? known?.last ?? null };
+      return { ...rule, rate: known === undefined ? null : rate, last: rule.last ?? known?.last ?? null };
     });
     before.current = { time, rules: new Map(rules.map((rule) => [rule.name, rule])) };
     return rules;
@@ -24,4 +25,9 @@ export function useRules(): Poll<readonly Rule[]> {
 
 function countOf({ passed, changed, dropped, refused }: ApiSchemas["Rule"]): number {
   return passed + changed + dropped + refused;
+}
+
+/** A rate that may not be known yet. */
+export function rateText(rate: number | null): string {
+  return rate === null ? "–" : perSecond(rate);
 }

@@ -8,7 +8,7 @@ import { leavesOf } from "./connection-values.ts";
 export interface LocalResource {
   /** The dotted key that names the resource. */
   readonly key: string;
-  /** `ambient`: credentials that a driver finds by itself. `indirect`: a reference that could choose other resources. */
+  /** `ambient`: credentials that a driver finds by itself. `indirect`: a reference outside a credential. */
   readonly kind: "env" | "path" | "ambient" | "indirect";
   /** The name of the variable, the path as it is written, or a description. */
   readonly name: string;

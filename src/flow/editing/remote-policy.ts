@@ -20,7 +20,7 @@ export interface RemotePolicy {
   readonly offers: Config["api_offers"];
 }
 
-/** The keys that affect neither where a secret goes nor how it is protected. All other keys count as the destination. */
+/** The keys that affect neither where a secret goes nor how it is protected. All other keys are the destination. */
 const tuningKeys: ReadonlySet<string> = new Set([
   "gzip",
   "compression",
