@@ -1,5 +1,5 @@
 // What flows, connections and rules each need in order to be created, changed and deleted through the API.
-import { basename, dirname, join, resolve } from "node:path";
+import { basename, dirname, join, parse, resolve } from "node:path";
 import { AkasaError } from "../../base/mod.ts";
 import { type Config, readYaml } from "../../config/mod.ts";
 import type * as FlowLayer from "../../flow/mod.ts";
@@ -110,7 +110,10 @@ export function ruleKind(dependencies: Dependencies): DefinitionKind {
     noun: "rule",
     async fileOf(name) {
       const running = (await broker.call("rules", null)).find((rule) => rule.name === name);
-      if (running?.file?.isText === true) return readDefinitionFile(`rules-dir/${name}`, running.file.path);
+      if (running?.file?.isText === true) {
+        const path = localRulePath(dependencies.control?.current, name, running.file.path);
+        return readDefinitionFile(`rules-dir/${name}`, path);
+      }
       if (running !== undefined) {
         throw new Problem("name-taken", `the rule ${name} is defined under \`hooks\`, without an expression file`);
       }
@@ -141,4 +144,16 @@ export function withFileName(message: string, path: string): string {
 export function isInRulesDirectory({ rules_dir: directory, hooks }: Config, path: string): boolean {
   const isListed = hooks.some(({ options, from }) => resolve(from, String(options["file"])) === path);
   return !isListed && directory !== null && dirname(path) === resolve(directory) && /\.ya?ml$/.test(path);
+}
+
+/** The path of a rule's expression file on this node. In a cluster, `reported` may be the path on another node. */
+export function localRulePath(config: Config | undefined, name: string, reported: string): string {
+  if (config === undefined || config.cluster === null) return reported;
+  for (const { module, options, from } of config.hooks) {
+    const { file, name: given } = options;
+    if (module === "akasa:rule" && typeof file === "string" && (given ?? parse(file).name) === name) {
+      return resolve(from, file);
+    }
+  }
+  return (config.rules_dir === null ? null : pathIn(resolve(config.rules_dir), name)) ?? reported;
 }

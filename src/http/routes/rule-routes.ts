@@ -5,7 +5,7 @@ import type { Broker } from "../../broker/mod.ts";
 import type { RuleChange, RuleOutput } from "../../hooks/mod.ts";
 import type { TriedRule } from "../../operations/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
-import { isInRulesDirectory, withFileName } from "../definitions/definition-kinds.ts";
+import { isInRulesDirectory, localRulePath, withFileName } from "../definitions/definition-kinds.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
 import { Problem } from "../problem.ts";
@@ -93,7 +93,10 @@ export async function addRuleRoutes(
         items: rules.map(({ counts: { timed, timedMilliseconds, ...counts }, last, comparison, ...rule }) => ({
           ...rule,
           file: withKind(rule.file),
-          isRemovable: control !== null && rule.file !== null && isInRulesDirectory(control.current, rule.file.path),
+          isRemovable:
+            control !== null &&
+            rule.file?.isText === true &&
+            isInRulesDirectory(control.current, localRulePath(control.current, rule.name, rule.file.path)),
           shadow: withKind(rule.shadow),
           problem: mayReadPayloads(owner) || rule.problem === "" ? rule.problem : hiddenProblem,
           comparison: comparison === null ? null : withoutDifferences(comparison, mayReadPayloads(owner)),
@@ -134,7 +137,7 @@ export async function addRuleRoutes(
       return reply.code(204).send();
     },
   );
-  addExpressionRoutes(api, broker);
+  addExpressionRoutes(api, broker, control);
   for (const { path, action, ...documentation } of versionRoutes) {
     api.post<Params>(
       `/rules/:rule/${path}`,
@@ -179,12 +182,12 @@ const textBytesMax = 1024 * 1024;
 const draftBytesMax = 2 * textBytesMax;
 
 /** Registers the routes that read and dry-run a rule's expression file. */
-function addExpressionRoutes(api: FastifyInstance, broker: Broker): void {
+function addExpressionRoutes(api: FastifyInstance, broker: Broker, control: ConfigControl | null): void {
   api.addSchema(Draft);
   const fileOf = async (name: string): Promise<string> => {
     const found = (await broker.call("rules", null)).find((rule) => rule.name === name);
     if (found === undefined) throw new Problem("rule-not-found", `no rule named ${name}`);
-    if (found.file?.isText === true) return found.file.path;
+    if (found.file?.isText === true) return localRulePath(control?.current, name, found.file.path);
     throw new Problem("rule-unchanged", `the rule ${name} is not configured with an expression file`);
   };
   api.get<Params>(
