@@ -91,6 +91,7 @@ const causes: Sentences = {
   publisherDenied: "{publisherId} 不能发布此消息：{why}",
   rules: "{verdict}：{rule}",
   authentication: "身份验证未通过：{reason}",
+  lastAttempt: "最近一次连接被拒绝：{refusedReason}",
   hook: "被钩子拒绝：{reason}",
   banned: "{who} 已被禁止（见 bans_file）。",
   bannedForNow: "{address} 多次登录失败，{seconds} 秒内禁止连接。",
@@ -117,6 +118,10 @@ const causes: Sentences = {
 
 /** Chinese translations of an explanation's `notes`. */
 const noteTexts: Sentences = {
+  connected: "该客户端在线。",
+  lastRefused: "最近一次连接被拒绝：{refusedReason}",
+  lastAccepted: "上一次连接已被接受。",
+  neverSeen: "服务器最近没有收到该客户端的连接请求。",
   takesOver: "该客户端已连接，新连接会取代它。",
   readSlowly: "该客户端发送过快，读取会放慢。",
   hooksLater: "钩子仍可能拒绝或更改。",

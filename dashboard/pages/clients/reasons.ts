@@ -142,6 +142,8 @@ export function connectParagraphs(answer: Explanation): string[] {
     paragraphs.push(`${attempt} ${refusalText(text("refusedReasonCode"), text("refusedReason"))}`);
   }
   if (cause === "lastAttempt") return paragraphs;
-  const check = explanationText({ ...answer, explanation: text("check") || answer.explanation });
+  // The paragraphs above replace the notes about the history.
+  const rest = notes.filter((note) => note === "takesOver");
+  const check = explanationText({ ...answer, notes: rest, explanation: text("check") || answer.explanation });
   return [...paragraphs, allowed ? labels.allowed(check) : labels.denied(check)];
 }

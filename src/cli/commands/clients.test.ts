@@ -52,6 +52,19 @@ describe("commands that ask a running broker", () => {
     assert.match(await akasa(), /^CLIENT .*\n$/);
   });
 
+  it("show why a client was refused or disconnected, and end offline sessions only after --yes", async () => {
+    await using api = await startTestApi();
+    const akasa = async (...words: string[]): Promise<string> =>
+      (await run(process.execPath, [main, ...words, "--url", api.admin.url, "--key", api.keys.operator]).finished)
+        .output;
+    await (await RawClient.connected(api.admin, 4, { clientId: "meter", cleanStart: false })).disconnect();
+    await (await RawClient.open(api.admin, 4)).connect({ clientId: "", cleanStart: false });
+    assert.match(await akasa("clients", "meter"), /\nreason +the client disconnected/);
+    assert.match(await akasa("clients", "--refused"), /\n- +- +127\.0\.0\.1:\d+ +1 .*identifier/);
+    assert.match(await akasa("sessions", "prune", "--all"), /^would end 1 offline session /);
+    assert.match(await akasa("sessions", "prune", "--search", "met", "--yes"), /^ended 1 offline session /);
+  });
+
   it("list flows, pause one, and write its dead letters again", async () => {
     const flows_dir = temporaryFolder("cli-flows");
     mkdirSync(join(flows_dir, "connections"));

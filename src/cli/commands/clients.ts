@@ -1,5 +1,5 @@
-import type { Command } from "commander";
-import { formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
+import { type Command, Option } from "commander";
+import { AkasaError, formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { addListOptions, type ListOptions, listQuery } from "../client-filters.ts";
@@ -8,15 +8,17 @@ import { safeText, tableLines } from "../safe-text.ts";
 
 interface ClientsOptions extends ApiOptions, ListOptions {
   readonly csv?: boolean;
+  readonly refused?: true;
+  readonly conflicts?: true;
 }
 
 const more = `
 Examples:
   akasa clients --sort queuedMessages --desc   the longest queues first
   akasa clients --slow                         slow consumers
-  akasa clients show meter-17                  times, counters and the reason of the last disconnect
-  akasa clients refused                        recently refused clients, with the reason
-  akasa clients conflicts                      identifiers that several devices use
+  akasa clients meter-17                       times, counters and the reason of the last disconnect
+  akasa clients --refused                      recently refused clients, with the reason
+  akasa clients --conflicts                    identifiers that several devices use
 `;
 
 type ClientItem = ApiSchemas["Client"];
@@ -25,15 +27,30 @@ type ClientItem = ApiSchemas["Client"];
 export function addClients(program: Command): void {
   const clients = program
     .command("clients")
-    .description("List the clients of a running broker.")
+    .description("List the clients of a running broker, or show one client.")
+    .argument("[client]", "client identifier")
     .addHelpText("after", more);
-  const list = clients.command("list", { isDefault: true }).description("List connected and offline clients.");
-  addTenantOptions(addListOptions(list).option("--csv", "print CSV, for spreadsheets")).action(listClients);
-  const show = clients.command("show").description("Show the connection and the counters of a client.");
-  addTenantOptions(show.argument("<client>", "client identifier")).action(showClient);
-  addTenantOptions(clients.command("refused").description("List recently refused clients.")).action(listRefused);
-  const conflicts = clients.command("conflicts").description("List client identifiers that several devices use.");
-  addTenantOptions(conflicts).action(listConflicts);
+  const listOnly = ["search", "contains", "node", "offlineFor", "state", "slow", "sort", "desc", "csv"];
+  addListOptions(clients)
+    .option("--csv", "print CSV, for spreadsheets")
+    .addOption(new Option("--refused", "list recently refused clients instead").conflicts(listOnly))
+    .addOption(
+      new Option("--conflicts", "list identifiers that several devices use instead").conflicts([
+        ...listOnly,
+        "refused",
+        "text",
+        "user",
+      ]),
+    );
+  addTenantOptions(clients).action((clientId: string | undefined, options: ClientsOptions) => {
+    if (clientId === undefined) {
+      return options.refused ? listRefused(options) : options.conflicts ? listConflicts(options) : listClients(options);
+    }
+    if (options.refused ?? options.conflicts ?? options.csv ?? Object.values(listQuery(options)).some(Boolean)) {
+      throw new AkasaError("usage", "a client identifier cannot be combined with the options of a list");
+    }
+    return showClient(clientId, options);
+  });
   const disconnect = program
     .command("disconnect")
     .description("Disconnect a client from a running broker.")
@@ -106,8 +123,10 @@ async function showClient(clientId: string, options: ApiOptions): Promise<void> 
   process.stdout.write(`${tableLines(rows).join("\n")}\n`);
 }
 
-async function listRefused(options: ApiOptions): Promise<void> {
-  const response = await callApi(options, "/refused-clients");
+async function listRefused(options: ClientsOptions): Promise<void> {
+  const { text = "", user } = options;
+  const query = new URLSearchParams({ text, ...(user === undefined ? {} : { userName: user }) });
+  const response = await callApi(options, `/refused-clients?${query.toString()}`);
   const { items } = (await response.json()) as { readonly items: readonly ApiSchemas["RefusedClient"][] };
   await printItems(items, {
     json: options.json,
