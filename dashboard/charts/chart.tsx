@@ -1,6 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { clock, dateTime, short } from "../ui/format.ts";
 import { defineTexts } from "../ui/i18n.ts";
+import { isDark } from "../ui/theme.ts";
 import type { TimePlot } from "./plot.ts";
 import "./chart.css";
 
@@ -71,7 +72,7 @@ export function Chart({
   useEffect(() => {
     const values = lines.map((line) => line.values);
     if (plot !== "failed") plot?.draw(times, values);
-  }, [plot, times, lines, seconds]);
+  }, [plot, times, lines, seconds, isDark.value]);
   const hoveredTime = times[hovered ?? -1];
   const valueText = ({ values }: Line): string => {
     const value = values.at(hovered ?? -1) ?? null;
