@@ -95,7 +95,7 @@ scenario("a viewer gets no button that needs a higher role, and the pages fit a 
     const found: Record<string, string[]> = {};
     for (const [name, shown] of [
       ["Clients", page.getByRole("rowheader", { name: "meter" })],
-      ["Access", page.getByText("No password file")],
+      ["Access", page.getByText(role === "admin" ? "No password file" : "No bans.")],
       ["Limits", page.getByText("No rate limits.")],
       ["Rules", page.getByRole("rowheader", { name: "guard" })],
       ["Flows", page.getByRole("rowheader", { name: "orders" })],
