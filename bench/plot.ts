@@ -1,20 +1,26 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { drawBars } from "./bar-chart.ts";
 import { drawLatencies } from "./latency-chart.ts";
-import { renewSummary, summarized } from "./readme-table.ts";
+import { replaceTable, writeCosts, writeRates } from "./readme-table.ts";
 import { latestResults, ofNewestProcessor } from "./results.ts";
 import { writeTable } from "./result-table.ts";
+import { summarize, summaryWorkloads } from "./summary.ts";
 
-// Renders the latest results: docs/images/benchmark.svg, latency.svg, bench/results.md and the table in the READMEs.
+// Renders the latest results: the charts, bench/results.md, and the tables in the READMEs and the performance guide.
 const results = latestResults();
-const summary = ofNewestProcessor(summarized(results));
+const summarized = results.filter(({ workload }) => summaryWorkloads.some(({ name }) => name === workload));
+const summary = summarize(ofNewestProcessor(summarized));
 const images = new URL("../docs/images/", import.meta.url);
 mkdirSync(images, { recursive: true });
 writeFileSync(new URL("benchmark.svg", images), drawBars(summary));
 const latencies = drawLatencies(ofNewestProcessor(results.filter(({ workload }) => workload.startsWith("tail-"))));
 if (latencies !== null) writeFileSync(new URL("latency.svg", images), latencies);
 writeFileSync(new URL("results.md", import.meta.url), writeTable(results));
-for (const name of ["../README.md", "../README-CN.md"]) {
-  const readme = new URL(name, import.meta.url);
-  writeFileSync(readme, renewSummary(readFileSync(readme, "utf8"), summary));
+for (const [name, table] of [
+  ["../README.md", writeCosts(summary, "en")],
+  ["../README-CN.md", writeCosts(summary, "zh")],
+  ["../docs/guide/performance.md", writeRates(summary)],
+] as const) {
+  const page = new URL(name, import.meta.url);
+  writeFileSync(page, replaceTable(readFileSync(page, "utf8"), table));
 }

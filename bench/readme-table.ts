@@ -1,34 +1,70 @@
 import { shortNumber } from "./report.ts";
-import type { Result } from "./results.ts";
+import { type Language, summaryPeers, type SummaryRow } from "./summary.ts";
 
-const shapes = ["pair", "window", "fan-out"];
-const workloads = shapes.flatMap((shape) => [`${shape}-qos0`, `${shape}-qos1`]);
-const peers = ["akasa", "mosquitto", "nats"];
 const [begin, end] = ["<!-- written by bench/plot.ts -->\n", "<!-- end -->"];
 
-/** The results that the READMEs show. They are measured together, so that they can be compared. */
-export function summarized(results: readonly Result[]): Result[] {
-  return workloads.flatMap((workload) =>
-    peers.flatMap((peer) => results.filter((result) => result.workload === workload && result.peer === peer)),
+const texts = {
+  en: {
+    workload: "Workload",
+    ratio: "Akasa ÷ fastest peer",
+    guarantee: "Acknowledged messages of persistent sessions survive a crash",
+    yes: "yes",
+    no: "no",
+  },
+  zh: {
+    workload: "负载",
+    ratio: "Akasa ÷ 最快的对手",
+    guarantee: "持久会话中已确认的消息在崩溃后不丢失",
+    yes: "是",
+    no: "否",
+  },
+} as const;
+
+function markdownTable(titles: readonly string[], rows: readonly (readonly string[])[]): string {
+  const alignment = titles.map((_, index) => (index === 0 ? "---" : "---:"));
+  return [titles, alignment, ...rows].map((cells) => `| ${cells.join(" | ")} |\n`).join("");
+}
+
+function costCells({ cells }: SummaryRow): string[] {
+  const costs = cells.map((cell) => cell?.cost ?? Infinity);
+  const [own = Infinity, ...others] = costs;
+  const [best, bestPeer] = [Math.min(...costs), Math.min(...others)];
+  const shown = costs.map((cost) =>
+    cost === best && cost < Infinity ? `**${shortNumber(cost)}**` : shortNumber(cost),
+  );
+  return [...shown, shortNumber(bestPeer < Infinity ? own / bestPeer : undefined)];
+}
+
+/** The table of a README: each broker's cost with the lowest in bold, and what each broker guarantees. */
+export function writeCosts(rows: readonly SummaryRow[], language: Language): string {
+  const { workload, ratio, guarantee, yes, no } = texts[language];
+  const guarantees = summaryPeers.map(({ name }) => (name === "akasa" ? yes : no));
+  return markdownTable(
+    [workload, ...summaryPeers.map(({ title }) => title), ratio],
+    [...rows.map((row) => [row.workload[language], ...costCells(row)]), [guarantee, ...guarantees, ""]],
   );
 }
 
-/** A language-neutral table of CPU microseconds per message for a few workloads. */
-function writeSummary(results: readonly Result[]): string {
-  const rows = workloads.map((workload) => {
-    const costs = peers.map((name) => {
-      const result = results.find((candidate) => candidate.workload === workload && candidate.peer === name);
-      return result === undefined ? "-" : shortNumber(result.median["cpu_us"]);
-    });
-    return [`\`${workload}\``, ...costs];
-  });
-  const line = (words: readonly string[]): string => `| ${words.join(" | ")} |\n`;
-  return [["CPU us", ...peers], ["---", ...peers.map(() => "---:")], ...rows].map(line).join("");
+/** The table of the performance guide: throughput and latency in the runs that the READMEs show. */
+export function writeRates(rows: readonly SummaryRow[]): string {
+  const fields = [
+    ["per s", "rate"],
+    ["p99 µs", "latency_p99_us"],
+  ] as const;
+  return markdownTable(
+    ["Workload", ...fields.flatMap(([unit]) => summaryPeers.map(({ title }) => `${title} ${unit}`))],
+    rows
+      .filter(({ cells }) => cells.some((cell) => cell?.result.median["rate"] !== undefined))
+      .map(({ workload, cells }) => [
+        `\`${workload.name}\``,
+        ...fields.flatMap(([, field]) => cells.map((cell) => shortNumber(cell?.result.median[field]))),
+      ]),
+  );
 }
 
-/** Returns the README with the latest results inserted at the marker. */
-export function renewSummary(text: string, results: readonly Result[]): string {
-  const [before, after] = [text.indexOf(begin) + begin.length, text.indexOf(end)];
+/** Returns the page with the table inserted between the markers. */
+export function replaceTable(page: string, table: string): string {
+  const [before, after] = [page.indexOf(begin) + begin.length, page.indexOf(end)];
   if (before < begin.length || after < before) throw new Error(`no place for the table: ${begin.trim()} ... ${end}`);
-  return text.slice(0, before) + writeSummary(results) + text.slice(after);
+  return page.slice(0, before) + table + page.slice(after);
 }
