@@ -54,6 +54,7 @@ function AlertItem({ alert }: { alert: Alert }) {
               (kind === "messagesDropped" ? labels.reason(dropText(subject)) : <Code isTruncated>{subject}</Code>)}{" "}
             {/* A screen reader would announce every new count. */}
             <span class="quiet" aria-live="off">
+              {subject !== "" && help !== "" && "· "}
               {help} {count === undefined ? labels.since(time) : labels.counted(exact(count), time)}
             </span>
           </p>

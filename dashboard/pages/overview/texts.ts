@@ -50,7 +50,7 @@ export const texts = defineTexts({
     moreAlerts: (count: number) => `Show ${count} more`,
     reason: (reason: string) => `Reason: ${reason}.`,
     since: (time: string) => `(since ${time})`,
-    counted: (count: string, time: string) => `(${count} since ${time})`,
+    counted: (count: string, time: string) => `(${count === "1" ? "once" : `${count} times`} since ${time})`,
     causes: {
       log: "Open the log",
       cluster: "Open the cluster",

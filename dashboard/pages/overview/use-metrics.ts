@@ -57,7 +57,8 @@ export function useMetrics(range: Range): Metrics {
   return useMemo(() => {
     const points = timeline(history, live, { seconds, resolution });
     const times = points.map(({ time }) => time);
-    const covered = (times.at(-1) ?? 0) - (times[0] ?? 0);
+    // Rates begin at the second point.
+    const covered = (times.at(-1) ?? 0) - (times[1] ?? times[0] ?? 0);
     return {
       times,
       // The first minutes of a new broker fill the default range.
