@@ -38,6 +38,12 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
   const load = (): void => list.load(`users?${query}&${new URLSearchParams({ search })}`);
   useEffect(load, [query, search]);
+  useEffect(() => {
+    // The Overview page links to the form.
+    if (queryParameter("new") === "") return;
+    setQuery({ new: null }, { replace: true });
+    setDialog({ kind: "form", user: null });
+  }, []);
   const remove = async ({ userName }: User): Promise<void> => {
     const question = { title: labels.reallyDeleteUser(userName), message: labels.staysConnected };
     if (!(await confirm({ ...question, action: common.delete }))) return;

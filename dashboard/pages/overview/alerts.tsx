@@ -102,7 +102,9 @@ function causesOf({ kind, subject, tenant }: Alert): Cause[] {
 function dropCauses(reason: string): Cause[] {
   const { causes } = texts();
   if (reason === "slow_consumer") return [[causes.slow, links.clients({ view: "slow" })]];
-  if (reason === "" || reason.includes("queue")) return [[causes.queues, links.clients({ view: "queues" })]];
+  // The alert of a tenant has no reason.
+  if (reason === "") return [];
+  if (reason.includes("queue")) return [[causes.queues, links.clients({ view: "queues" })]];
   if (reason === "rate_limited") return [[causes.limits, links.limits()]];
   return reason === "too_large" || reason === "retained_limit" ? [] : [[causes.log, links.log({ level: "warn" })]];
 }

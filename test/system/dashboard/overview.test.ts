@@ -53,6 +53,12 @@ scenario(
     await page.goBack();
     await page.locator("[aria-current]", { hasText: "5 min" }).waitFor();
 
+    await page.getByRole("link", { name: "Add a user" }).click();
+    await page.getByRole("dialog").getByLabel("User name", { exact: true }).waitFor();
+    await page.goBack();
+    await page.getByRole("link", { name: "Create a flow" }).click();
+    await page.getByRole("heading", { name: "New flow" }).waitFor();
+    await page.goBack();
     await page.getByRole("status").getByRole("link", { name: "Show the reasons" }).click();
     assert.match(page.url(), /#\/clients\?view=refused$/);
     assert.deepEqual(dashboard.errors, []);
