@@ -1,6 +1,7 @@
 import { randomBytes } from "node:crypto";
 import {
   closeSync,
+  existsSync,
   fchmodSync,
   fchownSync,
   fsyncSync,
@@ -42,7 +43,8 @@ export function replaceFile(replacement: Replacement): void {
     renameSync(temporary, path);
     syncDirectory(dirname(path));
   } catch (error) {
-    rmSync(temporary, { force: true });
+    // A read-only file system rejects even the removal of a file that does not exist.
+    if (existsSync(temporary)) rmSync(temporary, { force: true });
     if (error instanceof AkasaError) throw error;
     throw new AkasaError("file_unwritable", `${path}: cannot be written (${systemReason(error)})`, { cause: error });
   }

@@ -32,7 +32,7 @@ export function TryRules({ text }: { text: string | null }) {
   return (
     <Card title={labels.tryTitle} description={labels.tryHelp}>
       {/* A result must not stay next to fields that it no longer describes. */}
-      <form class="stack" onSubmit={submit} onInput={() => setRequest(null)}>
+      <form class="stack access-try-form" onSubmit={submit} onInput={() => setRequest(null)}>
         <div class="columns">
           <Field label={labels.request}>
             <select name="action" value={action} onInput={({ currentTarget }) => setAction(currentTarget.value)}>

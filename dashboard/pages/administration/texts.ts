@@ -19,7 +19,7 @@ export const texts = defineTexts({
     you: "You",
     password: "Password",
     newPassword: "New password",
-    roles: { viewer: "Viewer", operator: "Operator", admin: "Admin" },
+    roles: { viewer: "Viewer", operator: "Operator", admin: "Administrator" },
     roleHelp: {
       viewer: "Reads statistics and lists, but no payloads.",
       operator: "Also reads payloads, publishes, disconnects and bans.",

@@ -95,6 +95,15 @@ describe("/api/v1/logins", () => {
     assert.equal(readFileSync(api.usersFile, "utf8"), "# staff\n");
   });
 
+  it("names the setting of a file that cannot be written", async () => {
+    // The temporary file's name becomes too long. Unlike file permissions, this also stops root.
+    const users_file = join(temporaryFolder("accounts"), "a".repeat(250));
+    writeFileSync(users_file, "");
+    await using api = await startTestApi({ listeners: { http: { users_file } } });
+    const { detail } = await api.json("/logins", { method: "POST", body: { name: "ann", role: "admin", password } });
+    assert.match(String(detail), /cannot be written .*; listeners\.http\.users_file must name a file/);
+  });
+
   it("names the setting that is missing", async () => {
     await using api = await startTestApi();
     assert.match(String((await api.json("/logins"))["detail"]), /^listeners\.http\.users_file is not set/);
