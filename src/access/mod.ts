@@ -2,17 +2,7 @@
 export type { Fallback } from "./client-rules.ts";
 export { explain, type Explanation } from "./explain.ts";
 export { RuleAuthorizer, type RuleAuthorizerOptions, ruleOptionsOf } from "./rule-authorizer.ts";
-export {
-  type EditedRules,
-  editRules,
-  fieldsOf,
-  type ListedRule,
-  listRules,
-  ruleActions,
-  type RuleEdit,
-  type RuleFields,
-  ruleWordsProblem,
-} from "./rule-edits.ts";
+export { parseRuleLine, tokensOf } from "./rule-line.ts";
 export { isMosquittoText, parseRules, readRuleFile, type RuleFormat } from "./rule-file.ts";
 export { type Rule } from "./rule.ts";
 export type { RuleSet } from "./rule-set.ts";

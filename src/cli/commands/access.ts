@@ -1,8 +1,7 @@
 import { buffer } from "node:stream/consumers";
 import { Argument, type Command, InvalidArgumentError } from "commander";
-import { fieldsOf, type RuleFields, ruleWordsProblem } from "../../access/mod.ts";
 import { decodeText } from "../../base/mod.ts";
-import type { ApiSchemas } from "../../http/mod.ts";
+import type { ApiSchemas, RuleFields } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, listItems } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { printItems } from "../output/print-items.ts";
@@ -96,14 +95,14 @@ function list(options: ApiOptions): Promise<void> {
 
 async function add(words: readonly string[], options: RuleOptions): Promise<void> {
   const { before } = options;
-  const request = { method: "POST", json: ruleOf(words, options) };
+  const request = { method: "POST", json: await ruleOf(words, options) };
   if (before === undefined) await callApi(options, "/access/rules", request);
   else await callAtLine(options, before, `/access/rules?before=${before}`, request);
   report("rule added", options);
 }
 
 async function change(line: number, words: readonly string[], options: RuleOptions): Promise<void> {
-  const request = { method: "PUT", json: ruleOf(words, options) };
+  const request = { method: "PUT", json: await ruleOf(words, options) };
   report(`replaced: ${await callAtLine(options, line, `/access/rules/${line}`, request)}`, options);
 }
 
@@ -146,7 +145,9 @@ async function tryRules(action: string, options: TryOptions): Promise<void> {
   process.stdout.write(`${options.json === true ? JSON.stringify(decision) : sentence}\n`);
 }
 
-function ruleOf(words: readonly string[], { comment }: RuleOptions): RuleFields {
+async function ruleOf(words: readonly string[], { comment }: RuleOptions): Promise<RuleFields> {
+  // Loaded on demand, so that other commands do not load the HTTP server.
+  const { fieldsOf, ruleWordsProblem } = await import("../../http/mod.ts");
   const problem = ruleWordsProblem(words);
   if (problem !== null) throw new CommandError(ExitCode.usage, `invalid rule: ${problem}`);
   return { ...fieldsOf(words), ...(comment === undefined ? {} : { comment }) };

@@ -52,7 +52,7 @@ describe("each route of the OpenAPI document", () => {
     const { paths } = (await api.json("/openapi.json")) as { paths: Record<string, Record<string, Operation>> };
     const names = Object.values(paths).flatMap((path) => Object.values(path).map(({ operationId }) => operationId));
     assert.equal(new Set(names).size, names.length);
-    assert.ok(names.every((name) => /^(?:get|put|post|delete)[A-Z][A-Za-z]+$/.test(name)));
+    assert.ok(names.every((name) => /^(?:get|put|post|patch|delete)[A-Z][A-Za-z]+$/.test(name)));
     assert.equal(paths["/api/v1/clients/{clientId}"]?.["get"]?.operationId, "getClientsByClientId");
   });
 

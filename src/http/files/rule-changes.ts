@@ -1,21 +1,17 @@
 // The file thread's operations on the access rules.
 import { createHash } from "node:crypto";
 import {
-  type EditedRules,
-  editRules,
   explain,
   type Explanation,
   type Fallback,
   isMosquittoText,
-  type ListedRule,
-  listRules,
   parseRules,
-  type RuleEdit,
   type RuleFormat,
   type Subject,
 } from "../../access/mod.ts";
 import { type AccessQuestion, changeUserFile } from "../../auth/mod.ts";
 import { AkasaError, readTextFile } from "../../base/mod.ts";
+import { type EditedRules, editRules, type ListedRule, listRules, type RuleEdit } from "./rule-edits.ts";
 
 /** Maximum size of a file that the API reads or writes as a whole. */
 export const textBytesMax: number = 16 * 1024 * 1024;

@@ -2,7 +2,6 @@
 import { isIP } from "node:net";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
-import { ruleActions, type RuleEdit, type RuleFields } from "../../access/mod.ts";
 import type { AccessQuestion } from "../../auth/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../../protocol/mod.ts";
 import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
@@ -15,6 +14,7 @@ import {
   textBytesMax,
   type WrittenRules,
 } from "../files/rule-changes.ts";
+import { ruleActions, type RuleEdit, type RuleFields } from "../files/rule-edits.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { oneOf } from "../schemas/schema-types.ts";

@@ -1,5 +1,5 @@
 // Lists and edits single rules of an access file in Akasa's format. All other lines stay as they are.
-import { parseRuleLine, tokensOf } from "./rule-line.ts";
+import { parseRuleLine, tokensOf } from "../../access/mod.ts";
 
 /** The actions that a rule can name. */
 export const ruleActions = ["connect", "publish", "subscribe", "receive", "all"] as const;
