@@ -117,8 +117,9 @@ describe("files", () => {
     );
   });
 
-  it("have 800 lines at most", () => {
-    const long = files.filter(
+  it("have 800 lines at most, unless they are generated", () => {
+    const handwritten = files.filter(({ text }) => !text.startsWith("// Generated from "));
+    const long = handwritten.filter(
       ({ path, text }) => /\.(?:tsx?|js|css|c|cc|h)$/.test(path) && text.split("\n").length > 801,
     );
     assert.deepEqual(

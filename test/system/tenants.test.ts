@@ -109,7 +109,7 @@ scenario(
   async () => {
     await using broker = await given();
     const document = (await (await broker.request("all", "GET /openapi.json")).json()) as ApiDocument;
-    const scoped = "clients|retained|messages|subscriptions|topics|top|tenants|events|explain";
+    const scoped = "clients|retained|retained-count|trace|messages|subscriptions|topics|top|tenants|events|explain";
     const ofClients = "refused-clients|client-conflicts|offline-sessions";
     const open = new RegExp(`^/api/v1/(${scoped}|${ofClients}|session|node|problems)(/|$)`);
     const lines = routesOf(document).flatMap(({ method, path }) => (open.test(path) ? [] : [`${method} ${path}`]));

@@ -41,7 +41,7 @@ async function statusOf(api: TestApi, { method, path }: Route, headers: Record<s
 }
 
 /** What a viewer may send though it is no GET: it changes nothing but its own log-in. */
-const harmless = ["POST /explain", "DELETE /session"];
+const harmless = ["POST /explain", "POST /topics/tree", "DELETE /session"];
 /** What only an admin may read or change, whatever else there is below these paths. */
 const forAdmins =
   /^\/(?:access|users|config|reload|backup|rules\/\{\w+|flows\/\{\w+\}\/(?:file|back|promote|definition|try))\b/;

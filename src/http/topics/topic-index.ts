@@ -23,10 +23,10 @@ const levelsMax = 300_000;
 /** Estimated memory of a level, including a preview. */
 const levelBytes = 700;
 const previewMemory = 450;
-const historyLimits = {
+const historyLimits: Readonly<Record<HistoryKind, { readonly samples: number; readonly bytes: number }>> = {
   usual: { samples: 20, bytes: 128 * 1024 },
   followed: { samples: 100, bytes: 4 * 1024 * 1024 },
-} as const;
+};
 
 /** A rate is the average over the previous window and the elapsed part of the current window. */
 const windowMilliseconds = 5000;
@@ -249,7 +249,7 @@ export class TopicIndex {
   }
 }
 
-type HistoryKind = keyof typeof historyLimits;
+type HistoryKind = "usual" | "followed";
 
 function byTime(a: NumberedSample, b: NumberedSample): number {
   return a.sample.time - b.sample.time;
