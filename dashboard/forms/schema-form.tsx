@@ -131,7 +131,8 @@ function variantsOf({ kinds, properties = {}, anyOf = [] }: FormSchema): readonl
     );
     const matches = (values: Values): boolean =>
       fixed.length > 0 ? fixed.every(([key, value]) => values[key] === value) : required.every((key) => key in values);
-    const name = schema.title ?? String(fixed[0]?.[1] ?? required[0] ?? index + 1);
+    const label: unknown = fixed[0]?.[1] ?? required[0] ?? index + 1;
+    const name = schema.title ?? (typeof label === "string" ? label : JSON.stringify(label));
     return { name, schema, constants: Object.fromEntries(fixed), matches };
   });
 }
