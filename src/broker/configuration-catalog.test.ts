@@ -13,18 +13,25 @@ writeFileSync(join(flows_dir, "connections/db.yaml"), "postgresql: { password: l
 writeFileSync(join(flows_dir, "copy.yaml"), "steps: [{ wasm: ./step.wasm }, { module: ./step.mjs }]\n");
 const catalog = new ConfigurationCatalog(createConfig({ flows_dir }));
 
-test("flows and WebAssembly modules are replicated, and connections are only compared", () => {
+test("flows and WebAssembly modules are replicated, and connections are private", () => {
   assert.deepEqual(
     catalog.list().map(({ id, isPrivate = false }) => `${id} ${isPrivate}`),
     ["flows/copy false", "connections/db true", "flow-modules/step.wasm false"],
   );
 });
 
-test("another node can create only flow files in the flows directory", () => {
+test("another node can create only flows and connections in the flows directory", () => {
   assert.equal(catalog.creatable("flows/new")?.path, join(flows_dir, "new.yaml"));
-  for (const id of ["flows/../new", "flows/connections/db", "flow-modules/new.wasm", "connections/new", "access"]) {
+  for (const id of ["flows/../new", "flows/connections/db", "flow-modules/new.wasm", "connections/../new", "access"]) {
     assert.equal(catalog.creatable(id), null, id);
   }
+});
+
+test("a connection from another node cannot read a variable that this node has not offered", () => {
+  const refusalOf = (yaml: string): unknown =>
+    catalog.creatable("connections/new")?.refusalOf?.(Buffer.from(yaml), null);
+  assert.equal(refusalOf("http: { url: 'http://127.0.0.1:9' }"), null);
+  assert.match(String(refusalOf("http: { url: 'http://127.0.0.1:9', signing_key: '${env:TOKEN}' }")), /api_offers/);
 });
 
 test("a flow from another node cannot add a script, or a module outside the flows directory", () => {
