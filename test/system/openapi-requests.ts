@@ -201,6 +201,7 @@ export class Requests {
       return fc.oneof(...schema.type.map((type) => this.#allowed({ ...schema, type })));
     switch (schema.type) {
       case "string":
+        if (schema.format === "date-time") return fc.nat().map((seconds) => new Date(seconds * 1000).toISOString());
         if (schema.pattern !== undefined) return fc.stringMatching(new RegExp(schema.pattern));
         return text.filter((value) => Array.from(value).length >= minLength);
       case "integer":
