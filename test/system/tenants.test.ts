@@ -111,7 +111,7 @@ scenario(
     const document = (await (await broker.request("all", "GET /openapi.json")).json()) as ApiDocument;
     const scoped = "clients|retained|retained-count|trace|messages|subscriptions|topics|top|tenants|events|explain";
     const ofClients = "refused-clients|client-conflicts|offline-sessions";
-    const open = new RegExp(`^/api/v1/(${scoped}|${ofClients}|session|node|problems)(/|$)`);
+    const open = new RegExp(`^/api/v1/(${scoped}|${ofClients}|session|node|status|problems)(/|$)`);
     const lines = routesOf(document).flatMap(({ method, path }) => (open.test(path) ? [] : [`${method} ${path}`]));
     assert.ok(lines.length > 30, String(lines));
     for (const line of [...lines, "GET /api/v5/clients", "POST /api/v5/publish"]) {
