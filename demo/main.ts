@@ -1,8 +1,7 @@
 // `npm run demo`: runs the demo until it is interrupted.
-import { existsSync } from "node:fs";
 import { constants } from "node:os";
-import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { buildDashboard } from "../scripts/build-dashboard.ts";
 import { scene, startDemo } from "./mod.ts";
 
 const usage = `Usage: npm run demo [-- OPTIONS]
@@ -42,10 +41,7 @@ function interrupted(): Promise<void> {
 
 async function run({ small, "free-ports": freePorts }: Options): Promise<void> {
   const stop = interrupted();
-  if (!existsSync(join(import.meta.dirname, "../dist/dashboard/index.html"))) {
-    const { buildDashboard } = await import("../scripts/build-dashboard.ts");
-    await buildDashboard();
-  }
+  await buildDashboard();
   process.stdout.write("Starting a broker with a simulated home and factory...\n");
   const ports = freePorts === true ? { mqtt: 0, http: 0 } : { mqtt: 1883, http: 8881 };
   await using demo = await startDemo({ scale: small === true ? "small" : "full", ports });
