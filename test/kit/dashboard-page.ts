@@ -51,7 +51,8 @@ export class DashboardBrowser implements AsyncDisposable {
     const page = await context.newPage();
     const errors: string[] = [];
     page.on("console", (message) => {
-      if (message.type() === "error") errors.push(message.text());
+      if (message.type() === "error" && !isLatePoll(message.text(), message.location().url))
+        errors.push(message.text());
     });
     page.on("pageerror", (error) => errors.push(error.message));
     await page.goto(url);
@@ -109,4 +110,13 @@ export async function confirmDialog(page: Page, button: string): Promise<void> {
 async function scriptOf(path: string): Promise<string> {
   const { readFile } = await import("node:fs/promises");
   return readFile(path, "utf8");
+}
+
+/**
+ * True for the error that a poll gets if the login or the open client has ended since the previous poll. Whether a
+ * poll falls into that moment is a matter of timing. The event stream is not a poll, and must not cause a 401.
+ */
+function isLatePoll(text: string, url: string): boolean {
+  if (text.includes("status of 401")) return /\/api\/v1\/(?!events|session)/.test(url);
+  return text.includes("status of 404") && url.includes("/api/v1/clients/");
 }

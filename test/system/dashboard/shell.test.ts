@@ -134,7 +134,7 @@ scenario("after a restart the dashboard asks for the key, or takes a new link in
   await page.goto(next.offerLink() ?? assert.fail("no link"));
   await page.getByRole("button", { name: "Log out" }).waitFor();
   await next.stop();
-  // An ended session must not cause console errors.
+  // The event stream must not reconnect with the ended session.
   assert.deepEqual(
     dashboard.errors.filter((error) => error.includes("401")),
     [],
