@@ -19,7 +19,7 @@ function fingerprint(): string {
   const hash = createHash("sha256");
   for (const file of globSync(inputs, { cwd: root }).toSorted())
     hash.update(file).update(readFileSync(join(root, file)));
-  // Another build, such as that of an older commit, may have replaced the output.
+  // Another build, for example from an older commit, may have replaced the output.
   const page = join(output, "index.html");
   return hash.update(existsSync(page) ? readFileSync(page) : "").digest("hex");
 }

@@ -450,8 +450,8 @@ export class EventLog {
   }
 
   /**
-   * Starts a new ticket without a write. Returns the last ticket whose live entries, like those of all earlier tickets,
-   * are cancelled. Call only while no other event is awaited.
+   * Starts a new ticket without a write. Returns the last ticket up to which all live entries are
+   * cancelled. Call only while no other event is awaited.
    */
   skipTickets(): number {
     if (this.promised === this.#number) this.#number++;

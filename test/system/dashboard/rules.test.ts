@@ -29,7 +29,7 @@ scenario("the dashboard shows what a rule does, and goes back to its version fro
   while ((await client.publishAcked("r", "50")).reasonCode !== 0x83);
 });
 
-scenario("the dashboard checks expressions while somebody types, and tries them on live messages", async () => {
+scenario("the dashboard checks expressions while the user types, and tries them on live messages", async () => {
   const file = join(temporaryFolder("dashboard-rules"), "hot.yaml");
   writeFileSync(file, "filter: r\nrefuse_unless: payload < 100\n");
   await using api = await startTestApi({ hooks: [{ module: "akasa:rule", options: { file } }] });
