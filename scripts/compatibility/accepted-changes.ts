@@ -16,4 +16,9 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     "command akasa sub -p: lost default 1883": "the command applies it itself, unless TLS is used",
     "command akasa sub --port: lost default 1883": "the command applies it itself, unless TLS is used",
   },
+  d8ace9a0: {
+    'command akasa api-key --role: lost default "viewer"': "create applies the same default itself",
+    "route POST /api/v1/messages body: now requires topic": "the single-message form is now documented",
+    "route GET /api/v1/events 200: now requires handling type object": "the unchanged events now have a schema",
+  },
 };

@@ -99,7 +99,10 @@ function* apiSurface({ paths, components }: OpenApi): Generator<Entry> {
         yield* schemaSurface(`${route} ${place} ${name}`, [schema], input);
       if (requestBody !== undefined) yield* schemaSurface(`${route} body`, schemasOf(requestBody.content), input);
       for (const [status, { content }] of Object.entries(responses)) {
-        if (status.startsWith("2")) yield* schemaSurface(`${route} ${status}`, schemasOf(content), output);
+        // A route that has JSON returns CSV only on request.
+        const json = content?.["application/json"];
+        const schemas = schemasOf(json === undefined ? content : { json });
+        if (status.startsWith("2")) yield* schemaSurface(`${route} ${status}`, schemas, output);
       }
     }
   }
