@@ -72,8 +72,7 @@ function api(machine: number, request: string, { json, file, headers, key = admi
   const type = { "content-type": json === undefined ? "application/octet-stream" : "application/json" };
   return fetch(`http://127.0.0.1:${httpPorts[machine]}/api/v1${path}`, {
     method,
-    // A pooled connection can reach its idle timeout, or belong to a stopped node, just when a request reuses it.
-    headers: { connection: "close", authorization: `Bearer ${key}`, ...(body === undefined ? {} : type), ...headers },
+    headers: { authorization: `Bearer ${key}`, ...(body === undefined ? {} : type), ...headers },
     ...(body === undefined ? {} : { body: typeof body === "string" ? body : Uint8Array.from(body) }),
   });
 }
