@@ -120,16 +120,15 @@ function bothListeners(left: ListenerStats, right: ListenerStats): ListenerStats
 
 /** Sums all numbers recursively, including the elements of numeric arrays. */
 function sum<Numbers extends object>(left: Numbers, right: Numbers): Numbers {
-  const own = left as Readonly<Record<string, unknown>>;
   const others = right as Readonly<Record<string, unknown>>;
   return Object.fromEntries(
-    Object.keys({ ...left, ...right }).map((name) => [name, sumOf(name, own[name], others[name])]),
+    Object.entries(left).map(([name, value]) => [name, sumOf(name, value, others[name])]),
   ) as Numbers;
 }
 
 function sumOf(name: string, left: unknown, right: unknown): unknown {
   // During a reload, an entry may exist on only one of the shards.
-  if (left === undefined || right === undefined) return left ?? right;
+  if (right === undefined) return left;
   if (typeof left === "number" && typeof right === "number") {
     return largestCounts.has(name) ? Math.max(left, right) : left + right;
   }
