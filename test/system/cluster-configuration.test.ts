@@ -283,6 +283,8 @@ describe("the configuration of a cluster", () => {
     await eventually(async () => assert.deepEqual(await driftSeenBy(0), [`${nameOf(2)} users/password_file`]));
     await change(0, "DELETE /users/dora");
     assert.deepEqual(await nodesAccepting("local"), [2]);
+    // Each node learns of the drift at its own next poll.
+    await eventually(async () => assert.deepEqual(await driftSeenBy(1), [`${nameOf(2)} users/password_file`]));
     const url = `http://127.0.0.1:${httpPorts[1]}`;
     const { output } = await akasa(["cluster", "status", "--url", url, "--key", admin.key]);
     assert.ok(output.includes(`${nameOf(2)}: configuration drift in users/password_file`), output);
