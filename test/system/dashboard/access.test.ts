@@ -62,7 +62,7 @@ scenario("an admin tries and changes a rule, generates a secret, and bans a clie
   assert.deepEqual(await dashboard.faults(), []);
 });
 
-scenario("the dashboard lets in again whoever is shut out, however many there are", async () => {
+scenario("the dashboard lifts bans, also from a long list", async () => {
   const bans_file = join(temporaryFolder("dashboard-bans"), "bans");
   const names = Array.from({ length: 150 }, (_, index) => `pump-${index + 100}`);
   writeFileSync(bans_file, names.map((name) => `client ${name}\n`).join(""));

@@ -58,7 +58,7 @@ scenario("the dashboard checks expressions while the user types, and tries them 
   while ((await client.publishAcked("r", "50")).reasonCode !== 0x83);
 });
 
-scenario("the dashboard goes on saying why expressions were not saved", async () => {
+scenario("the dashboard keeps showing why expressions were not saved", async () => {
   const file = join(temporaryFolder("dashboard-unsaved"), "hot.yaml");
   writeFileSync(file, "filter: r\nrefuse_unless: payload < 100\n");
   await using api = await startTestApi({ hooks: [{ module: "akasa:rule", options: { file } }] });
@@ -95,7 +95,7 @@ scenario("the dashboard shows what a module in shadow makes of messages, and put
   await page.getByRole("row", { name: "r <i>50</i> passed dropped" }).waitFor();
   assert.deepEqual(await dashboard.faults(), []);
   await page.getByRole("button", { name: "Promote shadow" }).click();
-  // Nobody subscribes to what goes on; what is dropped is acknowledged as a success.
+  // Accepted messages have no subscribers; dropped messages are acknowledged as a success.
   while ((await client.publishAcked("r", "1")).reasonCode !== 0);
   await page.getByRole("button", { name: "Roll back" }).click();
   await confirmDialog(page, "Roll back");
