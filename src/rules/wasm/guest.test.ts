@@ -285,3 +285,14 @@ function skipped(): string {
   const work = "(drop (i32.const 1))".repeat(200);
   return `(loop $again (block $out (br $out) (loop $inner ${work} (br $inner))) ${work} (br $again)) (unreachable)`;
 }
+
+describe("a module that takes a reference to an exported function", () => {
+  it("compiles, although the export was the function's only declaration", () => {
+    // The assembler would add a declaration, so `call $run` (0x10 1) is patched to `ref.func $run` (0xd2 1).
+    const bytes = Buffer.from(textModule({ run: "(return (call $run (i32.const 0) (i32.const 0)))" }));
+    const call = bytes.indexOf(Buffer.of(0x41, 0, 0x41, 0, 0x10, 1));
+    bytes.set([0xd2, 1, 0x1a, 0x01, 0x42, 0x7f], call);
+    assert.equal(WebAssembly.validate(bytes), true);
+    assert.doesNotThrow(() => compileGuest(bytes, limits));
+  });
+});

@@ -117,7 +117,8 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
           .name(`${globalExport}${index}`)
           .raw(3)
           .u32(imports.globals + index);
-    } else if (id === Section.code) {
+    } else if (id === Section.element) writeElements(content, reader(id), reader(Section.export));
+    else if (id === Section.code) {
       const code = reader(id);
       const count = code.u32();
       content.u32(count + added.length);
@@ -180,17 +181,38 @@ function readNumbers(reader: WasmReader): number[] {
   return Array.from({ length: reader.u32() }, () => reader.u32());
 }
 
+interface Export {
+  readonly name: string;
+  /** 0: function, 2: memory. */
+  readonly kind: number;
+  readonly index: number;
+}
+
+function readAllExports(reader: WasmReader): Export[] {
+  if (reader.end === 0) return [];
+  return Array.from({ length: reader.u32() }, () => ({
+    name: reader.name(),
+    kind: reader.byte(),
+    index: reader.u32(),
+  }));
+}
+
 /** The indexes of exported functions and memories, by name. */
 function readExports(reader: WasmReader): ReadonlyMap<string, number> {
-  const exported = new Map<string, number>();
-  if (reader.end === 0) return exported;
-  for (let left = reader.u32(); left > 0; left--) {
-    const name = reader.name();
-    const kind = reader.byte();
-    const index = reader.u32();
-    if (kind === (name === "memory" ? 2 : 0)) exported.set(name, index);
-  }
-  return exported;
+  const used = readAllExports(reader).filter(({ name, kind }) => kind === (name === "memory" ? 2 : 0));
+  return new Map(used.map(({ name, index }) => [name, index]));
+}
+
+/**
+ * Copies the element segments, and adds one that declares the exported functions. `ref.func` is valid only for a
+ * declared function, and the exports that declared these functions are removed.
+ */
+function writeElements(content: WasmWriter, elements: WasmReader, exports: WasmReader): void {
+  if (elements.end === 0) content.u32(1);
+  else content.u32(elements.u32() + 1).bytes(elements.bytes.subarray(elements.at, elements.end));
+  const functions = readAllExports(exports).filter(({ kind }) => kind === 0);
+  content.raw(3, 0).u32(functions.length);
+  for (const { index } of functions) content.u32(index);
 }
 
 const noValues: FunctionType = { parameters: [], results: [] };
