@@ -173,9 +173,10 @@ export class EventJournal implements Journal {
     if (this.#writing !== null || log.awaited + log.live.size + log.lazy === 0) return;
     const now = this.#pace.now();
     if (log.lazy > 0 && this.#lazySince < 0) this.#lazySince = now;
-    const due = Math.min(log.live.dueAt(now), log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity);
-    if (now >= due || log.awaited > 0 || log.encodedBytes > lazyBytesMax) this.#write();
-    else this.#wakeAt(due, now);
+    const lazyDue = log.lazy > 0 ? this.#lazySince + lazyMilliseconds : Infinity;
+    const liveDue = log.live.dueAt(now);
+    if (now >= Math.min(liveDue, lazyDue) || log.awaited > 0 || log.encodedBytes > lazyBytesMax) this.#write();
+    else this.#wakeAt(Math.min(log.live.timerAt(liveDue), lazyDue), now);
   }
 
   /** Completes the tickets whose messages all subscribers have acknowledged, so that there is nothing to write. */

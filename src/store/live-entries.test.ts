@@ -15,7 +15,7 @@ interface Sent {
   readonly body: number;
 }
 
-function message(bytes = 10): Publication {
+function message(bytes = 10, publisherId = "p"): Publication {
   return new Publication({
     topic: { name: topicName("a"), bytes: Buffer.from("a") },
     payload: Buffer.alloc(bytes),
@@ -24,7 +24,7 @@ function message(bytes = 10): Publication {
     retain: false,
     messageExpiryInterval: -1,
     receivedAt: 0,
-    publisherId: "p",
+    publisherId,
   });
 }
 
@@ -89,17 +89,50 @@ test("acknowledgements of later messages do not extend the wait of an earlier me
   assert.notEqual(sink.writing, null);
 });
 
-test("while subscribers work through earlier messages, a message waits 10 ms at most", () => {
+test("while subscribers work through earlier messages, a message waits 20 ms at most", () => {
   const sessions = new Sessions();
   const { journal } = sessions;
-  const burst = Array.from({ length: 20 }, () => sessions.send());
+  const burst = Array.from({ length: 40 }, () => sessions.send());
   for (const sent of burst) {
     journal.pace.advance(1);
     if (journal.sink.writing !== null) break;
     sessions.acknowledge(sent);
     journal.commit();
   }
-  assert.equal(journal.pace.now(), 10);
+  assert.equal(journal.pace.now(), 20);
+});
+
+/** Returns the milliseconds until an unacknowledged message is written, after prompt traffic from these publishers. */
+function waitAfter(sessions: Sessions, publishers: number, onTick: () => void = () => {}): number {
+  const { journal } = sessions;
+  for (let count = 0; count < 100; count++) {
+    sessions.acknowledge(sessions.record({ publication: message(10, `p${count % publishers}`) }));
+  }
+  sessions.send();
+  const began = journal.pace.now();
+  while (journal.sink.writing === null && journal.pace.now() < began + 100) {
+    journal.pace.advance(1);
+    onTick();
+  }
+  journal.sink.finish();
+  return journal.pace.now() - began;
+}
+
+test("a single publisher waits 2 ms for a subscriber that stops acknowledging", () => {
+  assert.equal(waitAfter(new Sessions(), 1), 2);
+});
+
+test("in steady traffic, the end of a turn starts the write after 2 ms", () => {
+  const sessions = new Sessions();
+  assert.equal(
+    waitAfter(sessions, 10, () => sessions.journal.commit()),
+    2,
+  );
+});
+
+test("if steady traffic stops behind a slow subscriber, only the first write waits 20 ms", () => {
+  const sessions = new Sessions();
+  assert.deepEqual([waitAfter(sessions, 10), waitAfter(sessions, 10), waitAfter(sessions, 10)], [20, 2, 2]);
 });
 
 test("a message for an offline session is written without a wait", () => {

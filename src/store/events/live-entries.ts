@@ -39,7 +39,13 @@ export class LiveEntry implements StoredFields {
 const stalledMilliseconds = 2;
 
 /** Milliseconds after which an entry is written even if the subscribers keep acknowledging earlier entries. */
-const waitMillisecondsMax = 10;
+const waitMillisecondsMax = 20;
+
+/** Changes of the publisher without a write, after which the traffic counts as steady; see `LiveEntries.timerAt`. */
+const steadyChanges = 32;
+
+/** Milliseconds for which the traffic does not count as steady after a write has started late. */
+const unsteadyMilliseconds = 500;
 
 /** Bytes counted for a slot, even a cancelled one: one unacknowledged entry must not let the ring grow unnoticed. */
 const slotBytes = 64;
@@ -68,6 +74,11 @@ export class LiveEntries {
   /** The head at the last call of {@link dueAt}, and the time at which it became the head. */
   #timedHead = -1;
   #headSince = 0;
+  #lastPublisherId = "";
+  /** Changes of the publisher since an entry was last encoded, up to {@link steadyChanges}. */
+  #publisherChanges = 0;
+  /** Monotonic milliseconds before which the traffic does not count as steady. */
+  #steadyFrom = 0;
 
   /** An estimate of the bytes that encoding the entries would take. */
   get bytes(): number {
@@ -95,6 +106,10 @@ export class LiveEntries {
     entry.bytes = isCounted ? 0 : bodyBytes;
     this.#messageBytes += entry.bytes;
     this.size++;
+    if (this.#publisherChanges < steadyChanges && message.publisherId !== this.#lastPublisherId) {
+      this.#lastPublisherId = message.publisherId;
+      this.#publisherChanges++;
+    }
     return entry;
   }
 
@@ -118,8 +133,9 @@ export class LiveEntries {
     return true;
   }
 
-  /** Removes the {@link oldest} entry. */
+  /** Removes the {@link oldest} entry, which has been encoded. */
   removeOldest(): void {
+    this.#publisherChanges = 0;
     this.remove(this.#head);
   }
 
@@ -144,7 +160,20 @@ export class LiveEntries {
       this.#timedHead = this.#head;
       this.#headSince = now;
     }
-    return Math.min(this.#headSince + stalledMilliseconds, this.#at(this.#head).since + waitMillisecondsMax);
+    const due = Math.min(this.#headSince + stalledMilliseconds, this.#at(this.#head).since + waitMillisecondsMax);
+    // No turn ended in time, for example because all publishers wait for their acknowledgements.
+    if (now > due + stalledMilliseconds) this.#steadyFrom = now + unsteadyMilliseconds;
+    return due;
+  }
+
+  /**
+   * Returns the time for the timer that enforces `due`, the result of {@link dueAt}. In steady traffic the end of each
+   * turn checks `due`, and the timer only enforces the upper bound. A 2 ms timeout would make the kernel reprogram its
+   * timer for every sleep, which in a virtual machine adds a tenth to the cost of a message.
+   */
+  timerAt(due: number): number {
+    const isSteady = this.size > 0 && this.#publisherChanges === steadyChanges && due >= this.#steadyFrom;
+    return isSteady ? this.#at(this.#head).since + waitMillisecondsMax : due;
   }
 
   #at(position: number): LiveEntry {
