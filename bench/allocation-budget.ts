@@ -3,6 +3,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 /** How many bytes V8 may allocate per delivered message, by workload. */
 export interface AllocationBudget {
   readonly tolerancePercent: number;
+  /** Bytes of buffers per message in every workload. This is less than a payload, so a buffer per message fails. */
+  readonly offHeapBytesPerMessage: number;
   readonly bytesPerMessage: Readonly<Record<string, number>>;
 }
 

@@ -3,34 +3,37 @@ import { type AllocationBudget, readBudget, withinBudget, writeBudget } from "./
 import { startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { medianOf } from "./median.ts";
-import { askHeap, reporting } from "./node-heap.ts";
+import { askHeap, type HeapReport, reporting, sampleBuffers } from "./node-heap.ts";
 import { peers, type Peer } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
 import type { Workload } from "./workload.ts";
 
 const usage = `node bench/allocations.ts [--peer NAME] [--update]
 
-  Measures the bytes that V8 allocates per delivered message for each workload in bench/allocations.json. Fails if a
-  workload exceeds its budget three times in a row, because noise can only increase the result. --update writes the
-  median of three runs as the new budget.
+  Measures the bytes allocated per delivered message, on V8's heap and for buffers, for each workload in
+  bench/allocations.json. Fails if a workload exceeds a budget three times in a row, because noise can only increase
+  the result. --update writes the median of three runs as the new heap budget.
 `;
 
 const warmupMilliseconds = 1500;
 const measuredMilliseconds = 1000;
 const attemptsMax = 3;
 
-async function bytesPerMessage(workload: Workload, peer: Peer): Promise<number> {
+async function bytesPerMessage(workload: Workload, peer: Peer): Promise<{ heap: number; offHeap: number }> {
   const broker = await startBroker(reporting(peer), { withMessages: true });
   try {
-    const reports: Promise<number>[] = [];
+    sampleBuffers(broker.child);
+    const reports: Promise<HeapReport>[] = [];
     const options = { ...workload.options, port: broker.port, broker: broker.pid, version: workload.protocol };
     const measured = await runGenerator({
       workload: workload.generator,
       options: { ...options, warmup: warmupMilliseconds, milliseconds: measuredMilliseconds },
-      onMark: () => reports.push(askHeap(broker.child).then(({ allocated }) => allocated)),
+      onMark: () => reports.push(askHeap(broker.child)),
     });
-    const [begin = Number.NaN, end = Number.NaN] = await Promise.all(reports);
-    return (end - begin) / (measured["delivered"] ?? 0);
+    const [begin, end] = await Promise.all(reports);
+    const perMessage = (field: keyof HeapReport): number =>
+      ((end?.[field] ?? Number.NaN) - (begin?.[field] ?? Number.NaN)) / (measured["delivered"] ?? 0);
+    return { heap: perMessage("allocated"), offHeap: perMessage("offHeap") };
   } finally {
     await broker.stop();
   }
@@ -43,14 +46,21 @@ function show(name: string, bytes: number, verdict: string): void {
 async function check(peer: Peer, budget: AllocationBudget): Promise<boolean> {
   let sound = true;
   for (const [workload, budgeted] of budgetedWorkloads(budget)) {
-    let lowest = Number.POSITIVE_INFINITY;
-    let within = false;
-    for (let attempt = 0; attempt < attemptsMax && !within; attempt++) {
-      lowest = Math.min(lowest, await bytesPerMessage(workload, peer));
-      within = withinBudget(lowest, budgeted, budget.tolerancePercent);
+    const offHeapMax = budget.offHeapBytesPerMessage;
+    let [heap, offHeap] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+    const isWithin = (): boolean => withinBudget(heap, budgeted, budget.tolerancePercent);
+    for (let attempt = 0; attempt < attemptsMax && !(isWithin() && offHeap <= offHeapMax); attempt++) {
+      const measured = await bytesPerMessage(workload, peer);
+      heap = Math.min(heap, measured.heap);
+      offHeap = Math.min(offHeap, measured.offHeap);
     }
-    show(workload.name, lowest, within ? `within ${budgeted}` : `ABOVE THE BUDGET of ${budgeted}`);
-    sound &&= within;
+    show(workload.name, heap, isWithin() ? `within ${budgeted}` : `ABOVE THE BUDGET of ${budgeted}`);
+    show(
+      "  off the heap",
+      offHeap,
+      offHeap <= offHeapMax ? `within ${offHeapMax}` : `ABOVE THE BUDGET of ${offHeapMax}`,
+    );
+    sound &&= isWithin() && offHeap <= offHeapMax;
   }
   return sound;
 }
@@ -59,7 +69,7 @@ async function update(peer: Peer, budget: AllocationBudget): Promise<void> {
   const measured: Record<string, number> = {};
   for (const [workload] of budgetedWorkloads(budget)) {
     const runs: Measurement[] = [];
-    while (runs.length < attemptsMax) runs.push({ bytes: await bytesPerMessage(workload, peer) });
+    while (runs.length < attemptsMax) runs.push({ bytes: (await bytesPerMessage(workload, peer)).heap });
     const bytes = medianOf(runs)["bytes"] ?? 0;
     measured[workload.name] = Math.round(bytes * 10) / 10;
     show(workload.name, bytes, "the new budget");

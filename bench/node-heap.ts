@@ -14,11 +14,18 @@ export function reporting(peer: Peer): Peer {
 export interface HeapReport {
   /** Total bytes allocated since startup. */
   readonly allocated: number;
+  /** A lower bound of the bytes allocated for buffers since {@link sampleBuffers} was called. */
+  readonly offHeap: number;
   /** Live objects and uncollected garbage. */
   readonly used: number;
   /** The size of the young generation and of all other spaces. */
   readonly young: number;
   readonly old: number;
+}
+
+/** Makes a broker measure {@link HeapReport.offHeap}. */
+export function sampleBuffers(child: ChildProcess): void {
+  child.send("sample buffers");
 }
 
 /** Queries a broker that was started with an IPC channel. */

@@ -28,6 +28,19 @@ async function bytesPerDelivery(flow: Flow, limit: number): Promise<number> {
   return least;
 }
 
+/** Bytes of buffers allocated for each delivery, after a warm-up. A collection hides only the growth of one turn. */
+async function offHeapBytesPerDelivery(flow: Flow): Promise<number> {
+  await using messages = await PublishFlow.open(flow);
+  for (let count = 0; count < turnsPerRound; count++) messages.turn();
+  let allocated = 0;
+  for (let count = 0; count < turnsPerRound; count++) {
+    const before = process.memoryUsage().arrayBuffers;
+    messages.turn();
+    allocated += Math.max(0, process.memoryUsage().arrayBuffers - before);
+  }
+  return allocated / (turnsPerRound * messages.deliveries);
+}
+
 // The smallest object that V8 makes has 16 bytes: a promise, a closure, a string or an object for each message goes
 // beyond every limit, and what a turn allocates, shared by its messages, stays far below.
 const flows: readonly (readonly [flow: Flow, limit: number])[] = [
@@ -43,11 +56,18 @@ const flows: readonly (readonly [flow: Flow, limit: number])[] = [
   [{ workload: "pair-properties", qos: 0, properties: true, tracing: true }, 14],
   [{ workload: "window", qos: 1, tenant: true }, 14],
   [{ workload: "pair-properties", qos: 0, properties: true, tenant: true }, 14],
+  // A persistent session needs a packed copy of the 100-byte payload and a pending PUBACK, shared in a fan-out.
+  [{ workload: "persistent", qos: 1, persistent: true }, 420],
+  [{ workload: "persistent fan-out", qos: 1, persistent: true, subscribers: 20 }, 48],
 ];
 for (const [flow, limit] of flows) {
   const beside = flow.tracing === true ? ", while others are traced," : flow.tenant === true ? " in a tenant" : "";
   test(`a QoS ${flow.qos} message of the workload ${flow.workload}${beside} allocates at most ${limit} bytes`, async () => {
     const bytes = await bytesPerDelivery(flow, limit);
     assert.ok(bytes <= limit, `${bytes.toFixed(1)} bytes`);
+  });
+  test(`a QoS ${flow.qos} message of the workload ${flow.workload}${beside} allocates no buffer`, async () => {
+    const bytes = await offHeapBytesPerDelivery(flow);
+    assert.ok(bytes <= 1, `${bytes.toFixed(1)} bytes`);
   });
 }

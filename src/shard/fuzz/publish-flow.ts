@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import * as packets from "../../../test/kit/packet-writer.ts";
 import { prop } from "../../../test/kit/property-table.ts";
 import { nextTurn, type Peer } from "../../base/mod.ts";
+import { ManualJournal } from "../../store/fuzz/manual-journal.ts";
 import { Channel, type ChannelOwner } from "../../transport/mod.ts";
 import type { ListenerContext } from "../../connection/mod.ts";
 import { MemoryBroker } from "./memory-broker.ts";
@@ -44,6 +45,8 @@ export interface Flow {
   readonly tracing?: boolean;
   /** All clients belong to one tenant. */
   readonly tenant?: boolean;
+  /** The subscribers have stored sessions. */
+  readonly persistent?: boolean;
 }
 
 /** A PUBACK for every packet identifier, in order. */
@@ -61,7 +64,7 @@ interface Client {
 export class PublishFlow implements AsyncDisposable {
   /** Messages that subscribers get in a turn. */
   readonly deliveries: number;
-  readonly #broker = new MemoryBroker({ max_inflight_client: 65_535, max_inflight_server: 65_535 });
+  readonly #broker: MemoryBroker;
   readonly #flow: Flow;
   readonly #listener: ListenerContext;
   readonly #readers: Client[] = [];
@@ -74,6 +77,10 @@ export class PublishFlow implements AsyncDisposable {
 
   private constructor(flow: Flow) {
     this.#flow = flow;
+    const journal = flow.persistent === true ? new ManualJournal() : null;
+    if (journal !== null) journal.sink.isAutomatic = true;
+    const settings = { max_inflight_client: 65_535, max_inflight_server: 65_535 };
+    this.#broker = new MemoryBroker(settings, journal === null ? {} : { journal });
     this.#listener = { ...this.#broker.context, ...(flow.tenant === true ? { tenant: "customer-1" } : {}) };
     const { publishers = 1, subscribers = 1, pairs = false } = flow;
     this.#readEach = messagesPerTurn / (pairs ? publishers : 1);
@@ -109,8 +116,9 @@ export class PublishFlow implements AsyncDisposable {
     const sink = new Sink();
     const owner = this.#broker.shard.accept(sink, this.#listener) ?? assert.fail("refused");
     sink.owner = owner;
-    parseFrames(owner, packets.connect({ version, clientId, keepAlive: 0 }));
-    await nextTurn();
+    const isStored = this.#flow.persistent === true && clientId.startsWith("reader");
+    parseFrames(owner, packets.connect({ version, clientId, keepAlive: 0, cleanStart: !isStored }));
+    await (isStored ? this.#broker.settled() : nextTurn());
     return { sink, owner };
   }
 
@@ -123,6 +131,7 @@ export class PublishFlow implements AsyncDisposable {
     const end = this.#acked + 4 * this.#readEach;
     for (const { owner } of this.#readers) owner.onBytes(pubacks, this.#acked, end);
     this.#acked = end % pubacks.length;
+    if (this.#flow.persistent === true) this.#broker.shard.journal.commit();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
