@@ -248,6 +248,11 @@ export class PackedPublication {
 
 const noBytes = Buffer.alloc(0);
 
+function placeholder(topic: PublicationTopic): PublicationParts {
+  const content = { topic, payload: noBytes, properties: noBytes };
+  return { ...content, qos: 0, retain: false, messageExpiryInterval: -1, receivedAt: 0, publisherId: "" };
+}
+
 /** A larger payload stays in its receive buffer, because copying 10 MB would block the event loop. */
 const copiedBytesMax = 256 * 1024;
 
@@ -267,17 +272,9 @@ export class LivePublication extends Publication {
   /** Collects the forwarded properties for {@link pack}. */
   #properties: Buffer | null = null;
 
-  constructor(topic: PublicationTopic) {
-    super({
-      topic,
-      payload: noBytes,
-      properties: noBytes,
-      qos: 0,
-      retain: false,
-      messageExpiryInterval: -1,
-      receivedAt: 0,
-      publisherId: "",
-    });
+  /** @param source a view of the first message, or the topic of an empty placeholder */
+  constructor(source: PublicationTopic | PublicationView) {
+    super("payload" in source ? source : placeholder(source));
   }
 
   override get received(): PublishFrame | null {

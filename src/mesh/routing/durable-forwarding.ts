@@ -228,9 +228,13 @@ export class DurableForwarding {
   }
 
   #send(shards: readonly number[], what: number, publication: Publication | null): void {
-    const indexes = new Set(shards.map((shard) => this.shardIndexOf(shard)));
-    for (const shardIndex of indexes) this.#needsBarrier.add(shardIndex);
-    this.#write([...indexes], what, publication);
+    const slots: number[] = [];
+    for (const shard of shards) {
+      const slot = this.shardIndexOf(shard);
+      if (!slots.includes(slot)) slots.push(slot);
+      this.#needsBarrier.add(slot);
+    }
+    this.#write(slots, what, publication);
   }
 
   #write(slots: readonly number[], what: number, publication: Publication | null): void {

@@ -13,7 +13,7 @@ import {
 } from "./event-type.ts";
 import type { Redirects } from "./redirects.ts";
 import { eventEnd, forwardedContent } from "./stored-event.ts";
-import { KeySpace, markKey, forwardedKey } from "./store-keys.ts";
+import { KeySpace, markKey } from "./store-keys.ts";
 
 /** Receives the changes from {@link applyEvents}. Buffers are valid only during the call. */
 export interface EventTarget {
@@ -29,7 +29,7 @@ export interface EventTarget {
   /** Releases one reference to a body. Returns true if it was the last. */
   bodyReleased(body: number): boolean;
   /** Returns the next number, always increasing, for a message forwarded to a shard. */
-  forwardedNumber(shardIndex: number): number;
+  forwardedNumber(shardIndex: number, event: Buffer): number;
   /** The last number that {@link forwardedNumber} returned. */
   readonly lastForwarded: number;
   readonly redirects: Redirects;
@@ -117,10 +117,10 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.released:
       return target.delete(ofSession(KeySpace.received, 2));
     case EventType.forwarded:
-      target.redirects.added(applyForwarded(bytes, at, end, target), bytes, at, end);
-      return applyRedirects(bytes, at, end, target);
+      target.redirects.added(applyForwarded(bytes, at, end, { target, keys }), bytes, at, end);
+      return applyRedirects(bytes, at, end, { target, keys });
     case EventType.mark:
-      return applyMark(bytes, at, end, target);
+      return applyMark(bytes, at, end, { target, keys });
     case EventType.unmarked: {
       const session = bytes.readUIntBE(rest, numberBytes);
       const moment = bytes.subarray(rest + numberBytes, rest + numberBytes + 8);
@@ -148,27 +148,29 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
 }
 
 /** Stores the event once per receiving shard, numbered in commit order. Returns the last number. */
-function applyForwarded(bytes: Buffer, at: number, end: number, target: EventTarget): number {
+function applyForwarded(bytes: Buffer, at: number, end: number, { target, keys }: Application): number {
+  const event = bytes.subarray(at, end);
   let last = 0;
   const receiversEnd = forwardedContent(bytes, at, end);
   for (let next = at + forwardedLayout.shardIndexes; next < receiversEnd; next += 2) {
     const shardIndex = bytes.readUInt16BE(next);
-    last = target.forwardedNumber(shardIndex);
-    target.put(forwardedKey(shardIndex, last), bytes, at, end);
+    last = target.forwardedNumber(shardIndex, event);
+    target.put(keys.forwarded(shardIndex, last), bytes, at, end);
   }
   return last;
 }
 
 /** Copies a forwarded message to the slots that redirect its sender's messages. */
-function applyRedirects(bytes: Buffer, at: number, end: number, target: EventTarget): void {
+function applyRedirects(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
   if (target.redirects.all.length === 0) return;
   for (const shardIndex of target.redirects.targetsOf(bytes, at, end)) {
-    target.put(forwardedKey(shardIndex, target.forwardedNumber(shardIndex)), bytes, at, end);
+    const number = target.forwardedNumber(shardIndex, bytes.subarray(at, end));
+    target.put(keys.forwarded(shardIndex, number), bytes, at, end);
   }
 }
 
 /** Forwards a handoff marker to its shards and stores it until the handoff completes, in case of a crash. */
-function applyMark(bytes: Buffer, at: number, end: number, target: EventTarget): void {
+function applyMark(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
   const receiversEnd = forwardedContent(bytes, at, end);
   const terms = receiversEnd + 3;
   if (receiversEnd < at + forwardedLayout.shardIndexes + 4 || terms + markHeaderBytes > end) {
@@ -177,7 +179,7 @@ function applyMark(bytes: Buffer, at: number, end: number, target: EventTarget):
   const kept = Buffer.alloc(numberBytes * 2 + 5);
   kept[numberBytes * 2 + 4] = bytes[receiversEnd] as number;
   bytes.copy(kept, numberBytes, receiversEnd - 4, receiversEnd);
-  kept.writeUIntBE(Math.max(0, applyForwarded(bytes, at, end, target)), 0, numberBytes);
+  kept.writeUIntBE(Math.max(0, applyForwarded(bytes, at, end, { target, keys })), 0, numberBytes);
   const session = bytes.readUIntBE(terms, numberBytes);
   const moment = bytes.subarray(terms + numberBytes, terms + numberBytes + 8);
   bytes.copy(kept, numberBytes + 4, terms + numberBytes + 8, terms + markHeaderBytes);
@@ -209,6 +211,14 @@ class KeyScratch {
     const key = this.#view(1 + numberBytes + text.to - text.from);
     key[0] = space;
     copyBytes(key, copyBytes(key, 1, source, at, at + numberBytes), source, text.from, text.to);
+    return key;
+  }
+
+  /** Like `forwardedKey`. */
+  forwarded(shardIndex: number, number: number): Buffer {
+    const key = this.#view(3 + numberBytes);
+    key[0] = KeySpace.forwarded;
+    key.writeUIntBE(number, key.writeUInt16BE(shardIndex, 1), numberBytes);
     return key;
   }
 

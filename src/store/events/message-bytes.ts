@@ -1,7 +1,13 @@
 import { copyBytes, writeShortText } from "../../base/mod.ts";
 import { checkText, copyForwarded } from "../../codec/mod.ts";
 import { isStoredTopicName, type Qos } from "../../protocol/mod.ts";
-import { type KeptMessage, PackedPublication, Publication } from "../publication.ts";
+import {
+  type KeptMessage,
+  LivePublication,
+  PackedPublication,
+  Publication,
+  type PublicationView,
+} from "../publication.ts";
 import { damaged } from "./damaged.ts";
 import { MessageBit, messageLayout as layout } from "./event-type.ts";
 
@@ -83,6 +89,8 @@ export interface MessageReadOptions {
   readonly monotonicOf: (wall: number) => number;
   /** Set for bulk reads of short-lived messages, which then reference the source buffer. Null: messages are copied. */
   readonly topics: LastTopic | null;
+  /** With `topics`: true if a caller that keeps the message must get a copy, which does not pin the source buffer. */
+  readonly isLive?: boolean;
 }
 
 /** Caches the last topic read, because consecutive messages often share it. */
@@ -108,7 +116,7 @@ export function readMessage(
   source: Buffer,
   at: number,
   end: number,
-  { monotonicOf, topics }: MessageReadOptions,
+  { monotonicOf, topics, isLive = false }: MessageReadOptions,
 ): Publication {
   if (at + layout.topic > end) throw damaged("truncated message");
   const bits = source[at] as number;
@@ -130,7 +138,13 @@ export function readMessage(
     throw damaged("a message has unknown bits");
   }
   const withoutName = (bits & MessageBit.anonymous) === 0 ? null : "";
-  const head = {
+  const view: PublicationView = {
+    topic: topics === null ? topicOf(source, topicStart, topicEnd) : topics.read(source, topicStart, topicEnd),
+    payload: null,
+    bytes: source,
+    propertiesStart,
+    propertiesEnd,
+    payloadEnd: end,
     qos: (bits & MessageBit.qos) as Qos,
     retain: (bits & MessageBit.retain) !== 0,
     messageExpiryInterval: (bits & MessageBit.expires) === 0 ? -1 : source.readUInt32BE(at + layout.expiry),
@@ -140,13 +154,10 @@ export function readMessage(
   };
   let publication: Publication;
   if (topics === null) {
-    const topic = topicOf(source, topicStart, topicEnd);
     const properties = source.subarray(propertiesStart, propertiesEnd);
-    publication = new Publication({ ...head, topic, properties, payload: source.subarray(propertiesEnd, end) });
+    publication = new Publication({ ...view, properties, payload: source.subarray(propertiesEnd, end) });
   } else {
-    const topic = topics.read(source, topicStart, topicEnd);
-    const offsets = { propertiesStart, propertiesEnd, payloadEnd: end };
-    publication = new Publication({ ...head, topic, payload: null, bytes: source, ...offsets });
+    publication = isLive ? new LivePublication(view) : new Publication(view);
   }
   if (isRenamed) publication.publishedTopic = topicOf(source, publisherEnd + 2, renamedEnd).name;
   if (hasAuthor) publication.author = source.toString("utf8", nameEnd + 4, propertiesStart);

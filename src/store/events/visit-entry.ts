@@ -2,7 +2,8 @@ import type { StoredEvent } from "./stored-event.ts";
 import type { Publication } from "../publication.ts";
 import type { StoreVisitor } from "../stored-message.ts";
 import { damaged } from "./damaged.ts";
-import { readMessage } from "./message-bytes.ts";
+import { ForwardedContentKind } from "./event-type.ts";
+import { type LastTopic, readMessage } from "./message-bytes.ts";
 import { wholeEvent } from "./queue-entry.ts";
 
 /**
@@ -49,18 +50,21 @@ export interface StoredForwarded {
 
 /**
  * Passes a stored forwarded message to a visitor.
+ * @param topics if given, a message for all subscribers is not copied until the visitor calls `keep()`
  * @throws AkasaError `store_damaged`
  */
 export function visitForwarded(
   { shardIndex, number, value }: StoredForwarded,
   visitor: Pick<StoreVisitor, "forwarded">,
   monotonicOf: (wall: number) => number,
+  topics: LastTopic | null = null,
 ): void {
   const event = wholeEvent(value);
   if (event.kind !== "forwarded" && event.kind !== "mark")
     throw damaged(`unexpected ${event.kind} event in a store entry`);
   const { from, what, terms, message } = event;
-  const publication = message.length === 0 ? null : messageOf(message, monotonicOf);
+  const reading = { monotonicOf, topics: what === ForwardedContentKind.message ? topics : null, isLive: true };
+  const publication = message.length === 0 ? null : readMessage(message, 0, message.length, reading);
   const [isMark, isRedirected] = [event.kind === "mark", !event.shardIndexes.includes(shardIndex)];
   visitor.forwarded?.({ shardIndex, number, isMark, isRedirected, from, what, terms, publication });
 }

@@ -4,6 +4,7 @@ import type { Redirects } from "../events/redirects.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { BodyCounts } from "../events/body-counts.ts";
 import type { Database } from "./open-database.ts";
+import type { ForwardedEntry } from "./read-forwarded.ts";
 import type { ValueChecksummer } from "./sealed-value.ts";
 import type { WriteBatch, WriteBatches } from "./write-batch.ts";
 
@@ -43,7 +44,7 @@ export class BatchTarget implements EventTarget {
   readonly #isRetry: boolean;
   #next = 0;
   /** Numbers of the forwarded messages, in order. A retry reuses them. */
-  readonly #forwardedMessages: { readonly shardIndex: number; readonly number: number }[];
+  readonly #forwardedMessages: ForwardedEntry[];
   #nextForwarded = 0;
   readonly #numbers: ForwardedNumbers;
 
@@ -91,16 +92,16 @@ export class BatchTarget implements EventTarget {
     return last;
   }
 
-  /** The messages that this batch forwards to other shards. */
-  get forwardedMessages(): readonly { readonly shardIndex: number; readonly number: number }[] {
+  /** The messages that this batch forwards to other shards. Their values are views of the batch's events. */
+  get forwardedMessages(): readonly ForwardedEntry[] {
     return this.#forwardedMessages;
   }
 
-  forwardedNumber(shardIndex: number): number {
+  forwardedNumber(shardIndex: number, value: Buffer): number {
     const known = this.#forwardedMessages[this.#nextForwarded++];
     if (known !== undefined) return known.number;
     const number = ++this.#numbers.last;
-    this.#forwardedMessages.push({ shardIndex, number });
+    this.#forwardedMessages.push({ shardIndex, number, value });
     return number;
   }
 

@@ -48,8 +48,8 @@ export class LastWriteWins implements EventTarget {
     return this.#target.bodyReleased(body);
   }
 
-  forwardedNumber(shardIndex: number): number {
-    return this.#target.forwardedNumber(shardIndex);
+  forwardedNumber(shardIndex: number, event: Buffer): number {
+    return this.#target.forwardedNumber(shardIndex, event);
   }
 
   /** Passes the remaining changes to the target. The source buffers must still be valid. */

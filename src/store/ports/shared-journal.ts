@@ -1,6 +1,7 @@
 import type { Lease } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import { EventJournal, type JournalClocks } from "../event-journal.ts";
+import { LastTopic } from "../events/message-bytes.ts";
 import { wholeEvent } from "../events/queue-entry.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import type { FlushPolicy } from "../flush-policy.ts";
@@ -27,7 +28,7 @@ export interface SharedJournalDependencies extends JournalClocks {
  * all shards in one batch with one fsync.
  */
 export class SharedJournal extends EventJournal {
-  /** Called for each message forwarded from another shard, in order. Set by the consumer. */
+  /** Called for each message forwarded from another shard, in order. Call `keep()` to hold its publication. */
   onForwarded: (forwarded: ForwardedMessage) => void = () => {};
   /** Called before each page of {@link onForwarded} calls. */
   onForwardedPage: () => void = () => {};
@@ -166,7 +167,7 @@ export class SharedJournal extends EventJournal {
       for (const value of unpackValues(values)) visitEntry(wholeEvent(value), visitor, monotonicOf);
       for (const queue of queues) visitor.queue(queue);
       for (const mark of marks) visitor.mark?.(mark);
-      if (forwardedMessages !== null) this.#visitForwardedPage(forwardedMessages, visitor);
+      if (forwardedMessages !== null) this.#visitForwardedPage(forwardedMessages, visitor, null);
     } catch (error) {
       this.#restored.reject(error);
     }
@@ -175,7 +176,7 @@ export class SharedJournal extends EventJournal {
 
   #takePage(page: ForwardedPage): void {
     if (page.numbers.length > 0) this.onForwardedPage();
-    this.#visitForwardedPage(page, { forwarded: (forwarded) => this.onForwarded(forwarded) });
+    this.#visitForwardedPage(page, { forwarded: (forwarded) => this.onForwarded(forwarded) }, new LastTopic());
     this.#asking = false;
     // Messages announced since the request may have been committed after the page was read.
     if (page.numbers.length === 0 && this.#waiting === this.#waitingThen) {
@@ -188,13 +189,13 @@ export class SharedJournal extends EventJournal {
     this.onCommitted();
   }
 
-  #visitForwardedPage(page: ForwardedPage, visitor: Pick<StoreVisitor, "forwarded">): void {
+  #visitForwardedPage(page: ForwardedPage, visitor: Pick<StoreVisitor, "forwarded">, topics: LastTopic | null): void {
     const monotonicOf = (wall: number): number => this.monotonicOf(wall);
     for (const [index, value] of unpackValues(page.values).entries()) {
       const shardIndex = page.shardIndexes[index] as number;
       const number = page.numbers[index] as number;
       if (shardIndex === this.log.shardIndex) this.#taken = Math.max(this.#taken, number);
-      visitForwarded({ shardIndex, number, value }, visitor, monotonicOf);
+      visitForwarded({ shardIndex, number, value }, visitor, monotonicOf, topics);
     }
   }
 

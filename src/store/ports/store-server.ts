@@ -1,10 +1,12 @@
 import { AkasaError, type Lease } from "../../base/mod.ts";
+import type { ForwardedEntry } from "../level/read-forwarded.ts";
 import type { EntryVisitor, LastNumbers } from "../level/restore.ts";
 import type { SessionConflict } from "../level/session-directory.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { Owners } from "./owners.ts";
 import { pageOf, PartWriter } from "./part-writer.ts";
+import { type PageLimits, RecentPages } from "./recent-pages.ts";
 import { RetainedFeed } from "./retained-feed.ts";
 import type { SharedStore } from "./shared-store.ts";
 import type { SharedWriter } from "./shared-writer.ts";
@@ -22,6 +24,8 @@ interface Client {
   took: () => void;
   /** True once the shard has exited. */
   isGone: boolean;
+  /** Null in a cluster, where a shard on another node may take over the slot and consume its inbox. */
+  readonly recent: RecentPages | null;
 }
 
 /** A segment that a shard has sent. */
@@ -31,9 +35,8 @@ interface Submitted {
   readonly fsync: boolean;
 }
 
-/** Maximum entries per page of forwarded messages. */
-const forwardedPerPage = 512;
-const forwardedBytesMax = 1024 * 1024;
+/** The size of a page of forwarded messages. */
+const pageLimits: PageLimits = { entriesMax: 512, bytesMax: 1024 * 1024 };
 
 /**
  * Serves one store to several shards, on their supervisor thread. Events that arrive during a write form the next
@@ -123,7 +126,8 @@ export class StoreServer implements SharedStore {
 
   /** Attaches a shard. Events from a previous shard with the same index are written first. */
   attach(shardIndex: number, port: Port): void {
-    const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false };
+    const recent = this.lease === null && this.#writer.directory === null ? new RecentPages(pageLimits) : null;
+    const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false, recent };
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
     this.#sendState(client);
@@ -135,7 +139,7 @@ export class StoreServer implements SharedStore {
    * @returns a function that detaches the shard
    */
   attachReader(shardIndex: number, port: Port, process = "remote"): () => void {
-    const client: Client = { shardIndex, port, process, took: () => {}, isGone: false };
+    const client: Client = { shardIndex, port, process, took: () => {}, isGone: false, recent: null };
     this.#readers.add(client);
     port.onMessage = (message) => this.#receive(client, message);
     this.#sendState(client);
@@ -239,23 +243,14 @@ export class StoreServer implements SharedStore {
     while (this.#waiting.includes(last) || this.#writing?.includes(last) === true) await this.#batch();
   }
 
-  #announceForwarded(forwardedMessages: readonly { readonly shardIndex: number; readonly number: number }[]): void {
-    const waiting = new Map<number, { last: number; count: number }>();
-    for (const { shardIndex, number } of forwardedMessages) {
-      this.#lastForwarded = number;
-      const known = waiting.get(shardIndex);
-      if (known === undefined) {
-        waiting.set(shardIndex, { last: number, count: 1 });
-      } else {
-        known.last = number;
-        known.count++;
-      }
-    }
-    for (const [shardIndex, notice] of waiting)
-      this.#clients.get(shardIndex)?.port.send({ kind: "waiting", ...notice });
-    for (const { shardIndex, port } of this.#readers) {
-      const notice = waiting.get(shardIndex);
-      if (notice !== undefined) port.send({ kind: "waiting", ...notice });
+  #announceForwarded(forwardedMessages: readonly ForwardedEntry[]): void {
+    this.#lastForwarded = forwardedMessages.at(-1)?.number ?? this.#lastForwarded;
+    const inboxes = Map.groupBy(forwardedMessages, ({ shardIndex }) => shardIndex);
+    for (const { shardIndex, port, recent } of [...this.#clients.values(), ...this.#readers]) {
+      const entries = inboxes.get(shardIndex);
+      if (entries === undefined) continue;
+      recent?.add(entries);
+      port.send({ kind: "waiting", last: (entries.at(-1) as ForwardedEntry).number, count: entries.length });
     }
   }
 
@@ -297,10 +292,10 @@ export class StoreServer implements SharedStore {
     }
   }
 
-  async #readForwardedPage({ port, shardIndex }: Client, after: number): Promise<void> {
+  async #readForwardedPage({ port, shardIndex, recent }: Client, after: number): Promise<void> {
     try {
-      const request = { shardIndex, after, entriesMax: forwardedPerPage, bytesMax: forwardedBytesMax };
-      const page = pageOf(await this.#writer.readForwardedPage(request));
+      const request = { shardIndex, after, ...pageLimits };
+      const page = recent?.take(after) ?? pageOf(await this.#writer.readForwardedPage(request));
       port.send({ kind: "forwardedMessages", page }, [page.values.buffer]);
     } catch {
       // The store has been closed. The forwarded messages are delivered after the next startup.
