@@ -10,7 +10,8 @@ import {
   LocalJournal,
   MemoryJournal,
   SharedJournal,
-  StoreServer,
+  loadStoreServer,
+  type StoreServer,
   StoreWriter,
   ThreadPort,
   type ToStore,
@@ -62,9 +63,10 @@ export async function openJournal(
  */
 export async function openSharedStore(config: Config, shardCount: number, logger: Logger): Promise<StoreServer | null> {
   if (flushPolicyOf(config) === null) return null;
+  const Server = await loadStoreServer();
   const store = await openStore(config, logger);
   const writer = new StoreWriter(store, { storeBytesMax: config.max_store_bytes }, { pace: systemClock, logger });
-  return new StoreServer(writer, shardCount);
+  return new Server(writer, shardCount);
 }
 
 /** The connection from a shard's thread to the store's thread. */

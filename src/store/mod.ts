@@ -26,7 +26,8 @@ export { SessionDirectory } from "./level/session-directory.ts";
 export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
-export { StoreServer } from "./ports/store-server.ts";
+export { loadStoreServer } from "./ports/load-store-server.ts";
+export type { StoreServer } from "./ports/store-server.ts";
 export { ThreadPort } from "./ports/thread-port.ts";
 export {
   type QueueRequest,

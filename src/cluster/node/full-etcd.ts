@@ -1,7 +1,7 @@
 // Lets a node help to free a full etcd before it can register there.
 import { pause } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { LevelStore, StoreServer, StoreWriter } from "../../store/mod.ts";
+import { LevelStore, loadStoreServer, StoreWriter } from "../../store/mod.ts";
 import { type LogRetention, spaceMessages } from "../log/log-retention.ts";
 import { NodeLog } from "../log/node-log.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
@@ -32,9 +32,10 @@ export async function waitForSpace(options: Options, retention: LogRetention, lo
     },
   });
   if (options.servesOnly) return await waitWhile(hasAlarm);
+  const Server = await loadStoreServer();
   const writer = await openReadingReplica(options, logId);
   try {
-    const store = new StoreServer(writer, slotsMax);
+    const store = new Server(writer, slotsMax);
     writer.given = () => store.lastNumbers;
     await store.follow();
     retention.replica = writer;

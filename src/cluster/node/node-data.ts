@@ -8,7 +8,7 @@ import { ReplicaService } from "../stateless/replica-service.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
 import { StatelessStore } from "../stateless/stateless-store.ts";
 import type { Config } from "../../config/mod.ts";
-import { LevelStore, StoreServer, StoreWriter } from "../../store/mod.ts";
+import { LevelStore, loadStoreServer, type StoreServer, StoreWriter } from "../../store/mod.ts";
 import { catchUp } from "../log/catch-up.ts";
 import type { Joining } from "./unready-reason.ts";
 
@@ -70,6 +70,7 @@ export async function storageData(
 ): Promise<StorageData> {
   const { config, clock, logger } = joining;
   const { membership, relay, log, lease, slots, onGone, state, meet } = parts;
+  const Server = await loadStoreServer();
   const folder = config.data_dir;
   const database = await LevelStore.open(folder);
   await catchUp({ ...joining, folder, database, log, relay, membership, meet, random: unpredictableRandom() }).catch(
@@ -84,7 +85,7 @@ export async function storageData(
     { ...common, protocol: parts.protocol, onFenced: () => onGone(fenced) },
     folder,
   );
-  const store = new StoreServer(writer, slotsMax, lease, slots);
+  const store = new Server(writer, slotsMax, lease, slots);
   writer.given = () => store.lastNumbers;
   const service = new ReplicaService({ server: store, writer, send: (to, message) => relay.fromReplica(to, message) });
   relay.onCopy = () => replica.copy();

@@ -7,7 +7,8 @@ import {
   LevelStore,
   SessionDirectory,
   SharedJournal,
-  StoreServer,
+  loadStoreServer,
+  type StoreServer,
   StoreWriter,
   type ToStore,
 } from "../../store/mod.ts";
@@ -15,6 +16,8 @@ import { restoreShard } from "../restore-shard.ts";
 import type { Shard } from "../shard.ts";
 import { type ClusterOptions, MemoryCluster } from "./memory-cluster.ts";
 import type { MemoryClient } from "./memory-client.ts";
+
+const Server = await loadStoreServer();
 
 /** Options of a {@link DurableCluster}. */
 export interface DurableClusterOptions extends Pick<ClusterOptions, "hooks" | "authorizer"> {
@@ -71,7 +74,7 @@ export class DurableCluster extends MemoryCluster {
     const lease = options.leaseMilliseconds === undefined ? null : new Lease(clock);
     lease?.extend(options.leaseMilliseconds ?? 0);
     if (lease !== null) writer.directory = new SessionDirectory();
-    const server = new StoreServer(writer, options.shards, lease);
+    const server = new Server(writer, options.shards, lease);
     const links = Array.from({ length: options.shards }, (_, shardIndex) => linkTo(server, shardIndex, clock));
     const cluster = new DurableCluster(options, { clock, links, server });
     const restored = cluster.shards.map((shard, shardIndex) =>

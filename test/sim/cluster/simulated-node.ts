@@ -10,7 +10,14 @@ import {
 import { createConfig } from "../../../src/config/mod.ts";
 import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
-import { type FromStore, SharedJournal, StoreServer, StoreWriter, type ToStore } from "../../../src/store/mod.ts";
+import {
+  type FromStore,
+  SharedJournal,
+  loadStoreServer,
+  type StoreServer,
+  StoreWriter,
+  type ToStore,
+} from "../../../src/store/mod.ts";
 import { type MemoryListener, nodeTransport } from "../../../src/transport/mod.ts";
 import { SimulatedDisk } from "../../../src/store/fuzz/simulated-disk.ts";
 import {
@@ -24,6 +31,8 @@ import { type Network, SimulatedCarrier, SimulatedRelay } from "../../../src/clu
 import { Life, type Timeline } from "../../../src/base/fuzz/timeline.ts";
 import type { SimulatedVersions } from "./lifecycle-faults.ts";
 import { copyIfBehind, type Machine, retentionOf, type RetentionParts } from "./simulated-retention.ts";
+
+const Server = await loadStoreServer();
 
 /** Log messages that report an internal error or lost data. */
 const fatalMessage = /\bbug\b|internal error|(?:cannot|could not) be read|read failed|has lost|messages lost/;
@@ -189,7 +198,7 @@ export class NodeRun {
       protocol: this.#versions.protocol,
     };
     const writer = await ReplicatedWriter.open({ ...parts, onFenced: () => this.#gone("log append was fenced") }, "");
-    const store = new StoreServer(writer, slotsMax, this.#lease, () => this.#slots.length);
+    const store = new Server(writer, slotsMax, this.#lease, () => this.#slots.length);
     writer.given = () => store.lastNumbers;
     return { writer, store };
   }
