@@ -26,6 +26,8 @@ const publishKnown = 1;
 const publishAllowed = 2;
 const receiveKnown = 4;
 const receiveAllowed = 8;
+const hiddenKnown = 16;
+const hidden = 32;
 
 const deniedConnect: Decision = { allowed: false, reason: "the access rules do not allow this client to connect" };
 const deniedPublish: Decision = { allowed: false, reason: "the access rules do not allow publishing to this topic" };
@@ -65,11 +67,18 @@ export class ClientPermissions implements Permissions {
     return this.#decideCached(topic, receiveKnown, receiveAllowed);
   }
 
+  hides(topic: TopicName): boolean {
+    return this.#decideCached(topic, hiddenKnown, hidden);
+  }
+
   #decideCached(topic: TopicName, known: number, allows: number): boolean {
     const rules = this.#current();
     const bits = this.#cache?.get(topic) ?? 0;
     if ((bits & known) !== 0) return (bits & allows) !== 0;
-    const { allowed: isAllowed } = known === publishKnown ? rules.publish(topic) : rules.receive(topic);
+    const isAllowed =
+      known === hiddenKnown
+        ? rules.hides(topic)
+        : (known === publishKnown ? rules.publish(topic) : rules.receive(topic)).allowed;
     if (topic.length > topicCharactersMax) return isAllowed;
     const cache = (this.#cache ??= new Map());
     if (cache.size >= cachedTopicsMax) cache.clear();

@@ -1,4 +1,4 @@
-import type { FilterTarget, TopicName } from "../protocol/mod.ts";
+import type { FilterTarget, TopicFilter, TopicName } from "../protocol/mod.ts";
 import { connectRule, earlier, subscribeRule, topicRule } from "./decide.ts";
 import { Action, type BoundRule } from "./rule.ts";
 import type { SharedRules } from "./shared-rules.ts";
@@ -43,6 +43,15 @@ export class ClientRules {
 
   receive(topic: TopicName): Judgement {
     return this.#topic(Action.receive, topic);
+  }
+
+  /** Returns true if a rule denies subscribing to the topic, before any rule that allows receiving it. */
+  hides(topic: TopicName): boolean {
+    const denial = this.subscribe({ filter: topic as string as TopicFilter, shareName: null });
+    const receipt = this.receive(topic);
+    return (
+      receipt.allowed && !denial.allowed && denial.rule !== null && earlier(denial.rule, receipt.rule) === denial.rule
+    );
   }
 
   #topic(action: number, topic: TopicName): Judgement {

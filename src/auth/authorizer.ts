@@ -43,6 +43,11 @@ export interface Permissions {
   maySubscribe(target: FilterTarget): Decision | Promise<Decision>;
   /** Checked before each delivery, including retained, queued and shared messages. */
   mayReceive(topic: TopicName): boolean;
+  /**
+   * True if the client may receive the topic, but a rule keeps it from subscribing to it. Streams and queues withhold
+   * such topics, because their subscriptions do not name the topics that they deliver.
+   */
+  hides?(topic: TopicName): boolean;
   /** If present, `mayReceive` is only a prediction, and every message must also pass this gate when it is sent. */
   readonly receiveGate?: ReceiveGate | undefined;
 }

@@ -35,6 +35,7 @@ import type {
 } from "./listener-keys.ts";
 import type { processKeys } from "./process-keys.ts";
 import type { protocolKeys } from "./protocol-keys.ts";
+import type { queueKeys, streamKeys } from "./stream-keys.ts";
 import type { unusedKeys } from "./unused-keys.ts";
 
 /** Maps key schemas to the types of their values. */
@@ -46,6 +47,12 @@ type Absent<Key> = Key extends { readonly default: null } ? null : never;
 
 /** The quotas of a tenant. */
 export type TenantQuotasConfig = { readonly [Name in TenantQuotaName]?: number | null };
+
+/** An entry of `streams`. */
+export type StreamConfig = Partial<Values<typeof streamKeys>> & { readonly filter: string };
+
+/** An entry of `queues`. */
+export type QueueConfig = Partial<Values<typeof queueKeys>> & { readonly filter: string };
 
 /** `limits` of a listener. */
 export type ListenerLimitsConfig = Values<typeof listenerLimitKeys>;
@@ -147,6 +154,8 @@ export interface ConfigInput extends TopLevel {
   readonly group_limits: Readonly<Record<string, Partial<Values<typeof groupLimitKeys>>>>;
   readonly tenant_defaults: TenantQuotasConfig;
   readonly tenants: Readonly<Record<string, TenantQuotasConfig>>;
+  readonly streams: Readonly<Record<string, StreamConfig>>;
+  readonly queues: Readonly<Record<string, QueueConfig>>;
   readonly sasl_mechanisms: Static<typeof saslMechanisms>;
   readonly authenticators: readonly AuthenticatorConfig[];
   readonly hooks: readonly HookReference[];

@@ -15,7 +15,9 @@ export type {
   ListenerLimitsConfig,
   ListenersConfig,
   PlainListenerConfig,
+  QueueConfig,
   RulesConfig,
+  StreamConfig,
   TenantQuotasConfig,
   TlsListenerConfig,
   TlsWebSocketListenerConfig,
@@ -67,3 +69,13 @@ export { defaultYaml, type DefaultYamlOptions } from "./default-yaml.ts";
 export { configJsonSchema, configReference } from "./reference.ts";
 export type { ConfigWarning } from "./warnings.ts";
 export { durabilityLevels } from "./durability.ts";
+export {
+  destinationFilterProblem,
+  destinationNameProblem,
+  destinationsMax,
+  destinationsOf,
+  queueDefinition,
+  queueKeys,
+  streamDefinition,
+  streamKeys,
+} from "./stream-keys.ts";

@@ -9,6 +9,7 @@ import type { CertificateConfig, Config, RulesConfig, TlsListenerConfig } from "
 import { authenticatorProblems, namedAuthenticators } from "./authenticators.ts";
 import { type ClientListener, clientListeners } from "./listeners.ts";
 import { dotted, type Problem } from "./problem.ts";
+import { destinationProblems } from "./stream-keys.ts";
 import { valueAt } from "./validate.ts";
 
 /** Finds keys that contradict each other. `given` is the configuration without defaults. */
@@ -20,6 +21,7 @@ export function ruleProblems(config: Config, given: unknown): Problem[] {
     ...rangeProblems(config),
     ...durabilityProblems(config),
     ...tenantProblems(config),
+    ...destinationProblems(config),
     ...clusterProblems(config),
   ];
 }

@@ -35,6 +35,7 @@ import {
 } from "./listener-keys.ts";
 import { processKeys } from "./process-keys.ts";
 import { protocolKeys } from "./protocol-keys.ts";
+import { queueKeys, streamKeys } from "./stream-keys.ts";
 import { unusedKeys } from "./unused-keys.ts";
 
 /** A chapter of the configuration, as the default file and the reference show it. */
@@ -149,6 +150,24 @@ const tenantKeys: KeySchemas = {
   },
 };
 
+const destinationKeys: KeySchemas = {
+  streams: {
+    type: "object",
+    description: [
+      "Streams keep the history of topics, by NAME or TENANT/NAME. Clients read them with $stream/NAME. See",
+      "docs/guide/streams.md.",
+    ],
+    additionalProperties: section("One stream.", streamKeys),
+    default: {},
+  },
+  queues: {
+    type: "object",
+    description: "Work queues, by NAME or TENANT/NAME. Each message goes to one subscriber of $queue/NAME.",
+    additionalProperties: section("One queue.", queueKeys),
+    default: {},
+  },
+};
+
 const cluster: KeySchema = {
   ...section("Runs several nodes as one highly available broker. See docs/guide/cluster.md.", {
     ...clusterKeys,
@@ -176,6 +195,7 @@ export const chapters: readonly Chapter[] = [
   { title: "Protocol", keys: protocolKeys },
   { title: "Limits", keys: { ...limitKeys, group_limits: groupLimits } },
   { title: "Tenants", keys: tenantKeys },
+  { title: "Streams and queues", keys: destinationKeys },
   { title: "Process", keys: processKeys },
   { title: "Cluster", keys: { cluster } },
   { title: "Hooks", keys: { hooks: hookModules, hook: section("How hooks are called.", hookKeys) } },

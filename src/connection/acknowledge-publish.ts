@@ -37,7 +37,7 @@ export function publishAndAcknowledge(
     return outcome;
   }
   if (outcome === PublishOutcome.queueRefused) {
-    refuseForNow(connection, origin, ReasonCode.quotaExceeded, "a flow's queue is full");
+    refuseForNow(connection, origin, ReasonCode.quotaExceeded, "a flow's queue or a work queue is full");
     return outcome;
   }
   const code = outcome === PublishOutcome.unmatched ? ReasonCode.noMatchingSubscribers : ReasonCode.success;

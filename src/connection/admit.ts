@@ -63,7 +63,7 @@ function isUserOnBanList({ context, identity, namespace }: Connection): boolean 
 const connectionsPerStep = 256;
 
 /** Calls `visit` for each currently connected client, spread over later turns, and then calls `done`. */
-function forEachConnection(
+export function forEachConnection(
   context: ConnectionContext,
   visit: (connection: Connection) => void,
   done = (): void => {},

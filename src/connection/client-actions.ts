@@ -55,6 +55,7 @@ export function subscribeClient(
   context.dependencies.journal.begin();
   const filter = connection.namespace?.mount(entry.filter) ?? entry.filter;
   const code = subscribe(connection, connection.session, { ...entry, filter }, 0);
+  connection.consumers?.start();
   if (connection.pendingRetained !== null) connection.pump();
   return code;
 }

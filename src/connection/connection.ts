@@ -36,6 +36,7 @@ import { sendLater } from "./send-later.ts";
 import { Hold, type Phase } from "./state.ts";
 import type { ReceivedAliases } from "./received-aliases.ts";
 import type { SentAliases } from "./sent-aliases.ts";
+import type { Consumers } from "./stream-subscriptions.ts";
 import type { Namespace } from "./namespace.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
@@ -91,6 +92,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   receivedAliases: ReceivedAliases | null = null;
   /** Pending retained message replays for new subscriptions; null if there are none. */
   pendingRetained: PendingRetained[] | null = null;
+  /** Null until the client subscribes to a stream or queue. */
+  consumers: Consumers | null = null;
   readonly listener: ListenerContext;
   /** The authenticated identity; {@link nobody} until the client is accepted. */
   identity: AuthenticationResult = nobody;
@@ -341,6 +344,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
       this.context.takeovers.begin(this);
       recordEnd(this, this.session, end);
       notifyDisconnected(this, this.session, end);
+      this.consumers?.leave(end);
       this.live?.leave(this.session);
       this.context.offlinePendingRetained.addPendingRetained(this.session, this.pendingRetained);
     }
@@ -512,6 +516,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.session = null;
     recordEnd(this, session, end);
     notifyDisconnected(this, session, end);
+    this.consumers?.leave(end);
     // Flush before leaving the session, so that shared subscription messages can be redelivered to other members.
     this.live?.leave(session);
     this.context.dependencies.sessions.leave(session);

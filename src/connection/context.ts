@@ -28,6 +28,7 @@ import { PendingConnections } from "./pending-connections.ts";
 import { RetainedAuthors, RetainedSourceCheck } from "./retained-source.ts";
 import type { ConnectionSettings } from "./settings.ts";
 import { Hold } from "./state.ts";
+import type { StreamSubscriptions } from "./stream-subscriptions.ts";
 import { Namespaces } from "./namespace.ts";
 
 /** Dependencies of {@link ConnectionContext}. */
@@ -107,6 +108,8 @@ export class ConnectionContext {
   readonly takeovers: Takeovers = new Takeovers();
   /** Null on a broker that cannot have flows. */
   events: ClientEvents | null = null;
+  /** Null until the broker has a stream or queue. */
+  streams: StreamSubscriptions | null = null;
   /** The state of the pass that applies new limits; `again` if the limits changed during the pass. */
   renewal: "none" | "running" | "again" = "none";
   /** Connections with acknowledgements that wait for a commit. */

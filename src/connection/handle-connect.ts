@@ -239,6 +239,7 @@ function openSession(
   notifyConnected(connection, session, present);
   if (!present) return;
   session.rewind();
+  connection.context.streams?.resumed(connection, session);
   connection.pump();
 }
 

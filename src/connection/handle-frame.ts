@@ -139,6 +139,7 @@ function handleAck(
   switch (type) {
     case PacketType.puback:
       session.puback(packetId, ack.reasonCode);
+      if (connection.consumers !== null) connection.consumers.puback(packetId, ack.reasonCode);
       break;
     case PacketType.pubrec: {
       const code = session.pubrec(packetId, ack.reasonCode);
@@ -157,4 +158,5 @@ function handleAck(
   }
   // [MQTT-3.3.4-9] The client can be sent more messages now.
   if (session.queued > 0 || connection.pendingRetained !== null) connection.pump();
+  else if (connection.consumers !== null) connection.consumers.pump();
 }

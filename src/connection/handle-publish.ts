@@ -23,6 +23,11 @@ export const strictDollarRefusal: TopicRefusal = {
   reason: "topics that begin with $SYS, $CONTROL or $share are reserved",
 };
 
+const streamRefusal: TopicRefusal = {
+  reasonCode: ReasonCode.notAuthorized,
+  reason: "this topic names a stream or queue; publish to a topic that its filter matches",
+};
+
 /** PUBLISH from a client (MQTT 5.0 section 3.3). */
 export function handlePublish(
   connection: Connection,
@@ -200,7 +205,8 @@ export function findTopic(connection: Connection, bytes: Buffer, start: number, 
 }
 
 /** Returns why a topic from {@link findTopic} is reserved or exceeds this client's limits, or null. */
-export function refusalOf({ limits, namespace, context }: Connection, topic: Topic): TopicRefusal | null {
+export function refusalOf(connection: Connection, topic: Topic): TopicRefusal | null {
+  const { limits, namespace, context } = connection;
   const limit =
     namespace === null
       ? topicLimit(limits, topic.levels, topic.size)
@@ -210,8 +216,18 @@ export function refusalOf({ limits, namespace, context }: Connection, topic: Top
     return limit;
   }
   const refusal = namespace === null ? topic.refusal : namespace.refusalOf(topic);
+  if (refusal === null && context.streams !== null && isStreamAddress(connection, topic)) return streamRefusal;
   if (refusal !== null || !context.settings.strictDollarTopics || topic.name.charCodeAt(0) !== 0x24) return refusal;
   return strictlyReserved.test(context.namespaces.localName(topic.name)) ? strictDollarRefusal : null;
+}
+
+function isStreamAddress(connection: Connection, { name }: Topic): boolean {
+  const { namespace, context } = connection;
+  const local = namespace === null ? name : context.namespaces.localName(name);
+  return (
+    local.charCodeAt(namespace?.mountPoint.length ?? 0) === 0x24 &&
+    context.streams?.addresses(connection, local) === true
+  );
 }
 
 /** Returns why a topic name of this many levels and bytes exceeds the limits, or null. */

@@ -17,7 +17,7 @@ import { limitsOf } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import { nothingDecided, subscribeThroughHooks, notifySubscribed } from "./hooked-subscribe.ts";
 import { sendPacket } from "./send-packet.ts";
-import { handleInSteps, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
+import { awaitResult, handleInSteps, yieldToOthers, type PacketSteps } from "./packet-steps.ts";
 import { reasonOf, subscribe } from "./subscribe.ts";
 import { reportDenied } from "./report-denial.ts";
 
@@ -67,7 +67,10 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
   const { entries, packetId } = packet;
   checkResponseSize(connection, entries.length);
   const { permissions } = connection;
-  const decisions = permissions === null ? [] : yield* authorizeFilters(permissions, entries);
+  const decisions = permissions === null ? [] : yield* authorizeFilters(connection, permissions, entries);
+  const isAllowed = (index: number): boolean => decided[index] === undefined && (decisions[index] ?? allowed).allowed;
+  const preparing = connection.context.streams?.prepare(connection, packet, isAllowed) ?? null;
+  const prepared = preparing === null ? null : yield* awaitResult(preparing);
   const identifier = packet.properties.subscriptionIdentifiers?.[0] ?? 0;
   const reasonCodes: ReasonCode[] = [];
   // The reason for the first rejected filter.
@@ -76,9 +79,13 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
     if (index > 0 && index % filtersPerStep === 0) yield yieldToOthers;
     const decision = decisions[index] ?? allowed;
     let code = decided[index];
+    const consumer = prepared?.get(index);
     if (code !== undefined) reason ??= "a hook refused a filter";
-    else if (decision.allowed) {
-      code = subscribe(connection, session, entry, identifier);
+    else if (consumer?.ok === false) {
+      ({ code } = consumer);
+      reason ??= consumer.reason;
+    } else if (decision.allowed) {
+      code = subscribe(connection, session, entry, identifier, consumer?.from ?? null);
       if (isFailure(code)) reason ??= reasonOf(code);
     } else {
       code = deny(connection, entry.filter, decision.reason);
@@ -97,12 +104,14 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
       encodeSuback(target, at, suback, connection.version),
     );
     notifySubscribed(connection, session, entries, reasonCodes);
+    connection.consumers?.start();
     if (connection.pendingRetained !== null) connection.pump();
   });
 }
 
 /** Returns the access rules' decision for each filter. */
 function* authorizeFilters(
+  connection: Connection,
   permissions: Permissions,
   entries: readonly SubscribeEntry[],
 ): PacketSteps<readonly Decision[]> {
@@ -111,7 +120,10 @@ function* authorizeFilters(
   for (const [index, { filter }] of entries.entries()) {
     if (index > 0 && index % filtersPerStep === 0) yield yieldToOthers;
     const target = parseFilter(filter);
-    const decision = target === null ? allowed : permissions.maySubscribe(target);
+    const decision =
+      target === null
+        ? allowed
+        : permissions.maySubscribe(connection.context.streams?.withoutPosition(connection, target) ?? target);
     if (decision instanceof Promise) late.push(decision.then((answer) => void (decisions[index] = answer)));
     else decisions[index] = decision;
   }

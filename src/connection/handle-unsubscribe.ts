@@ -86,6 +86,7 @@ export function unsubscribe(connection: Connection, session: Session, filter: st
   if (subscription === null) return ReasonCode.noSubscriptionExisted;
   connection.context.dependencies.router.unsubscribe(subscription);
   session.subscriptions.delete(subscription);
+  connection.consumers?.unsubscribe(subscription);
   session.recordUnsubscription(filterText(routed));
   cancelPendingRetained(connection, subscription);
   connection.context.events?.unsubscribed(connection, filter);

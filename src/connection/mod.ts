@@ -1,5 +1,5 @@
 /** Client connections: handshake, Keep Alive, topic aliases, limits and protocol error handling. */
-export { closeBannedClients, renewClientLimits } from "./admit.ts";
+export { closeBannedClients, forEachConnection, renewClientLimits } from "./admit.ts";
 export { checkClientId, checkListenerRules } from "./negotiate.ts";
 export {
   connectedClient,
@@ -23,3 +23,4 @@ export { resolveTenant } from "./join-tenant.ts";
 export { describeConnection, disconnectCauseOf } from "./connection-record.ts";
 export { refusalKeyOf, type RefusedClient, shortened } from "./refused-clients.ts";
 export type { Takeover } from "./takeovers.ts";
+export type { Consumers, PreparedFilter, StreamSubscriptions } from "./stream-subscriptions.ts";

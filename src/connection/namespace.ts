@@ -162,6 +162,10 @@ export class TenantPermissions implements Permissions {
     return this.#local.maySubscribe(target);
   }
 
+  hides(topic: TopicName): boolean {
+    return this.#local.hides?.(this.#namespaces.localName(topic)) === true;
+  }
+
   mayReceive(topic: TopicName): boolean {
     return this.#local.mayReceive(this.#namespaces.localName(topic));
   }

@@ -13,10 +13,14 @@ export function pump(connection: Connection): void {
   if (connection.pendingRetained !== null && session.queued === 0 && !connection.subackWaits)
     unfinished = sendPendingRetained(connection, session, connection.pendingRetained) || unfinished;
   if (live !== null && releaseLive(connection, session, live)) unfinished = true;
+  connection.consumers?.pump();
   // The rest waits for an acknowledgement or a drain event, or for the next turn if neither will occur.
   const stuck = connection.overfull && connection.channel.waitingBytes <= drainReportedAbove;
   const waiting =
-    session.queued > 0 || connection.live !== null || (connection.pendingRetained !== null && !connection.subackWaits);
+    session.queued > 0 ||
+    connection.live !== null ||
+    connection.consumers !== null ||
+    (connection.pendingRetained !== null && !connection.subackWaits);
   if (unfinished || (stuck && waiting)) connection.pumpLater();
 }
 

@@ -43,15 +43,19 @@ export function reasonOf(code: ReasonCode): string {
   return reasons.get(code) ?? "refused";
 }
 
-/** Applies one SUBSCRIBE entry and returns its reason code. */
+/**
+ * Applies one SUBSCRIBE entry and returns its reason code.
+ * @param from the first offset, if the filter addresses a stream and its position has been resolved
+ */
 export function subscribe(
   connection: Connection,
   session: Session,
   entry: SubscribeEntry,
   identifier: number,
+  from: number | null = null,
 ): ReasonCode {
   const { limits } = connection;
-  const { dependencies } = connection.context;
+  const { dependencies, streams } = connection.context;
   const local = parseFilter(entry.filter);
   if (local === null) return ReasonCode.topicFilterInvalid;
   const { namespace } = connection;
@@ -67,8 +71,9 @@ export function subscribe(
   if (identifier > 0 && !limits.subscriptionIdentifierAvailable) {
     return ReasonCode.subscriptionIdentifiersNotSupported;
   }
+  const isConsumer = streams !== null && !shared && streams.addresses(connection, local.filter);
   // [MQTT-3.2.2-10]
-  const qos = Math.min(entry.qos, limits.maximumQos) as Qos;
+  const qos = Math.min(entry.qos, limits.maximumQos, isConsumer ? 1 : 2) as Qos;
   // As in Mosquitto, bridges get No Local and Retain As Published, which they cannot request. Otherwise their messages
   // would loop back and lose RETAIN. MQTT 5.0 section 3.8.3.1: shared subscriptions cannot have No Local.
   const options = connection.isBridge
@@ -84,9 +89,10 @@ export function subscribe(
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
   const subscription = subscribeSession(session, dependencies.router, { target, options, identifier });
   connection.context.events?.subscribed(connection, entry.filter, qos);
+  if (isConsumer) streams.subscribed(connection, session, subscription, from);
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]; section 4.8.2: shared subscriptions get no retained messages.
   const wanted = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
-  if (wanted && !shared && mayMatch(dependencies.retained, target.filter)) {
+  if (wanted && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter)) {
     const { context } = connection;
     const cursor = dependencies.retained.match(target.filter);
     const sources = context.retainedSourceCheck();

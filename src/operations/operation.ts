@@ -1,5 +1,6 @@
 import type { ConnectionContext } from "../connection/mod.ts";
 import type { FlowAssignment, Flows, SlotReport } from "../flow/mod.ts";
+import type { Streams } from "../streams/mod.ts";
 import type { ClientConflicts } from "./client-conflicts.ts";
 import type { Watches } from "./watches.ts";
 
@@ -11,6 +12,8 @@ export interface OperationShard {
   readonly flows: Flows | null;
   /** Null unless this shard accepts flows from the first slot of a cluster. */
   readonly onFlowAssignment: ((assignment: FlowAssignment) => Promise<SlotReport>) | null;
+  /** The streams and queues, loaded on first use. Null without a store, and after the broker has stopped. */
+  readonly streams: () => Promise<Streams | null>;
   readonly conflicts: ClientConflicts;
   /** Live event watches, loaded on first use. */
   readonly watches: () => Promise<Watches>;

@@ -52,6 +52,7 @@ export class ShardOperations implements OperationShard {
   /** Set once the flows have started. */
   flows: Flows | null = null;
   onFlowAssignment: OperationShard["onFlowAssignment"] = null;
+  streams: OperationShard["streams"] = () => Promise.resolve(null);
   readonly watches: () => Promise<Watches> = () => (this.#watches ??= this.#openWatches());
   #watches: Promise<Watches> | null = null;
   readonly #changes: ChangesInOrder;

@@ -50,6 +50,7 @@ export {
   isTopicName,
   parseFilter,
   type TopicFilter,
+  topicBytesMatch,
   topicMatches,
   type TopicName,
   topicName,

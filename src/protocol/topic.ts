@@ -179,3 +179,20 @@ export function topicMatches(filter: TopicFilter, topic: TopicName): boolean {
   }
   return filterLevels.length === topicLevels.length;
 }
+
+/** Like {@link topicMatches}, for a UTF-8 filter and the topic in `bytes[start..end)`. Allocates nothing. */
+export function topicBytesMatch(filter: Uint8Array, bytes: Uint8Array, start: number, end: number): boolean {
+  const slash = 0x2f;
+  const plus = 0x2b;
+  const hash = 0x23;
+  if (bytes[start] === 0x24 && (filter[0] === plus || filter[0] === hash)) return false;
+  let at = start;
+  for (let next = 0; next < filter.length; next++) {
+    const byte = filter[next];
+    // `a/#` also matches `a`.
+    if (byte === hash || (at === end && byte === slash && filter[next + 1] === hash)) return true;
+    if (byte === plus) while (at < end && bytes[at] !== slash) at++;
+    else if (at === end || bytes[at++] !== byte) return false;
+  }
+  return at === end;
+}

@@ -53,6 +53,8 @@ export class TopicPrefix {
   }
 }
 
+const noDestinations: readonly number[] = [];
+
 const hashSeed = 0x811c9dc5 | 0;
 
 function extendHash(seed: number, bytes: Buffer, start: number, end: number): number {
@@ -102,6 +104,9 @@ export class Topic {
   /** Whether any hook matches the topic, cached for the hook filter version in `hookedAt`. */
   isHooked = true;
   hookedAt = -1;
+  /** The streams and queues whose filters match the topic, cached for the version in `destinationsAt`. */
+  destinations: readonly number[] = noDestinations;
+  destinationsAt = -1;
   /** The cells of {@link RouteStamps} that its route depends on. */
   readonly cell1: number;
   readonly cell2: number;

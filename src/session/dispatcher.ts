@@ -52,6 +52,15 @@ export type PublishOutcome = (typeof PublishOutcome)[keyof typeof PublishOutcome
  */
 type WhenFull = "refuse" | "take";
 
+/** Appends messages to streams and queues. The other methods are valid only after {@link wants} has returned true. */
+export interface Appender {
+  wants(topic: Topic): boolean;
+  /** Returns why the publisher must be rejected, or null. */
+  refusalOf(publication: Publication, topic: Topic): PublishOutcome | null;
+  /** @param mustTake true for a message that cannot be resent, which may exceed the limits of a lossless queue */
+  append(publication: Publication, topic: Topic, mustTake: boolean): void;
+}
+
 /** Dependencies of {@link Dispatcher}. */
 export interface DispatcherDependencies {
   readonly router: Router;
@@ -83,6 +92,8 @@ export class Dispatcher {
   readonly fullQueues: FullQueues = new FullQueues();
   /** Null unless a trace is active. */
   tap: MessageTap | null = null;
+  /** Null unless there is a stream or queue. */
+  appender: Appender | null = null;
   /**
    * True if messages carry their publisher's user name, which only flows read. This does not depend on what the flows
    * use today: an edited flow also gets the messages and dead letters that were queued before the edit.
@@ -128,6 +139,25 @@ export class Dispatcher {
     this.#statistics.messagesPublished++;
     this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
     publication.durable = this.levels.isDurable(topic);
+    const { appender } = this;
+    if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, whenFull, appender);
+    return this.#route(publication, topic, whenFull);
+  }
+
+  #routeAndAppend(publication: Publication, topic: Topic, whenFull: WhenFull, appender: Appender): PublishOutcome {
+    const refusal = publication.qos > 0 && whenFull === "refuse" ? appender.refusalOf(publication, topic) : null;
+    if (refusal !== null) {
+      const reason = refusal === PublishOutcome.storeRefused ? DropReason.storeRefused : DropReason.queueFull;
+      this.#drop(reason, null, publication);
+      return refusal;
+    }
+    const outcome = this.#route(publication, topic, whenFull);
+    if (outcome !== PublishOutcome.matched && outcome !== PublishOutcome.unmatched) return outcome;
+    appender.append(publication, topic, whenFull === "take");
+    return PublishOutcome.matched;
+  }
+
+  #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
     const mayNeedStore = publication.qos > 0 || publication.retain;
     if (mayNeedStore && this.#journal.refuses && this.#isRefused(publication, topic, whenFull)) {
       this.#drop(DropReason.storeRefused, null, publication);

@@ -1,10 +1,11 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
 export { type ClaimingClient, ClaimOutcome, type SessionClaims } from "./claims.ts";
 export { DelayedMessages, type DelayedDependencies, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
-export { Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";
+export { type Appender, Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";
 export { dropMessage, type DropReports } from "./drop-message.ts";
 export { FullQueues } from "./full-queues.ts";
 export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
+export { admitted } from "./hooked-delivery.ts";
 export { LocalClient, type LocalClientDependencies, type LocalClientOptions } from "./local-client.ts";
 export { isReservedClientId, LocalSession, placementsClientId } from "./local-session.ts";
 export { LocalSubscriber, type LocalSubscriberDependencies } from "./local-subscriber.ts";

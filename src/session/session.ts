@@ -292,6 +292,42 @@ export class Session implements Receiver {
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
   }
 
+  /** The number of QoS 1 messages that {@link sendDirectly} can send now. Queued messages have priority. */
+  get directRoom(): number {
+    return this.writer === null || this.queued > 0 ? 0 : Math.max(0, this.writer.sendQuota - this.inflight);
+  }
+
+  /**
+   * Sends a message of a stream or queue to the online client, at QoS 1 at most. The session only reserves its packet
+   * identifier, which the caller must {@link abandon} if the connection ends first.
+   * @returns the packet identifier; 0 at QoS 0; null if the client cannot receive the message
+   */
+  sendDirectly(publication: Publication, subscription: Subscription): number | null {
+    const retain = publication.retain && subscription.retainAsPublished;
+    let packetId = 0;
+    if (subscription.qos > 0) {
+      const { durable } = this;
+      const outbox = (this.#outbox ??= new Outbox(durable !== null));
+      if (durable !== null) {
+        durable.pass(outbox);
+        durable.sentTo = durable.lastSequence;
+        durable.loadedTo = durable.lastSequence;
+      }
+      packetId = outbox.begin(this.#context.hooks.acknowledged === null ? null : publication, subscription, 1, retain);
+    }
+    const flags = (packetId === 0 ? 0 : PublishFlag.qos1) | (retain ? PublishFlag.retain : 0);
+    const result = (this.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
+    if (result === SendResult.sent) this.sent(result, publication);
+    else if (packetId > 0) this.abandon(packetId);
+    return result === SendResult.sent ? packetId : null;
+  }
+
+  /** Frees a packet identifier from {@link sendDirectly}. */
+  abandon(packetId: number): void {
+    const position = this.#outbox?.find(packetId) ?? -1;
+    if (position >= 0) this.#outbox?.finish(position);
+  }
+
   /**
    * Sends as many queued messages as the client can take.
    * @returns true if it stopped early to let other sessions run

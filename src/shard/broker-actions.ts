@@ -84,6 +84,15 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     this.#operations.flows = flows;
   }
 
+  /** See `OperationShard.streams`. */
+  get streams(): ShardOperations["streams"] {
+    return this.#operations.streams;
+  }
+
+  set streams(load: ShardOperations["streams"]) {
+    this.#operations.streams = load;
+  }
+
   /** See `OperationShard.onFlowAssignment`. */
   set onFlowAssignment(handle: ShardOperations["onFlowAssignment"]) {
     this.#operations.onFlowAssignment = handle;

@@ -60,6 +60,8 @@ const otherKeys: readonly (keyof Config)[] = [
   "max_retained_bytes",
   "max_memory_bytes",
   "max_event_loop_delay_ms",
+  "streams",
+  "queues",
   "hooks",
   "log_level",
 ];
@@ -72,7 +74,9 @@ const liveKeys: ReadonlySet<string> = new Set([
 
 /** Returns true if a reload applies this key, such as `listeners.mqtt` or `max_sessions`. Other keys need a restart. */
 export function isLiveKey(key: string): boolean {
-  return liveKeys.has(key) || /^(?:listeners\.(?:mqtt|mqtts|ws|wss)|tenants|tenant_defaults)\b/.test(key);
+  return (
+    liveKeys.has(key) || /^(?:listeners\.(?:mqtt|mqtts|ws|wss)|tenants|tenant_defaults|streams|queues)\b/.test(key)
+  );
 }
 
 /** Copies the reloadable values into a running shard's settings. */

@@ -396,6 +396,7 @@ export class Shard {
     this.context.resumePausedForStore();
     this.sessions.committed();
     this.actions.onCommitted();
+    this.context.streams?.onCommitted();
     this.turn.begin();
   }
 

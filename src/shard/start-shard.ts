@@ -36,6 +36,7 @@ import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { ListenerSet } from "./listener-set.ts";
 import { renewedConfig, renewSettings } from "./live-config.ts";
 import { openJournal } from "./open-journal.ts";
+import { StreamsLoader } from "./open-streams.ts";
 import { countQueued } from "./queued-totals.ts";
 import { gaugesOf } from "./read-shard.ts";
 import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
@@ -215,10 +216,13 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const { ticketSecret = null } = services;
   const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ticketSecret, clock, logger });
   const listeners = listenerSet.open;
+  const streams = new StreamsLoader(shard, random, services.node?.name ?? "");
+  actions.streams = streams.load;
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
     await listenerSet.close();
+    streams.stop();
     await stopFlows?.();
     await shard.stop(timeoutMilliseconds);
     actions.stop();
@@ -233,7 +237,9 @@ export async function startShard(config: Config, services: OneShardDependencies 
     bans = await openBans(config, shard, { clock, logger });
     await bans?.setOfCluster(services.clusterBans ?? "");
     await shard.mesh?.met();
+    await streams.open();
     await restoreShard(shard, journal, logger);
+    await streams.start(config);
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
     await hookSet.start(config, clock);
     if (warns) {
@@ -265,6 +271,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const applyConfig = async (next: Config): Promise<void> => {
     applied = renewedConfig(config, next);
     renewSettings(settings, next, descriptors);
+    await streams.declare(next);
     await listenerSet.apply(next);
   };
   const reloadFiles = async (): Promise<unknown> => {

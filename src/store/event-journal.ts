@@ -7,6 +7,7 @@ import type { Journal, JournalStatistics } from "./journal.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
 import type { StoreTime } from "./store-time.ts";
+import type { ReadStreams, StreamRequest } from "./streams/stream-request.ts";
 
 /** The clocks of an {@link EventJournal}. */
 export interface JournalClocks {
@@ -34,6 +35,8 @@ export class EventJournal implements Journal {
   readonly log: EventLog;
   committed = 0;
   onCommitted: () => void = () => {};
+  // The store responds to each kind of request with the type that `ReadStreams` names.
+  readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest) as Promise<never>;
   readonly #sink: EventSink;
   readonly #pace: Clock;
   /** Null if every write is durable. */
@@ -154,7 +157,7 @@ export class EventJournal implements Journal {
     if (this.#writing !== null || this.#closing) return;
     const { log } = this;
     const isFull = log.bytes > (this.#policy?.bufferedBytesMax ?? 0);
-    const isAwaited = this.#buffers ? isFull || log.isUrgent : log.awaited > 0;
+    const isAwaited = this.#buffers ? isFull || log.isUrgent || log.isPrompt : log.awaited > 0;
     if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
       this.#write();
       return;

@@ -2,6 +2,7 @@ import type { JournalStatistics } from "./journal.ts";
 import type { StoreListener } from "./level/store-writer.ts";
 import type { PackedValues } from "./packed-values.ts";
 import type { QueueRequest } from "./stored-message.ts";
+import type { StreamRequest, StreamResponse } from "./streams/stream-request.ts";
 
 /** Notifications from a sink to its journal: the last segment is durable, or a write has failed. */
 export type SinkListener = Pick<StoreListener, "written" | "failing">;
@@ -30,6 +31,8 @@ export interface EventSink {
    * store is failing; rejects only after the store is closed.
    */
   readQueue(request: QueueRequest): Promise<PackedValues>;
+  /** Reads streams or queues; see `ReadStreams`. */
+  readStreams(request: StreamRequest): Promise<StreamResponse>;
   /** Releases a result of {@link readQueue} for reuse. */
   recycle(values: PackedValues): void;
   close(): Promise<void>;

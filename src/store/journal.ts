@@ -2,6 +2,7 @@ import { ReasonCode } from "../protocol/mod.ts";
 import type { EventLog } from "./events/event-log.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
+import type { ReadStreams } from "./streams/stream-request.ts";
 
 /** Counters and gauges of a {@link Journal}. */
 export interface JournalStatistics {
@@ -61,6 +62,8 @@ export interface Journal {
   readQueue(request: QueueRequest): Promise<readonly StoredMessage[]>;
   /** Like {@link readQueue}, but returns a page that decodes messages on demand. */
   readPage(request: QueueRequest): Promise<StoredPage>;
+  /** Reads committed data of streams and queues. Rejects without durable storage. */
+  readonly readStreams: ReadStreams;
   /** Resolves when everything recorded so far is durable, or with the level `interval` written. */
   settled(): Promise<void>;
   /** Like {@link settled}, but resolves to false if the store is failing. The write is still retried. */
@@ -83,6 +86,7 @@ export class MemoryJournal implements Journal {
   readonly isBacklogFull: boolean = false;
   readonly refusal: ReasonCode = ReasonCode.quotaExceeded;
   readonly statistics: JournalStatistics = { commits: 0, committedBytes: 0, failures: 0, storeBytes: 0 };
+  readonly readStreams: ReadStreams = () => Promise.reject(new Error("streams and queues require a store"));
   onCommitted: () => void = () => {};
 
   get pending(): number {

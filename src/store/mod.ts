@@ -57,7 +57,7 @@ export {
   type RetainedRefusal,
   type RetainedStore,
 } from "./retained.ts";
-export { formatVersion, ForwardedContentKind } from "./events/event-type.ts";
+export { formatVersion, ForwardedContentKind, messageLayout } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
 export { packValues } from "./packed-values.ts";
 export { decodeAuthor, encodeAuthor } from "./message-author.ts";
@@ -69,3 +69,25 @@ export {
   type LastConnection,
   unknownConnection,
 } from "./last-connection.ts";
+export type {
+  Destination,
+  DestinationDefinition,
+  DestinationStatus,
+  QueueDefinition,
+  QueueStatus,
+  StreamCursor,
+  StreamDefinition,
+} from "./streams/destination.ts";
+export type { DeliveryFailure, Release, StreamCommand } from "./streams/stream-command.ts";
+export type {
+  AvailableMessage,
+  QueueDeadLetter,
+  QueuePage,
+  ReadStreams,
+  StreamChanges,
+  StreamExtent,
+  StreamPage,
+  StreamPosition,
+  StreamRequest,
+  StreamResponse,
+} from "./streams/stream-request.ts";

@@ -113,6 +113,10 @@ class ExternalPermissions implements Permissions, ReceiveGate {
     return decision;
   }
 
+  hides(topic: TopicName): boolean {
+    return this.#configured.hides?.(topic) === true;
+  }
+
   mayReceive(topic: TopicName): boolean {
     return this.#configured.mayReceive(topic) || this.#known("receive", topic) !== denied;
   }

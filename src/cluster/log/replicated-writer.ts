@@ -14,6 +14,8 @@ import {
   type SharedWriter,
   type StoreListener,
   type StoreWriter,
+  type StreamRequest,
+  type StreamResponse,
   type TurnEvents,
 } from "../../store/mod.ts";
 import type { LogRecord, NodeLog } from "./node-log.ts";
@@ -127,7 +129,8 @@ export class ReplicatedWriter implements SharedWriter {
     const count = (): void => void others++;
     const visitor = { ...noEntries, retained: count, delayed: count };
     const { position, entries, lastSession, lastBody } = await options.replica.restore(visitor);
-    if (position === null ? entries + lastSession + others > 0 : position.log !== options.logId) {
+    const hasData = entries + lastSession + others > 0 || options.replica.hasStreams;
+    if (position === null ? hasData : position.log !== options.logId) {
       throw foreignData(path, position);
     }
     this.#last = { lastSession, lastBody };
@@ -240,6 +243,12 @@ export class ReplicatedWriter implements SharedWriter {
     // The queue of a session from another node must include everything recorded there.
     await this.current();
     return this.#options.replica.readQueue(request);
+  }
+
+  async readStreams(request: StreamRequest): Promise<StreamResponse> {
+    // While the disk is failing, this node's own commits complete without being applied.
+    if (request.consistency === "all" || (request.consistency === "own" && this.storeFails)) await this.current();
+    return this.#options.replica.readStreams(request);
   }
 
   readForwardedPage(

@@ -66,7 +66,7 @@ export class ReplicaReader {
     if (message.kind === "owner" && this.visit?.isOpen !== true) {
       this.port.send({ kind: "owner", id: message.id, owner: "unknown" });
     } else if (message.kind !== "took" && message.kind !== "owner")
-      this.#requests.set(message.kind === "queue" ? message.id : RequestId[message.kind], message);
+      this.#requests.set("id" in message ? message.id : RequestId[message.kind], message);
     this.#send(message);
   }
 
@@ -143,6 +143,7 @@ function requestIdOf(message: FromStore): number | null {
     case "forwardedMessages":
       return RequestId.forwardedMessages;
     case "queue":
+    case "streams":
     case "failed":
       return message.id;
     default:

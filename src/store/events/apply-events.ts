@@ -24,6 +24,8 @@ export interface EventTarget {
   sessionEnded(session: number): void;
   /** The batch has an `expired` event, whose effect depends on the stored message: see `expiredKeys`. */
   retainedExpired?(): void;
+  /** The batch has an event that `StreamStore` must apply (`own`), or that may delete a stream's `cursor`. */
+  streamEvent?(kind: "own" | "cursor"): void;
   /** Sets the reference count of a body that has its own key. */
   bodyHeld(body: number, references: number): void;
   /** Releases one reference to a body. Returns true if it was the last. */
@@ -54,6 +56,8 @@ export function applyEvents(bytes: Buffer, target: EventTarget): void {
     if (type === EventType.queued) {
       const key = keys.copied(KeySpace.queued, bytes, at + queuedLayout.session, numberBytes * 2);
       target.put(key, bytes, inlineFrom < 0 ? at : inlineFrom, end);
+    } else if (type === EventType.appended || type === EventType.streamCommand) {
+      target.streamEvent?.("own");
     } else if (type !== EventType.void) {
       applyOther(bytes, at, end, { target, keys });
     }
@@ -88,10 +92,12 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       target.delete(ofSession(KeySpace.session));
       target.delete(ofSession(KeySpace.presence));
       target.delete(ofSession(KeySpace.will));
+      target.streamEvent?.("cursor");
       return target.sessionEnded(bytes.readUIntBE(rest, numberBytes));
     case EventType.subscribed:
       return target.put(keys.joined(KeySpace.subscription, bytes, rest, { from: rest + 11, to: end }), bytes, at, end);
     case EventType.unsubscribed:
+      target.streamEvent?.("cursor");
       return target.delete(keys.joined(KeySpace.subscription, bytes, rest, { from: rest + 6, to: end }));
     case EventType.finished:
       target.delete(ofSession(KeySpace.queued, numberBytes));

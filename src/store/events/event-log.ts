@@ -2,8 +2,10 @@ import type { Clock } from "../../base/mod.ts";
 import type { Qos } from "../../protocol/mod.ts";
 import type { KeptMessage, Publication } from "../publication.ts";
 import { StoreTime } from "../store-time.ts";
+import type { StreamCommand } from "../streams/stream-command.ts";
 import { EventBytes } from "./event-bytes.ts";
 import {
+  appendedLayout,
   bodyLayout,
   delayedMessageAt,
   eventHead,
@@ -117,6 +119,8 @@ export class EventLog {
   isReliedOn = false;
   /** True if the unsealed events must be fsynced promptly at every durability level. */
   isUrgent = false;
+  /** True if the unsealed events must be written promptly at every durability level, because readers wait for them. */
+  isPrompt = false;
   /** Number of the last body. */
   lastBody = 0;
   /** Number of the last will of a client whose session is not stored. */
@@ -138,8 +142,8 @@ export class EventLog {
   /** Offset of the body event of `#source`; -1 if it is not encoded. */
   #bodyAt = -1;
   readonly #fields: StoredFields = new LiveEntry();
-  /** True if a retained QoS 0 message was recorded or deleted since {@link begin}. */
-  #hasQos0Retained = false;
+  /** True if a QoS 0 message was retained, deleted or appended to a stream since {@link begin}. */
+  #hasQos0Change = false;
 
   constructor(clock: Clock, time: StoreTime = new StoreTime(clock)) {
     this.time = time;
@@ -162,7 +166,7 @@ export class EventLog {
 
   /** Returns {@link ticket} to a caller that is about to wait for it, which makes its events need an fsync. */
   relyOnTicket(): number {
-    if (this.ticket === this.#number && this.#hasQos0Retained) this.isReliedOn = true;
+    if (this.ticket === this.#number && this.#hasQos0Change) this.isReliedOn = true;
     return this.ticket;
   }
 
@@ -174,7 +178,7 @@ export class EventLog {
   /** Call before handling a packet. The events that follow determine when its acknowledgement may be sent. */
   begin(): void {
     this.ticket = 0;
-    this.#hasQos0Retained = false;
+    this.#hasQos0Change = false;
   }
 
   /** Records a new session, or a change of its expiry interval. */
@@ -311,7 +315,7 @@ export class EventLog {
   /** Records the topic's retained message. */
   retained(publication: Publication): void {
     this.#message(EventType.retained, publication, eventHead, 0);
-    this.#waitForRetained(publication.qos);
+    this.#waitUnlessQos0(publication.qos);
   }
 
   /** Records the deletion of the topic's retained message by a message of this QoS. */
@@ -319,7 +323,7 @@ export class EventLog {
     const { bytes, at } = this.#begin(EventType.cleared, topic.length);
     bytes.set(topic, at);
     this.#buffer.end(at + topic.length);
-    this.#waitForRetained(qos);
+    this.#waitUnlessQos0(qos);
   }
 
   /** Identifies the mesh copy of the change that was just recorded with {@link retained} or {@link cleared}. */
@@ -449,6 +453,32 @@ export class EventLog {
     this.#keyed(EventType.lastWillGone, key);
   }
 
+  /** Records a message for streams and queues. Returns its stored size. */
+  appended(ids: readonly number[], publication: Publication): number {
+    const messageAt = appendedLayout.ids + ids.length * 4;
+    const at = this.#message(EventType.appended, publication, messageAt, 0);
+    const { bytes, used } = this.#buffer;
+    let next = bytes.writeUInt16BE(ids.length, at + appendedLayout.count);
+    for (let index = 0; index < ids.length; index++) next = bytes.writeUInt32BE(ids[index] as number, next);
+    this.#waitUnlessQos0(publication.qos);
+    this.isPrompt = true;
+    return used - at - messageAt;
+  }
+
+  /** Records a change of streams or queues. It needs no fsync of its own. */
+  streamCommand(command: StreamCommand, urgency: "prompt" | "lazy"): void {
+    const text = JSON.stringify(command);
+    const { bytes, at } = this.#begin(EventType.streamCommand, text.length * 3);
+    this.#buffer.end(at + bytes.write(text, at, "utf8"));
+    if (urgency === "lazy") {
+      this.lazy++;
+      return;
+    }
+    this.awaited++;
+    this.promised = this.#number;
+    this.isPrompt = true;
+  }
+
   /**
    * Starts a new ticket without a write. Returns the last ticket up to which all live entries are
    * cancelled. Call only while no other event is awaited.
@@ -467,6 +497,7 @@ export class EventLog {
     this.lazy = 0;
     this.isReliedOn = false;
     this.isUrgent = false;
+    this.isPrompt = false;
     this.#buffer = this.#spare ?? new EventBytes();
     this.#spare = sealed;
     return { bytes: sealed.bytes.subarray(0, sealed.used), ticket: this.#number++, handlesEnd: this.#base };
@@ -488,9 +519,9 @@ export class EventLog {
   readonly #cursor: { bytes: Buffer; at: number } = { bytes: this.#buffer.bytes, at: 0 };
 
   /** At QoS 0 the change is written immediately, to survive a crash of the process, but needs no fsync of its own. */
-  #waitForRetained(qos: Qos): void {
+  #waitUnlessQos0(qos: Qos): void {
     if (qos > 0) this.isReliedOn = true;
-    else this.#hasQos0Retained = true;
+    else this.#hasQos0Change = true;
     this.awaited++;
     this.#issueTicket();
   }

@@ -41,6 +41,8 @@
  *     position       log (8), position in it (6), last session and body numbers ever allocated (6 each), last forwarded
  *                    message (6), which the engine fills in: the store has applied this replicated log up to
  *                    here
+ *     appended       number of streams and queues (2), their identifiers (4 each), message. Since format 3
+ *     streamCommand  a `StreamCommand` as JSON. Since format 3
  *
  *     message        bits (1), expiry interval (4), wall clock ms of its arrival (6), length of topic (2), of publisher
  *                    (2), of properties (4); topic, publisher, properties, payload. If the `renamed` bit is set (since
@@ -79,6 +81,8 @@ export const EventType = {
   position: 24,
   previewed: 25,
   expired: 26,
+  appended: 27,
+  streamCommand: 28,
 } as const;
 
 /** One of {@link EventType}'s values. */
@@ -132,6 +136,9 @@ export const MessageBit = {
 
 /** Bits of a queued event: QoS in the low two. */
 export const QueuedBit = { qos: 3, retain: 4, shared: 8, live: 16, asPublished: 32 } as const;
+
+/** Field offsets of an appended event. */
+export const appendedLayout = { count: 5, ids: 7 } as const;
 
 /** Field offsets of a body event. */
 export const bodyLayout = { body: 5, references: 11, message: 15 } as const;

@@ -16,6 +16,15 @@ import { numberBytes } from "./event-type.ts";
  *     time                        (single key)
  *     lastWill                    shard index, number of the will
  *     position                    (single key)
+ *
+ * Streams and queues follow, which startup does not scan. An identifier has four bytes.
+ *
+ *     destination                 identifier; 0 holds the catalog's counters
+ *     cursor                      session, filter
+ *     delivery | queueMessage     identifier, offset
+ *     deadLetter                  identifier, offset
+ *     piece                       identifier, first offset
+ *     blockIndex | block          identifier, offset after the block
  */
 export const KeySpace = {
   session: 1,
@@ -32,6 +41,14 @@ export const KeySpace = {
   time: 12,
   lastWill: 13,
   position: 14,
+  destination: 15,
+  cursor: 16,
+  delivery: 17,
+  queueMessage: 18,
+  deadLetter: 19,
+  piece: 20,
+  blockIndex: 21,
+  block: 22,
 } as const;
 
 /** One of {@link KeySpace}'s values. */

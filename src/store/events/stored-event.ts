@@ -15,6 +15,8 @@ import {
 /** A decoded event. Messages stay encoded; decode them with `readMessage`. */
 export type StoredEvent =
   | { readonly kind: "void" }
+  /** Only `StreamStore` decodes the events of streams and queues. */
+  | { readonly kind: "appended" | "streamCommand" }
   | {
       readonly kind: "session";
       readonly session: number;
@@ -97,7 +99,7 @@ export type StoredEvent =
 
 /** Minimum data length of each event type, indexed by type. */
 const restMin: readonly number[] = [
-  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6,
+  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2,
 ];
 
 const keyedKinds = {
@@ -130,6 +132,9 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
   switch (type) {
     case EventType.void:
       return { kind: "void" };
+    case EventType.appended:
+    case EventType.streamCommand:
+      return { kind: type === EventType.appended ? "appended" : "streamCommand" };
     case EventType.session:
       return {
         kind: "session",

@@ -40,6 +40,10 @@ export class ManualSink implements EventSink {
     return Promise.resolve(new Uint8Array(0));
   }
 
+  readStreams(): Promise<never> {
+    return Promise.reject(new Error("this sink has no streams"));
+  }
+
   recycle(): void {}
 
   close(): Promise<void> {

@@ -32,6 +32,8 @@ export class BatchTarget implements EventTarget {
   deleted = 0;
   /** True if the batch has an `expired` event. */
   hasExpired = false;
+  /** See {@link EventTarget.streamEvent}; `own` if the batch has both kinds. */
+  streamEvents: "own" | "cursor" | null = null;
   readonly redirects: Redirects;
   /** The redirects before this commit, from which a retry starts. */
   readonly #redirectsBefore: Redirects["all"];
@@ -81,6 +83,10 @@ export class BatchTarget implements EventTarget {
     this.hasExpired = true;
   }
 
+  streamEvent(kind: "own" | "cursor"): void {
+    if (this.streamEvents !== "own") this.streamEvents = kind;
+  }
+
   bodyHeld(body: number, references: number): void {
     if (!this.#isRetry) this.#counts.add(body, references);
   }
@@ -119,7 +125,13 @@ export class BatchTarget implements EventTarget {
   }
 }
 
-/** True for the key of a queue entry or a message body. */
+/** True for the key of a queue entry, a message body, or a message of a work queue. */
 export function isOfQueues(key: Buffer): boolean {
-  return key[0] === KeySpace.queued || key[0] === KeySpace.body;
+  const space = key[0];
+  return (
+    space === KeySpace.queued ||
+    space === KeySpace.body ||
+    space === KeySpace.queueMessage ||
+    space === KeySpace.deadLetter
+  );
 }

@@ -40,6 +40,10 @@ export class LastWriteWins implements EventTarget {
     this.#target.retainedExpired?.();
   }
 
+  streamEvent(kind: "own" | "cursor"): void {
+    this.#target.streamEvent?.(kind);
+  }
+
   bodyHeld(body: number, references: number): void {
     this.#target.bodyHeld(body, references);
   }

@@ -200,7 +200,8 @@ export class LevelStore implements JournalDatabase {
   }
 
   async compact(): Promise<void> {
-    const [first, last] = [Buffer.of(0), Buffer.of(0xff)];
+    // The blocks of streams can be far larger than everything else, and are compacted by their own retention.
+    const [first, last] = [Buffer.of(0), Buffer.of(KeySpace.blockIndex)];
     // LevelDB rewrites a file only together with overlapping files from the level above. So flush the memtable, then
     // delete two nonexistent keys to create a file that spans all keys.
     await this.#database.compactRange(last, last);

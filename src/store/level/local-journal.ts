@@ -8,6 +8,7 @@ import { readEvent } from "../events/stored-event.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, StoreVisitor } from "../stored-message.ts";
 import { StoreTime } from "../store-time.ts";
+import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import type { JournalDatabase } from "./level-store.ts";
 import type { QueuedMessage, QueuesRequest } from "./read-all-queues.ts";
 import type { EntryVisitor, PageRead } from "./restore.ts";
@@ -111,6 +112,10 @@ class WriterSink implements EventSink {
 
   readQueue(request: QueueRequest): Promise<PackedValues> {
     return this.#writer.readQueue(request);
+  }
+
+  readStreams(request: StreamRequest): Promise<StreamResponse> {
+    return this.#writer.readStreams(request);
   }
 
   recycle(values: PackedValues): void {

@@ -70,8 +70,9 @@ const entriesPerPage = 1000;
 export type PageRead = (entries: number) => Promise<void> | void;
 
 /**
- * Passes all entries to the visitor in key order and rebuilds the body reference counts. Read-only. Queues are reported
- * as totals, so a million messages do not need a million objects.
+ * Passes all entries except streams and work queues to the visitor in key order, and rebuilds the body reference
+ * counts. Read-only. Session queues are reported as totals,
+ * so a million messages do not need a million objects.
  * @throws AkasaError `store_damaged`
  */
 export async function scan(
@@ -83,7 +84,7 @@ export async function scan(
   const reading = new StoreScan(visitor, counts);
   const snapshot = database.snapshot();
   const options = { ...pageOptions, snapshot };
-  const [bodies, others, end] = [KeySpace.body, KeySpace.body + 1, 0xff];
+  const [bodies, others, end] = [KeySpace.body, KeySpace.body + 1, KeySpace.destination];
   try {
     const readValue = (value: Buffer): void => reading.ofSession(value, 0, value.length);
     await readPages(new DatabasePages(valuesOf(database, bodies, { snapshot }), readValue), onPage);

@@ -7,6 +7,9 @@ import type { JournalStatistics } from "../journal.ts";
 import { type PackedValues, packValues } from "../packed-values.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import { StoreTime, type TimeMark } from "../store-time.ts";
+import { StreamHost } from "../streams/stream-host.ts";
+import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
+import type { KeyChanges } from "../streams/stream-values.ts";
 import { GarbageEstimate } from "./garbage-estimate.ts";
 import type { BatchCounts, BatchTarget } from "./batch-target.ts";
 import type { Database } from "./open-database.ts";
@@ -148,6 +151,13 @@ export class StoreWriter {
     sealer: new ValueChecksummer(),
   };
   readonly #sweeper: SessionSweeper;
+  readonly #streams: StreamHost;
+  /** The stream writes of the current batch. A retry reuses them, so that its events are applied only once. */
+  #streamChanges: KeyChanges | null = null;
+  /** The running write of the streams' maintenance. */
+  #maintaining: Promise<boolean> | null = null;
+  /** Approximate size of the closed blocks of streams. */
+  #blockBytes = 0;
   #flush: "now" | "later" = "now";
   /** True if the current batch belongs to a replica, whose log position must never get ahead of its data. */
   #isReplica = false;
@@ -199,6 +209,13 @@ export class StoreWriter {
         if (!this.#failing) this.#logger.warn("store cleanup of ended sessions failed", { error: codeOf(error) });
       },
     });
+    this.#streams = new StreamHost({
+      database: () => this.#store.database,
+      maintain: (write) => (this.#maintaining = this.#maintain(write)),
+      time: this.time,
+      pace: this.#pace,
+      logger: this.#logger,
+    });
     this.#measure = this.#pace.after(measureMilliseconds, () => this.#onMeasure());
   }
 
@@ -208,6 +225,11 @@ export class StoreWriter {
 
   get refuses(): boolean {
     return this.#failing || this.#full;
+  }
+
+  /** True if the store has a stream or queue. Valid after {@link restore}. */
+  get hasStreams(): boolean {
+    return (this.#streams.store?.size ?? 0) > 0;
   }
 
   /** True if the store rejects writes for lack of space rather than because of another error. */
@@ -227,7 +249,8 @@ export class StoreWriter {
     await this.#deleteUnheld(found);
     this.#counts.forwardedMessages.last = found.lastForwarded;
     this.#leavesLog = found.position !== null;
-    this.#garbage.found(found.entries);
+    await this.#store.guarded(() => this.#streams.restore());
+    this.#garbage.found(found.entries + (this.#streams.store?.queueEntries ?? 0));
     this.#sweeper.add([...found.orphans]);
     if (found.missingBodies > 0) {
       const messages = found.missingBodies;
@@ -304,12 +327,20 @@ export class StoreWriter {
   /** Yields a snapshot of all entries for {@link LevelStore.fill}, without blocking writes. */
   async *copy(): AsyncGenerator<StoreEntries> {
     const iterator = this.#store.database.iterator({ fillCache: false, highWaterMarkBytes: 1 << 20 });
+    // The log position comes last, because it marks the copy as complete.
+    const isPosition = ([key]: StoreEntries[number]): boolean => key[0] === KeySpace.position;
+    let position: StoreEntries = [];
     try {
-      for (;;) {
-        const entries = await iterator.nextv(entriesPerPage);
-        if (entries.length === 0) return;
-        yield entries;
+      for (
+        let entries = await iterator.nextv(entriesPerPage);
+        entries.length > 0;
+        entries = await iterator.nextv(entriesPerPage)
+      ) {
+        position = [...position, ...entries.filter(isPosition)];
+        const others = entries.filter((entry) => !isPosition(entry));
+        if (others.length > 0) yield others;
       }
+      if (position.length > 0) yield position;
     } finally {
       await iterator.close();
     }
@@ -350,6 +381,11 @@ export class StoreWriter {
   async readQueue(request: QueueRequest): Promise<PackedValues> {
     const values = await this.#readWithRetry(() => this.#reads.run(() => readQueue(this.#store.database, request)));
     return packValues(values, (size) => this.#pages.take(size));
+  }
+
+  /** Reads streams or queues; see `ReadStreams`. */
+  readStreams(request: StreamRequest): Promise<StreamResponse> {
+    return this.#readWithRetry(() => this.#streams.read(request));
   }
 
   /** Releases a result of {@link readQueue} for reuse. */
@@ -397,7 +433,9 @@ export class StoreWriter {
     this.#closing = true;
     this.#measure.cancel();
     this.#wakeReaders();
+    this.#streams.close();
     await this.#sweeper.close();
+    await this.#maintaining;
     await this.#compacting;
     await this.#timeWrite;
     await this.#reopening;
@@ -411,6 +449,20 @@ export class StoreWriter {
   #writableDatabase(): Database {
     if (this.#isTorn) throw new Error("the database must be reopened");
     return this.#store.database;
+  }
+
+  async #maintain(write: (database: Database) => Promise<void>): Promise<boolean> {
+    if (this.#isTorn || this.#closing) return false;
+    try {
+      await write(this.#store.database);
+      return true;
+    } catch {
+      // The next commit reports the full or failing disk.
+      this.#isTorn = true;
+      return false;
+    } finally {
+      this.#measuresToSkip = 0;
+    }
   }
 
   async #attemptWhenWritable(segments: readonly TurnEvents[]): Promise<void> {
@@ -428,15 +480,22 @@ export class StoreWriter {
     const coalescing = this.#limits.coalesces === true ? new LastWriteWins(target) : null;
     for (const { events } of segments) applyEvents(events, coalescing ?? target);
     coalescing?.finish();
-    (target.hasExpired ? this.#writeWithExpired(segments, target) : this.#write(target)).then(
+    const hasStreams = target.streamEvents === "own" || (target.streamEvents !== null && this.#streams.store !== null);
+    (target.hasExpired || hasStreams ? this.#writeAfterReads(segments, target, hasStreams) : this.#write(target)).then(
       () => this.#done(segments, target),
       (error: unknown) => this.#failed(segments, target, error),
     );
   }
 
-  async #writeWithExpired(segments: readonly TurnEvents[], target: BatchTarget): Promise<void> {
+  /** Writes a batch with events whose effects depend on stored data. */
+  async #writeAfterReads(segments: readonly TurnEvents[], target: BatchTarget, hasStreams: boolean): Promise<void> {
     const batch = segments.map(({ events }) => events);
-    for (const key of await expiredKeys(this.#store.database, batch)) target.delete(key);
+    if (target.hasExpired) for (const key of await expiredKeys(this.#store.database, batch)) target.delete(key);
+    if (hasStreams) this.#streamChanges ??= await (await this.#streams.load()).apply(segments);
+    for (const [key, value] of this.#streamChanges ?? []) {
+      if (value === null) target.delete(key);
+      else target.put(key, value, 0, value.length);
+    }
     await this.#write(target);
   }
 
@@ -459,6 +518,8 @@ export class StoreWriter {
 
   #done(segments: readonly TurnEvents[], target: BatchTarget): void {
     this.#leavesLog = false;
+    if (this.#streamChanges !== null) this.#streams.store?.commit();
+    this.#streamChanges = null;
     this.statistics.commits++;
     this.#measuresToSkip = 0;
     for (const { events } of segments) this.statistics.committedBytes += events.length;
@@ -498,6 +559,7 @@ export class StoreWriter {
       // After a failed fsync, the database rejects all writes until it is reopened.
       await this.#sweeper.settled();
       await this.#compacting;
+      await this.#maintaining;
       await this.#reopen();
     } catch (error) {
       this.#failed(segments, failed, error);
@@ -579,6 +641,7 @@ export class StoreWriter {
 
   async #measureStore(): Promise<void> {
     const bytes = await this.#store.size();
+    if (this.hasStreams) this.#blockBytes = await this.#measureBlocks();
     const changed = this.statistics.storeBytes !== bytes;
     this.statistics.storeBytes = bytes;
     const full = bytes > this.#limits.storeBytesMax;
@@ -591,10 +654,16 @@ export class StoreWriter {
     if (changed) this.listener.state();
   }
 
+  #measureBlocks(): Promise<number> {
+    const size = this.#store.database.approximateSize(spaceStart(KeySpace.blockIndex), spaceStart(KeySpace.block + 1));
+    // The database is closed while it is being reopened.
+    return size.catch(() => this.#blockBytes);
+  }
+
   /** Compacts after a backlog has drained, because deleted keys occupy space until then. */
   #compactWhenQuiet(): void {
     if (this.#isTorn || this.#compacting !== null) return;
-    if (!this.#garbage.isDue(this.statistics.storeBytes, this.#full)) return;
+    if (!this.#garbage.isDue(Math.max(0, this.statistics.storeBytes - this.#blockBytes), this.#full)) return;
     this.#compacting = this.#store.compact().then(
       () => {
         this.#compacting = null;

@@ -5,6 +5,7 @@ import type { JournalStatistics } from "../journal.ts";
 import { noListener } from "../level/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
+import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import { type FromStore, newStatistics, type StorePort, type ToStore } from "./store-message.ts";
 
 /** An event sink for a store on another thread. */
@@ -16,7 +17,7 @@ export class RemoteSink implements EventSink {
   outOfRoom = false;
   listener: SinkListener = noListener;
   readonly #port: StorePort<ToStore, FromStore>;
-  readonly #reads = new PendingCalls<PackedValues>();
+  readonly #reads = new PendingCalls<PackedValues | StreamResponse>();
   readonly #closed = Promise.withResolvers<void>();
   #writtenBytes = 0;
   #closing = false;
@@ -32,8 +33,17 @@ export class RemoteSink implements EventSink {
   }
 
   readQueue(request: QueueRequest): Promise<PackedValues> {
+    return this.#read((id) => ({ kind: "queue", id, request })) as Promise<PackedValues>;
+  }
+
+  readStreams(request: StreamRequest): Promise<StreamResponse> {
+    return this.#read((id) => ({ kind: "streams", id, request })) as Promise<StreamResponse>;
+  }
+
+  /** All reads share one range of identifiers, because a failure names only the identifier. */
+  #read(request: (id: number) => ToStore): Promise<PackedValues | StreamResponse> {
     if (this.#closing) return Promise.reject(new Error("the store is closed"));
-    return this.#reads.call((id) => this.#port.send({ kind: "queue", id, request }));
+    return this.#reads.call((id) => this.#port.send(request(id)));
   }
 
   recycle(): void {
@@ -63,6 +73,8 @@ export class RemoteSink implements EventSink {
         return undefined;
       case "queue":
         return this.#reads.resolve(message.id, message.values);
+      case "streams":
+        return this.#reads.resolve(message.id, message.response);
       case "failed":
         return this.#reads.reject(message.id, errorOf(message));
       case "closed":

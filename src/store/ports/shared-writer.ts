@@ -17,6 +17,7 @@ export interface SharedWriter extends Pick<
   | "hasMarks"
   | "presences"
   | "readQueue"
+  | "readStreams"
   | "readForwardedPage"
   | "readRetainedPage"
   | "swept"

@@ -2,6 +2,7 @@ import type { AkasaErrorCode } from "../../base/mod.ts";
 import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, SessionMark, StoredQueue } from "../stored-message.ts";
+import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 
 /** A page of forwarded messages. The three fields are parallel arrays. */
 export interface ForwardedPage {
@@ -35,6 +36,7 @@ export type ToStore =
   | { readonly kind: "took" }
   | { readonly kind: "write"; readonly events: Uint8Array<ArrayBuffer>; readonly fsync?: boolean }
   | { readonly kind: "queue"; readonly id: number; readonly request: QueueRequest }
+  | { readonly kind: "streams"; readonly id: number; readonly request: StreamRequest }
   /** Requests the messages forwarded to the shard. */
   | { readonly kind: "forwardedMessages"; readonly after: number }
   /** Requests more pages of the retained feed. */
@@ -75,6 +77,7 @@ export type FromStore =
       readonly storeBytes: number;
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }
+  | { readonly kind: "streams"; readonly id: number; readonly response: StreamResponse }
   /** A batch has forwarded `count` messages to the shard; `last` is the number of the last one. */
   | { readonly kind: "waiting"; readonly last: number; readonly count: number }
   | { readonly kind: "forwardedMessages"; readonly page: ForwardedPage }

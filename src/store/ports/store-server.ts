@@ -200,6 +200,8 @@ export class StoreServer implements SharedStore {
       }
       case "queue":
         return void this.#readQueue(client, message.id, message.request);
+      case "streams":
+        return void this.#readStreams(client, message);
       case "forwardedMessages":
         return void this.#readForwardedPage(client, message.after);
       case "retainedChanges":
@@ -289,6 +291,17 @@ export class StoreServer implements SharedStore {
       port.send({ kind: "queue", id, values }, [values.buffer]);
     } catch (error) {
       port.send(failure(id, error));
+    }
+  }
+
+  async #readStreams(client: Client, { id, request }: Extract<ToStore, { kind: "streams" }>): Promise<void> {
+    // A commit of another node's shard may not have been applied here yet.
+    const isBehind = request.consistency === "own" && this.#readers.has(client);
+    try {
+      const response = await this.#writer.readStreams(isBehind ? { ...request, consistency: "all" } : request);
+      if (!client.isGone) client.port.send({ kind: "streams", id, response });
+    } catch (error) {
+      if (!client.isGone) client.port.send(failure(id, error));
     }
   }
 

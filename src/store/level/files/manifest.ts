@@ -7,6 +7,8 @@ export interface Manifest {
   readonly reading: LogScan;
   /** The numbers of its table files. */
   readonly tables: ReadonlySet<number>;
+  /** The first byte of each table's smallest key, by table number. */
+  readonly firstSpaces: ReadonlyMap<number, number>;
   /** Logs from this number on have not been converted to tables; 0 if there was no log. */
   readonly log: number;
   /** Number of the previous log if it is still live, otherwise 0. */
@@ -30,7 +32,7 @@ const Field = {
  * @throws AkasaError `store_damaged`
  */
 export function readManifest(bytes: Buffer): Manifest {
-  const files = { tables: new Set<number>(), log: 0, logBefore: 0 };
+  const files = { tables: new Set<number>(), firstSpaces: new Map<number, number>(), log: 0, logBefore: 0 };
   let pieces: Buffer[] = [];
   const reading = readLog(bytes, (piece, endsRecord) => {
     pieces.push(piece);
@@ -43,7 +45,7 @@ export function readManifest(bytes: Buffer): Manifest {
 
 function readChanges(
   cursor: ByteCursor,
-  files: { readonly tables: Set<number>; log: number; logBefore: number },
+  files: { readonly tables: Set<number>; readonly firstSpaces: Map<number, number>; log: number; logBefore: number },
 ): void {
   const skipText = (): unknown => cursor.take(cursor.number());
   while (!cursor.done) {
@@ -70,14 +72,16 @@ function readChanges(
         cursor.number();
         files.tables.delete(cursor.number());
         break;
-      case Field.newTable:
+      case Field.newTable: {
         // Level, file number, file size, smallest key, largest key.
         cursor.number();
-        files.tables.add(cursor.number());
+        const table = cursor.number();
+        files.tables.add(table);
         cursor.number();
-        skipText();
+        files.firstSpaces.set(table, cursor.take(cursor.number())[0] ?? 0);
         skipText();
         break;
+      }
       default:
         throw damaged(`unknown manifest field ${field}`);
     }

@@ -1,0 +1,75 @@
+import type { Random } from "../base/mod.ts";
+import { type Config, destinationsOf } from "../config/mod.ts";
+import { SharedJournal } from "../store/mod.ts";
+import type { Streams } from "../streams/mod.ts";
+import type { Shard } from "./shard.ts";
+
+/** Loads a shard's streams and queues when the first one appears, so that other brokers do not pay for them. */
+export class StreamsLoader {
+  readonly #shard: Shard;
+  readonly #random: Random;
+  readonly #node: string;
+  #streams: Promise<Streams> | null = null;
+  #isStopped = false;
+
+  /** @param node the name of the cluster node; empty for a standalone broker */
+  constructor(shard: Shard, random: Random, node: string) {
+    this.#shard = shard;
+    this.#random = random;
+    this.#node = node;
+  }
+
+  /** Returns null without a store. */
+  readonly load = async (): Promise<Streams | null> => {
+    if (this.#shard.journal.log === null || this.#isStopped) return null;
+    this.#streams ??= this.#open();
+    return this.#streams;
+  };
+
+  /** Loads the stored destinations. Call before the restore, which may publish wills. */
+  async open(): Promise<void> {
+    const { journal } = this.#shard;
+    if (journal.log === null) return;
+    const { version, destinations } = await journal.readStreams({ kind: "watch", after: -1 });
+    if (destinations?.length !== 0) return void (await this.load());
+    // Another shard or node may create the first destination at any time.
+    journal
+      .readStreams({ kind: "watch", after: version })
+      .then(this.load)
+      .catch((error: unknown) => {
+        const fields = { error: error instanceof Error ? error.message : String(error) };
+        if (!this.#isStopped) this.#shard.hooks.logger.error("streams and queues could not be loaded", fields);
+      });
+  }
+
+  /** Call after the restore, and before clients connect. */
+  async start(config: Config): Promise<void> {
+    const { journal } = this.#shard;
+    const slots = journal instanceof SharedJournal ? journal.shardCount : 1;
+    (await this.#streams)?.restart(this.#node === "" ? slots : null);
+    await this.declare(config);
+  }
+
+  /** Applies the configuration's streams and queues. */
+  async declare(config: Config): Promise<void> {
+    const definitions = destinationsOf(config);
+    if (definitions.length > 0 || this.#streams !== null) await (await this.load())?.declare(definitions);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#streams?.then(
+      (streams) => streams.stop(),
+      () => {
+        // The caller of `load` has received the error.
+      },
+    );
+  }
+
+  async #open(): Promise<Streams> {
+    const shard = this.#shard;
+    const atTurnEnd = (step: () => boolean): void => shard.atTurnEnd(step);
+    const loaded = await import("../streams/mod.ts");
+    return loaded.Streams.open({ context: shard.context, random: this.#random, atTurnEnd, node: this.#node });
+  }
+}

@@ -1,0 +1,197 @@
+import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import type { Destination, DestinationDefinition, DestinationStatus } from "./destination.ts";
+import { newQueueCounters, type StoredQueueCounters, StoredWorkQueue } from "./stored-queue.ts";
+import { StoredStream } from "./stored-stream.ts";
+import type { StreamStoreDependencies } from "./stream-host.ts";
+import type { StreamChanges } from "./stream-request.ts";
+import type { StreamCounters } from "./stream-tail.ts";
+import { idKey, jsonValue, type KeyChanges, readJson } from "./stream-values.ts";
+
+/** The value under identifier 0. */
+interface CatalogHead {
+  /** Incremented by each event that changes a destination. */
+  version: number;
+  /** The version at which a definition last changed. */
+  definedAt: number;
+  lastId: number;
+}
+
+/** The value under a destination's identifier. A deleted destination keeps a marker until its data is gone. */
+type CatalogValue =
+  | (Destination & { readonly changedAt: number; readonly counters: StreamCounters | StoredQueueCounters })
+  | { readonly isDeleted: true };
+
+/** A destination and its messages. */
+export interface CatalogEntry {
+  destination: Destination;
+  readonly data: StoredStream | StoredWorkQueue;
+  /** The version of the last change. */
+  changedAt: number;
+}
+
+/** All destinations of a store. Changes are applied first, and become visible with {@link commit}. */
+export class Catalog {
+  /** Deleted destinations whose data is still stored. */
+  readonly deleted: Set<number> = new Set();
+  readonly #dependencies: StreamStoreDependencies;
+  readonly #entries = new Map<number, CatalogEntry>();
+  #head: CatalogHead = { version: 0, definedAt: 0, lastId: 0 };
+  /** The identifiers that the current commit has changed. */
+  readonly #changed = new Set<number>();
+  #committedHead: CatalogHead = { ...this.#head };
+  readonly #committed = new Map<number, CatalogEntry>();
+
+  constructor(dependencies: StreamStoreDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** @throws AkasaError `store_damaged` */
+  async load(): Promise<void> {
+    const database = this.#dependencies.database();
+    const range = { gte: spaceStart(KeySpace.destination), lt: spaceStart(KeySpace.destination + 1) };
+    for (const [key, stored] of await database.iterator(range).all()) {
+      const id = key.readUInt32BE(1);
+      if (id === 0) {
+        this.#head = readJson(key, stored) as CatalogHead;
+        continue;
+      }
+      const value = readJson(key, stored) as CatalogValue;
+      this.#changed.add(id);
+      if ("isDeleted" in value) continue;
+      const { counters, changedAt, ...destination } = value;
+      const data = this.#dataOf(id, counters);
+      await (data instanceof StoredStream ? data.tail : data).load(database);
+      this.#entries.set(id, { destination, data, changedAt });
+      configure(data, destination);
+    }
+    this.commit();
+  }
+
+  /** All destinations, including uncommitted changes. */
+  get entries(): Iterable<CatalogEntry> {
+    return this.#entries.values();
+  }
+
+  /** The committed destinations. */
+  get committed(): ReadonlyMap<number, CatalogEntry> {
+    return this.#committed;
+  }
+
+  has(id: number): boolean {
+    return this.#entries.has(id);
+  }
+
+  /** Returns a destination's messages in order to change them; null if the destination is gone. */
+  change(id: number): CatalogEntry["data"] | null {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return null;
+    entry.changedAt = ++this.#head.version;
+    this.#changed.add(id);
+    return entry.data;
+  }
+
+  /** Creates or updates a destination. @param declaredBy computes the new list from the old list, which may be null */
+  define(
+    definition: DestinationDefinition,
+    declaredBy: (before: Destination["declaredBy"]) => Destination["declaredBy"],
+    next = 0,
+  ): void {
+    const known = [...this.#entries.values()].find(({ destination }) => isSame(destination.definition, definition));
+    const id = known?.destination.id ?? ++this.#head.lastId;
+    const counters =
+      definition.kind === "queue" ? newQueueCounters(next) : { next, position: 0, lastTimestamp: 0, tailStart: next };
+    const destination = { id, definition, declaredBy: declaredBy(known?.destination.declaredBy ?? null) };
+    const data = known?.data ?? this.#dataOf(id, counters);
+    this.#entries.set(id, { destination, data, changedAt: 0 });
+    configure(data, destination);
+    this.change(id);
+    this.#head.definedAt = this.#head.version;
+  }
+
+  /** Replaces the destinations that a node declares. A standalone broker and a cluster supersede each other. */
+  declare(node: string, definitions: readonly DestinationDefinition[]): void {
+    const others = (nodes: Destination["declaredBy"]): string[] =>
+      (nodes ?? []).filter((other) => node !== "" && other !== "" && other !== node);
+    for (const { destination } of Array.from(this.#entries.values())) {
+      const { definition, declaredBy } = destination;
+      if (declaredBy === null || definitions.some((each) => isSame(each, definition))) continue;
+      if (others(declaredBy).length < declaredBy.length) this.define(definition, others);
+    }
+    for (const definition of definitions) this.define(definition, (before) => [...others(before), node].toSorted());
+  }
+
+  delete(id: number): void {
+    if (this.change(id) === null) return;
+    this.#entries.delete(id);
+    this.#head.definedAt = this.#head.version;
+  }
+
+  /** Adds the changed definitions and counters to a commit. */
+  flush(changes: KeyChanges): void {
+    if (this.#changed.size > 0) changes.push([idKey(KeySpace.destination, 0), jsonValue(this.#head)]);
+    for (const id of this.#changed) {
+      const entry = this.#entries.get(id);
+      if (entry?.data instanceof StoredStream) entry.data.tail.flush(changes);
+      changes.push([idKey(KeySpace.destination, id), jsonValue(valueOf(entry))]);
+    }
+  }
+
+  /** Makes the applied changes visible. Returns false if there were none. */
+  commit(): boolean {
+    const hasChanges = this.#changed.size > 0;
+    this.#committedHead = { ...this.#head };
+    for (const id of this.#changed) {
+      const entry = this.#entries.get(id);
+      if (entry === undefined) {
+        this.#committed.delete(id);
+        this.deleted.add(id);
+        continue;
+      }
+      (entry.data instanceof StoredStream ? entry.data.tail : entry.data).commit();
+      this.#committed.set(id, { ...entry });
+    }
+    this.#changed.clear();
+    return hasChanges;
+  }
+
+  /** Returns the committed changes after a version, or null if there are none. */
+  changesAfter(after: number): StreamChanges | null {
+    const { version, definedAt } = this.#committedHead;
+    if (version <= after) return null;
+    const entries = [...this.#committed.values()];
+    return {
+      version,
+      destinations: definedAt > after ? entries.map(({ destination }) => destination) : null,
+      statuses: entries.filter(({ changedAt }) => changedAt > after).map(statusOf),
+    };
+  }
+
+  #dataOf(id: number, counters: StreamCounters | StoredQueueCounters): CatalogEntry["data"] {
+    return "tailStart" in counters
+      ? new StoredStream(id, counters, this.#dependencies)
+      : new StoredWorkQueue(id, counters);
+  }
+}
+
+function isSame(one: DestinationDefinition, other: DestinationDefinition): boolean {
+  return one.kind === other.kind && one.name === other.name;
+}
+
+function configure(data: CatalogEntry["data"], { definition, declaredBy }: Destination): void {
+  if (data instanceof StoredWorkQueue && definition.kind === "queue") data.settings = definition;
+  if (!(data instanceof StoredStream && definition.kind === "stream")) return;
+  data.name = definition.name;
+  // Removing a stream from the configuration must not delete its data, not even by age.
+  data.retention = declaredBy?.length === 0 ? { ...definition, ageSecondsMax: null } : definition;
+}
+
+function valueOf(entry: CatalogEntry | undefined): CatalogValue {
+  if (entry === undefined) return { isDeleted: true };
+  const { destination, data, changedAt } = entry;
+  return { ...destination, changedAt, counters: data instanceof StoredStream ? data.tail.counters : data.counters };
+}
+
+function statusOf({ data }: CatalogEntry): DestinationStatus {
+  if (data instanceof StoredStream) return { id: data.id, next: data.tail.committed.next, queue: null };
+  return { id: data.id, next: data.committed.next, queue: data.committed };
+}

@@ -1,0 +1,78 @@
+import { KeySpace } from "../events/store-keys.ts";
+import type { Database } from "../level/open-database.ts";
+import type { StreamCommand } from "./stream-command.ts";
+import { contentOf, type KeyChanges, offsetKey, taggedValue } from "./stream-values.ts";
+
+/** A queue message or dead letter. */
+interface StoredValue {
+  /** Null if it is corrupt. */
+  readonly content: Buffer | null;
+  readonly size: number;
+}
+
+/** Bytes of a stored value's tag and checksum. */
+const valueOverhead = 5;
+
+/**
+ * The queue messages and dead letters that one commit touches. They are read before the commit, so that its commands
+ * can be applied synchronously. Later commands see the changes of earlier commands.
+ */
+export class QueueBatch {
+  readonly changes: KeyChanges = [];
+  /** By key in Latin-1. */
+  readonly #values = new Map<string, StoredValue>();
+  /** False if the commit has no command that needs its appended messages. */
+  readonly #remembers: boolean;
+
+  private constructor(remembers: boolean) {
+    this.#remembers = remembers;
+  }
+
+  static async read(database: Database, commands: readonly StreamCommand[]): Promise<QueueBatch> {
+    const keys = commands.flatMap(keysOf);
+    const batch = new QueueBatch(keys.length > 0);
+    const values = keys.length === 0 ? [] : await database.getMany(keys);
+    for (const [index, key] of keys.entries()) {
+      const stored = values[index];
+      if (stored === undefined) continue;
+      const size = stored.length - valueOverhead;
+      batch.#values.set(key.toString("latin1"), { content: contentOf(key, stored), size });
+    }
+    return batch;
+  }
+
+  has(key: Buffer): boolean {
+    return this.#values.has(key.toString("latin1"));
+  }
+
+  put(key: Buffer, content: Buffer): void {
+    if (this.#remembers) this.#values.set(key.toString("latin1"), { content, size: content.length });
+    this.changes.push([key, taggedValue(content)]);
+  }
+
+  /** Deletes a key. Returns its value, or null if it had none. */
+  take(key: Buffer): StoredValue | null {
+    const text = key.toString("latin1");
+    const value = this.#values.get(text);
+    if (value === undefined) return null;
+    this.#values.delete(text);
+    this.changes.push([key, null]);
+    return value;
+  }
+}
+
+function keysOf(command: StreamCommand): Buffer[] {
+  switch (command.kind) {
+    case "claim":
+      return command.offsets.map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
+    case "settle": {
+      const offsets = [...command.acknowledged, ...command.expired, ...command.released.map(({ offset }) => offset)];
+      return offsets.map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
+    }
+    case "retry":
+    case "discard":
+      return command.offsets.map((offset) => offsetKey(KeySpace.deadLetter, command.id, offset));
+    default:
+      return [];
+  }
+}

@@ -1,0 +1,269 @@
+import { MessageBit } from "../events/event-type.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import type { Database } from "../level/open-database.ts";
+import type { QueueCounters, QueueDefinition, QueueStatus } from "./destination.ts";
+import type { QueueBatch } from "./queue-batch.ts";
+import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
+import type { AvailableMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
+import { contentOf, jsonValue, offsetKey, offsetOf, rangeOf, readJson } from "./stream-values.ts";
+
+/** The state of a message that has been claimed at least once. Other messages have no state. */
+interface Delivery {
+  readonly attempts: number;
+  /** Null while the message waits for a redelivery. */
+  readonly holder: { readonly slot: number; readonly claim: number; readonly until: number } | null;
+  readonly lastWorker: string;
+  readonly returnedAt: number;
+}
+
+/** The shard that holds a message reports its timeout. A claim lapses this much later, in case that shard is gone. */
+const claimGraceMilliseconds = 10_000;
+
+/** A page ends with the message with which it reaches this size. */
+const pageBytes = 1024 * 1024;
+
+/** A dead letter is its attempts (4), its failure (1), the time of the failure (6) and the message. */
+const deadLetterHead = 11;
+const failures: readonly DeliveryFailure[] = ["rejected", "timeout", "disconnected"];
+
+/** The stored counters of a queue. */
+export interface StoredQueueCounters extends QueueCounters {
+  next: number;
+}
+
+/** Returns the counters of a new queue. */
+export function newQueueCounters(next: number): StoredQueueCounters {
+  const totals = { acknowledged: 0, redelivered: 0, expired: 0, returns: 0, retries: 0 };
+  const sizes = { messages: 0, bytes: 0, deadLetters: 0, deadLetterBytes: 0 };
+  return { next, ...sizes, ...totals, mayExpire: false, claimedAt: {}, lastClaimant: 0, appendedBy: {} };
+}
+
+/**
+ * One queue, with a key per message. A shard *claims* messages for its workers with a command. Commands are applied in
+ * one order everywhere, so a message has at most one holder without a coordinator.
+ */
+export class StoredWorkQueue {
+  readonly id: number;
+  readonly counters: StoredQueueCounters;
+  settings: Pick<QueueDefinition, "attemptsMax" | "ackTimeoutSeconds"> = { attemptsMax: 1, ackTimeoutSeconds: 0 };
+  /** What readers may see. */
+  committed: QueueStatus & { readonly next: number };
+  readonly #deliveries = new Map<number, Delivery>();
+  /** No message has a lower offset. Starting here saves skipping the deleted keys. */
+  #head = 0;
+
+  constructor(id: number, counters: StoredQueueCounters) {
+    this.id = id;
+    this.counters = counters;
+    this.committed = this.#status();
+  }
+
+  /** @throws AkasaError `store_damaged` */
+  async load(database: Database): Promise<void> {
+    for await (const [key, stored] of database.iterator(rangeOf(KeySpace.delivery, this.id))) {
+      this.#deliveries.set(offsetOf(key), readJson(key, stored) as Delivery);
+    }
+    this.commit();
+  }
+
+  /** Appends a message, whose bytes must stay valid during the commit. */
+  append(message: Buffer, slot: number, batch: QueueBatch): void {
+    const { counters } = this;
+    batch.put(this.#key(KeySpace.queueMessage, counters.next++), message);
+    this.#add(message);
+    const [messages, bytes] = counters.appendedBy[slot] ?? [0, 0];
+    counters.appendedBy[slot] = [messages + 1, bytes + message.length];
+  }
+
+  claim({ claim, now, count, offsets }: StreamCommand & { kind: "claim" }, slot: number, batch: QueueBatch): void {
+    const holder = { slot, claim, until: now + this.settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds };
+    this.counters.claimedAt = { ...this.counters.claimedAt, [slot]: now };
+    let left = count;
+    for (const offset of offsets) {
+      if (left === 0) return;
+      const known = this.#deliveries.get(offset);
+      if (isHeld(known, now) || !batch.has(this.#key(KeySpace.queueMessage, offset))) continue;
+      const attempts = known?.attempts ?? 0;
+      if (attempts >= this.settings.attemptsMax) {
+        this.#bury({ offset, attempts, failure: "timeout", failedAt: now }, batch);
+        continue;
+      }
+      if (attempts > 0) this.counters.redelivered++;
+      this.#setDelivery(offset, { attempts: attempts + 1, holder, lastWorker: "", returnedAt: 0 }, batch);
+      this.counters.lastClaimant = slot;
+      left--;
+    }
+  }
+
+  settle(command: StreamCommand & { kind: "settle" }, slot: number, batch: QueueBatch): void {
+    const { counters } = this;
+    // A late acknowledgement counts too, because the work is done.
+    for (const offset of command.acknowledged) if (this.#remove(offset, batch) !== null) counters.acknowledged++;
+    for (const offset of command.expired) {
+      if (!isHeld(this.#deliveries.get(offset), command.now) && this.#remove(offset, batch) !== null)
+        counters.expired++;
+    }
+    for (const release of command.released) {
+      const holder = this.#deliveries.get(release.offset)?.holder;
+      if (holder?.slot === slot && holder.claim === release.claim) this.#release(release, command.now, batch);
+    }
+  }
+
+  /** Releases the messages that some slots hold. The attempts do not count. Returns true if there were any. */
+  releaseSlots(isGone: (slot: number) => boolean, batch: QueueBatch): boolean {
+    const { returns } = this.counters;
+    for (const [offset, { holder }] of this.#deliveries) {
+      if (holder !== null && isGone(holder.slot)) this.#release({ offset, failure: null, worker: "" }, 0, batch);
+    }
+    return this.counters.returns > returns;
+  }
+
+  /** Deletes dead letters, and with `retry` makes their messages available again. */
+  resolve({ kind, offsets }: StreamCommand & { kind: "retry" | "discard" }, batch: QueueBatch): void {
+    const { counters } = this;
+    for (const offset of offsets) {
+      const letter = batch.take(this.#key(KeySpace.deadLetter, offset));
+      if (letter === null) continue;
+      counters.deadLetters--;
+      counters.deadLetterBytes -= letter.size - deadLetterHead;
+      if (kind === "discard" || letter.content === null) continue;
+      const message = letter.content.subarray(deadLetterHead);
+      batch.put(this.#key(KeySpace.queueMessage, offset), message);
+      this.#add(message);
+      counters.retries++;
+      this.#head = Math.min(this.#head, offset);
+    }
+  }
+
+  /** Makes the applied changes visible. */
+  commit(): void {
+    this.committed = this.#status();
+  }
+
+  granted({ slot, claim, offsets }: StreamRequest<"granted">): (readonly [offset: number, attempt: number])[] {
+    return offsets.flatMap((offset) => {
+      const known = this.#deliveries.get(offset);
+      return known?.holder?.slot === slot && known.holder.claim === claim ? [[offset, known.attempts] as const] : [];
+    });
+  }
+
+  async available(
+    database: Database,
+    { from, limit, includesClaimed = false }: StreamRequest<"available">,
+    now: number,
+  ): Promise<QueuePage<AvailableMessage>> {
+    const { retries, next } = this.committed;
+    const startsAtHead = from <= this.#head;
+    let lowest = next;
+    const range = { space: KeySpace.queueMessage, from: Math.max(from, this.#head), limit };
+    const page = await this.#readPage(database, range, (offset, content) => {
+      lowest = Math.min(lowest, offset);
+      const known = this.#deliveries.get(offset);
+      if (!includesClaimed && isHeld(known, now)) return null;
+      return { offset, message: content(), lastWorker: known?.lastWorker ?? "", returnedAt: known?.returnedAt ?? 0 };
+    });
+    if (startsAtHead && retries === this.counters.retries) this.#head = Math.max(this.#head, lowest);
+    return page;
+  }
+
+  deadLetters(database: Database, { from, limit }: StreamRequest<"deadLetters">): Promise<QueuePage<QueueDeadLetter>> {
+    return this.#readPage(database, { space: KeySpace.deadLetter, from, limit }, (offset, content) => {
+      const letter = content();
+      return {
+        offset,
+        attempts: letter?.readUInt32BE(0) ?? 0,
+        failure: failures[letter?.[4] ?? 0] ?? "rejected",
+        failedAt: letter?.readUIntBE(5, 6) ?? 0,
+        message: letter?.subarray(deadLetterHead) ?? null,
+      };
+    });
+  }
+
+  async #readPage<Message>(
+    database: Database,
+    { space, from, limit }: { readonly space: KeySpace; readonly from: number; readonly limit: number },
+    read: (offset: number, content: () => Buffer | null) => Message | null,
+  ): Promise<QueuePage<Message>> {
+    const { next } = this.committed;
+    const range = { gte: this.#key(space, from), lt: this.#key(space, next), highWaterMarkBytes: pageBytes / 4 };
+    const iterator = database.iterator(range);
+    const messages: Message[] = [];
+    try {
+      for (let bytes = 0; ;) {
+        const entries = await iterator.nextv(Math.max(16, limit));
+        if (entries.length === 0) return { messages, to: Math.max(from, next), isLast: true };
+        for (const [key, stored] of entries) {
+          if (messages.length >= limit || bytes >= pageBytes) return { messages, to: offsetOf(key), isLast: false };
+          const message = read(offsetOf(key), () => contentOf(key, stored));
+          if (message === null) continue;
+          messages.push(message);
+          bytes += stored.length;
+        }
+      }
+    } finally {
+      await iterator.close();
+    }
+  }
+
+  #release({ offset, failure, worker }: Omit<Release, "claim">, now: number, batch: QueueBatch): void {
+    const attempts = (this.#deliveries.get(offset)?.attempts ?? 1) - (failure === null ? 1 : 0);
+    if (failure !== null && attempts >= this.settings.attemptsMax) {
+      return this.#bury({ offset, attempts, failure, failedAt: now }, batch);
+    }
+    this.#setDelivery(offset, { attempts, holder: null, lastWorker: worker, returnedAt: now }, batch);
+    this.counters.returns++;
+  }
+
+  #bury({ offset, attempts, failure, failedAt }: Omit<QueueDeadLetter, "message">, batch: QueueBatch): void {
+    const message = this.#remove(offset, batch)?.content ?? null;
+    if (message === null) return;
+    const head = Buffer.alloc(deadLetterHead);
+    head.writeUInt32BE(attempts, 0);
+    head[4] = failures.indexOf(failure);
+    head.writeUIntBE(failedAt, 5, 6);
+    batch.put(this.#key(KeySpace.deadLetter, offset), Buffer.concat([head, message]));
+    this.counters.deadLetters++;
+    this.counters.deadLetterBytes += message.length;
+  }
+
+  #add(message: Buffer): void {
+    const { counters } = this;
+    counters.messages++;
+    counters.bytes += message.length;
+    if (((message[0] as number) & MessageBit.expires) !== 0) counters.mayExpire = true;
+  }
+
+  #remove(offset: number, batch: QueueBatch): ReturnType<QueueBatch["take"]> {
+    const { counters } = this;
+    if (this.#deliveries.delete(offset)) batch.changes.push([this.#key(KeySpace.delivery, offset), null]);
+    const removed = batch.take(this.#key(KeySpace.queueMessage, offset));
+    if (removed === null) return null;
+    counters.messages--;
+    counters.bytes -= removed.size;
+    if (counters.messages === 0) counters.mayExpire = false;
+    return removed;
+  }
+
+  #setDelivery(offset: number, delivery: Delivery, batch: QueueBatch): void {
+    this.#deliveries.set(offset, delivery);
+    batch.changes.push([this.#key(KeySpace.delivery, offset), jsonValue(delivery)]);
+  }
+
+  #status(): StoredWorkQueue["committed"] {
+    const { counters } = this;
+    let [inflight, lowestReturned] = [0, counters.next];
+    for (const [offset, { holder }] of this.#deliveries) {
+      if (holder === null) lowestReturned = Math.min(lowestReturned, offset);
+      else inflight++;
+    }
+    return { ...counters, appendedBy: { ...counters.appendedBy }, inflight, lowestReturned };
+  }
+
+  #key(space: KeySpace, offset: number): Buffer {
+    return offsetKey(space, this.id, offset);
+  }
+}
+
+function isHeld(delivery: Delivery | undefined, now: number): boolean {
+  return now < (delivery?.holder?.until ?? -Infinity);
+}

@@ -1,0 +1,241 @@
+import { type TopicFilter, topicBytesMatch } from "../../protocol/mod.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import type { StreamDefinition } from "./destination.ts";
+import {
+  type Block,
+  type BlockSummary,
+  blockTest,
+  findRecord,
+  readSummary,
+  recordEnd,
+  recordHead,
+  type RecordPlace,
+  timestampOf,
+  topicEndOf,
+  topicStartOf,
+} from "./stream-block.ts";
+import type { StreamStoreDependencies } from "./stream-host.ts";
+import type { StreamExtent, StreamPage, StreamPosition } from "./stream-request.ts";
+import { type StreamCounters, type StreamEnd, StreamTail } from "./stream-tail.ts";
+import { offsetKey, offsetOf, rangeOf, readContent } from "./stream-values.ts";
+
+/** The limits of a stream. */
+export type Retention = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
+
+/** A page ends with the block with which it reaches this size. */
+const pageBytes = 96 * 1024;
+
+/** Index entries that one narrowed read may skip. */
+const summariesPerRead = 256;
+
+/** A test that is false for all records before some record, and true from that record on. */
+type RecordTest = (place: RecordPlace) => boolean;
+
+/**
+ * Reads one stream. The limits are applied when the stream is read, so they are exact. Whole blocks that are beyond
+ * the limits are deleted later, by each node on its own.
+ */
+export class StoredStream {
+  readonly id: number;
+  readonly tail: StreamTail;
+  retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
+  /** The name for log messages. */
+  name = "";
+  readonly #dependencies: StreamStoreDependencies;
+  /** The first record that was retained at the last check. The timestamp is -Infinity if there was no such record. */
+  #first: RecordPlace = { offset: 0, timestamp: -Infinity, position: 0 };
+  /** The ends of the corrupt blocks found so far. */
+  readonly #damaged = new Set<number>();
+
+  constructor(id: number, counters: StreamCounters, dependencies: StreamStoreDependencies) {
+    this.id = id;
+    this.tail = new StreamTail(id, counters);
+    this.#dependencies = dependencies;
+  }
+
+  /** Returns the first retained record, or the place of the next record if the stream is empty. */
+  async first(): Promise<RecordPlace> {
+    const end = this.tail.committed;
+    const isRetained = this.#retentionTest(end);
+    if (this.#first.timestamp > -Infinity && isRetained(this.#first)) return this.#first;
+    const found = await this.#search(end, isRetained);
+    // Another search may have finished in the meantime.
+    if (found.offset >= this.#first.offset) this.#first = found;
+    return this.#first;
+  }
+
+  async extent(): Promise<StreamExtent> {
+    const first = await this.first();
+    const { next, position, lastTimestamp } = this.tail.committed;
+    const isEmpty = first.offset === next;
+    return {
+      first: first.offset,
+      next,
+      bytes: position - first.position,
+      // A message may have been appended since the stream was found empty.
+      oldest: isEmpty ? null : first.timestamp > -Infinity ? first.timestamp : lastTimestamp,
+      newest: isEmpty ? null : lastTimestamp,
+      damagedBlocks: this.#damaged.size,
+    };
+  }
+
+  async seek(position: StreamPosition, filter: TopicFilter | null): Promise<number> {
+    if (position.kind === "offset") return position.offset;
+    if (position.kind === "latest") return this.tail.committed.next;
+    const { offset: first } = await this.first();
+    const end = this.tail.committed;
+    if (position.kind === "since") {
+      return (await this.#search(end, ({ offset, timestamp }) => offset >= first && timestamp >= position.time)).offset;
+    }
+    if (position.kind !== "last") return first;
+    if (filter === null || position.count === 0) return Math.max(first, end.next - position.count);
+    return Math.max(first, await this.#lastMatching(end, filter, position.count));
+  }
+
+  async read(from: number, filter: TopicFilter | null): Promise<StreamPage> {
+    for (;;) {
+      const end = this.tail.committed;
+      const start = Math.max(from, this.#first.offset);
+      const { blocks, to, missing } = await this.#blocksFrom(end, start, filter);
+      const lost = start - from + missing;
+      const [block] = blocks;
+      if (block === undefined) return pageOf([], to, lost);
+      const oldest = findRecord(block, ({ offset }) => offset >= start);
+      if (oldest === null || this.#retentionTest(end)(oldest)) return pageOf(blocks, oldest?.offset ?? to, lost);
+      await this.first();
+    }
+  }
+
+  /** Returns up to `limit` index entries of the blocks that end after an offset. Corrupt entries are left out. */
+  async summariesFrom(offset: number, limit: number): Promise<BlockSummary[]> {
+    const range = { ...rangeOf(KeySpace.blockIndex, this.id, offset + 1), limit, fillCache: false };
+    const entries = await this.#dependencies.database().iterator(range).all();
+    const summaries = entries.flatMap(([key, stored]) => readSummary(key, stored) ?? []);
+    const last = entries.at(-1)?.[0];
+    if (last === undefined || summaries.length > 0) return summaries;
+    return this.summariesFrom(offsetOf(last), limit);
+  }
+
+  /** Returns a block, or null if it is corrupt or retention has deleted it. */
+  async block({ start, end, position, size }: BlockSummary): Promise<Block | null> {
+    const records = await readContent(this.#dependencies.database(), offsetKey(KeySpace.block, this.id, end));
+    if (records?.length === size) return { start, position, records };
+    if (end > this.#first.offset && !this.#damaged.has(end)) {
+      this.#damaged.add(end);
+      const fields = { stream: this.name, firstOffset: start, messages: end - start };
+      this.#dependencies.logger.error("stream block is missing or corrupt; readers skip its messages", fields);
+    }
+    return null;
+  }
+
+  #retentionTest(end: StreamEnd): RecordTest {
+    const { messagesMax, bytesMax, ageSecondsMax } = this.retention;
+    const offsetMin = Math.max(this.#first.offset, end.next - (messagesMax ?? Infinity));
+    const positionMin = end.position - (bytesMax ?? Infinity);
+    const timestampMin = this.#dependencies.time.now() - (ageSecondsMax ?? Infinity) * 1000;
+    return ({ offset, position, timestamp }) =>
+      offset >= offsetMin && position >= positionMin && timestamp >= timestampMin;
+  }
+
+  /** Finds the first record that passes the test, by a binary search over the index. */
+  async #search(end: StreamEnd, test: RecordTest): Promise<RecordPlace> {
+    let found: BlockSummary | null = null;
+    for (let low = this.#first.offset, high = end.tailStart; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const [summary] = await this.summariesFrom(middle, 1);
+      if (summary === undefined || summary.end > end.tailStart) high = middle;
+      else if (!test(lastPlaceOf(summary))) low = summary.end;
+      else [found, high] = [summary, Math.min(middle, summary.start)];
+    }
+    for (let summary = found; summary !== null && summary.end <= end.tailStart;) {
+      const block = await this.block(summary);
+      const place = block === null ? null : findRecord(block, test);
+      if (place !== null) return place;
+      summary = (await this.summariesFrom(summary.end, 1))[0] ?? null;
+    }
+    return findRecord(end.tail, test) ?? { offset: end.next, timestamp: -Infinity, position: end.position };
+  }
+
+  /**
+   * Returns consecutive blocks, of which the first has or follows `start`. `to` is where reading continues, and
+   * `missing` counts the messages before the blocks that cannot be read.
+   */
+  async #blocksFrom(
+    end: StreamEnd,
+    start: number,
+    filter: TopicFilter | null,
+  ): Promise<{ readonly blocks: readonly Block[]; readonly to: number; readonly missing: number }> {
+    if (start >= end.tailStart) return { blocks: [end.tail], to: Math.max(start, end.next), missing: 0 };
+    const mayMatch = blockTest(filter);
+    const all = await this.summariesFrom(start, filter === null ? 3 : summariesPerRead);
+    const summaries = all.filter((summary) => summary.end <= end.tailStart);
+    if (summaries.length === 0) return { blocks: [], to: end.tailStart, missing: end.tailStart - start };
+    const blocks: Block[] = [];
+    let [to, missing, bytes] = [start, 0, 0];
+    for (const summary of summaries) {
+      const follows = summary.start <= to;
+      if (blocks.length > 0 && (!follows || !mayMatch(summary) || bytes >= pageBytes)) break;
+      if (!follows) missing += summary.start - to;
+      const block = mayMatch(summary) ? await this.block(summary) : undefined;
+      if (block === null && blocks.length > 0) break;
+      if (block === null) missing += summary.end - Math.max(to, summary.start);
+      else if (block !== undefined) blocks.push(block);
+      bytes += block?.records.length ?? 0;
+      to = summary.end;
+    }
+    return { blocks, to, missing };
+  }
+
+  /** Returns the offset of the matching message that is `count` from the end; 0 if there are fewer. */
+  async #lastMatching(end: StreamEnd, filter: TopicFilter, count: number): Promise<number> {
+    const filterBytes = Buffer.from(filter);
+    let left = count;
+    const findIn = ({ start, records }: Block): number | null => {
+      const offsets: number[] = [];
+      for (let at = 0, offset = start; at < records.length; at = recordEnd(records, at), offset++) {
+        if (topicBytesMatch(filterBytes, records, topicStartOf(at), topicEndOf(records, at))) offsets.push(offset);
+      }
+      left -= offsets.length;
+      return left > 0 ? null : (offsets[-left] ?? start);
+    };
+    const inTail = findIn(end.tail);
+    if (inTail !== null) return inTail;
+    const mayMatch = blockTest(filter);
+    const gt = offsetKey(KeySpace.blockIndex, this.id, this.#first.offset);
+    const range = { gt, lte: offsetKey(KeySpace.blockIndex, this.id, end.tailStart), reverse: true, fillCache: false };
+    for await (const [key, stored] of this.#dependencies.database().iterator(range)) {
+      const summary = readSummary(key, stored);
+      const block = summary !== null && mayMatch(summary) ? await this.block(summary) : null;
+      const offset = block === null ? null : findIn(block);
+      if (offset !== null) return offset;
+    }
+    return 0;
+  }
+}
+
+/** An upper bound of the place of a block's last record. */
+function lastPlaceOf({ end, lastTimestamp, position, size }: BlockSummary): RecordPlace {
+  return { offset: end - 1, timestamp: lastTimestamp, position: position + size - 1 };
+}
+
+/** Copies the records from `start` on into a page. */
+function pageOf(blocks: readonly Block[], start: number, lost: number): StreamPage {
+  const parts = blocks.map(({ start: first, records }) => {
+    let at = 0;
+    for (let offset = first; offset < start && at < records.length; offset++) at = recordEnd(records, at);
+    return records.subarray(at);
+  });
+  const bytes = Buffer.allocUnsafeSlow(parts.reduce((sum, part) => sum + part.length, 0));
+  parts.reduce((at, part) => at + part.copy(bytes, at), 0);
+  let count = 0;
+  for (let at = 0; at < bytes.length; at = recordEnd(bytes, at)) count++;
+  const bounds = new Uint32Array(count * 2);
+  const timestamps = new Float64Array(count);
+  for (let at = 0, index = 0; index < count; index++) {
+    timestamps[index] = timestampOf(bytes, at);
+    bounds[index * 2] = at + recordHead;
+    at = recordEnd(bytes, at);
+    bounds[index * 2 + 1] = at;
+  }
+  return { start, lost, bytes, bounds, timestamps };
+}

@@ -1,0 +1,77 @@
+import type { Clock, Logger } from "../../base/mod.ts";
+import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import type { Database } from "../level/open-database.ts";
+import type { StoreTime } from "../store-time.ts";
+import type { StreamRequest, StreamResponse } from "./stream-request.ts";
+import type { StreamStore } from "./stream-store.ts";
+
+/** What the streams and queues of a store need from its writer. */
+export interface StreamStoreDependencies {
+  /** Returns the database, which is replaced after a failed write. */
+  readonly database: () => Database;
+  /** Runs a write outside a commit. Returns false if the store cannot be written now. */
+  readonly maintain: (write: (database: Database) => Promise<void>) => Promise<boolean>;
+  readonly time: StoreTime;
+  readonly pace: Clock;
+  readonly logger: Logger;
+}
+
+/** Loads the {@link StreamStore} when the first stream or queue appears, so that other brokers do not pay for it. */
+export class StreamHost {
+  /** Null until it is loaded. */
+  store: StreamStore | null = null;
+  readonly #dependencies: StreamStoreDependencies;
+  #loading: Promise<StreamStore> | null = null;
+  /** Resolves when the store is loaded, or with null when the host is closed. */
+  readonly #loaded = Promise.withResolvers<StreamStore | null>();
+  #isEmpty = false;
+  #isRestored = false;
+
+  constructor(dependencies: StreamStoreDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Call at startup, once the store's time base is valid. @throws AkasaError `store_damaged` */
+  async restore(): Promise<void> {
+    await this.#loadIfUsed();
+    this.#isRestored = true;
+    this.store?.start();
+  }
+
+  load(): Promise<StreamStore> {
+    this.#loading ??= this.#load().catch((error: unknown) => {
+      this.#loading = null;
+      throw error;
+    });
+    return this.#loading;
+  }
+
+  async read(request: StreamRequest): Promise<StreamResponse> {
+    await this.#loadIfUsed();
+    if (this.store !== null || request.kind !== "watch") return (this.store ?? (await this.load())).read(request);
+    if (request.after < 0) return { version: 0, destinations: [], statuses: [] };
+    const store = await this.#loaded.promise;
+    if (store === null) throw new Error("the store is closed");
+    return store.read(request);
+  }
+
+  close(): void {
+    this.#loaded.resolve(null);
+    this.store?.close();
+  }
+
+  async #loadIfUsed(): Promise<void> {
+    if (this.store !== null || this.#isEmpty) return;
+    const range = { gte: spaceStart(KeySpace.destination), lt: spaceStart(KeySpace.destination + 1), limit: 1 };
+    if ((await this.#dependencies.database().keys(range).all()).length > 0) await this.load();
+    else this.#isEmpty = true;
+  }
+
+  async #load(): Promise<StreamStore> {
+    const store = await (await import("./stream-store.ts")).StreamStore.open(this.#dependencies);
+    this.store = store;
+    if (this.#isRestored) store.start();
+    this.#loaded.resolve(store);
+    return store;
+  }
+}

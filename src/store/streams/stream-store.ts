@@ -1,0 +1,200 @@
+import { appendedLayout, eventHead, EventType, numberBytes } from "../events/event-type.ts";
+import { eventEnd } from "../events/stored-event.ts";
+import type { TurnEvents } from "../level/store-writer.ts";
+import { Catalog } from "./catalog.ts";
+import { QueueBatch } from "./queue-batch.ts";
+import { StoredWorkQueue } from "./stored-queue.ts";
+import { StoredStream } from "./stored-stream.ts";
+import type { StreamCommand } from "./stream-command.ts";
+import { StreamCursors } from "./stream-cursors.ts";
+import type { StreamStoreDependencies } from "./stream-host.ts";
+import { StreamMaintenance } from "./stream-maintenance.ts";
+import type { StreamChanges, StreamRequest, StreamResponse } from "./stream-request.ts";
+import type { KeyChanges } from "./stream-values.ts";
+
+/**
+ * The streams and queues of a store: a state machine that applies their events in commit order. Offsets are assigned
+ * here, so they are the same on every node of a cluster.
+ */
+export class StreamStore {
+  readonly #dependencies: StreamStoreDependencies;
+  readonly #catalog: Catalog;
+  readonly #cursors = new StreamCursors();
+  readonly #maintenance: StreamMaintenance;
+  /** Resolves with the next commit that changes a destination. */
+  #nextChange = Promise.withResolvers<void>();
+  #isClosed = false;
+
+  private constructor(dependencies: StreamStoreDependencies) {
+    this.#dependencies = dependencies;
+    this.#catalog = new Catalog(dependencies);
+    this.#maintenance = new StreamMaintenance(this.#catalog, dependencies);
+  }
+
+  /** Reads the definitions, the open blocks and the cursors, but no closed block. @throws AkasaError `store_damaged` */
+  static async open(dependencies: StreamStoreDependencies): Promise<StreamStore> {
+    const store = new StreamStore(dependencies);
+    await store.#catalog.load();
+    await store.#cursors.load(dependencies.database());
+    return store;
+  }
+
+  /** Number of destinations. */
+  get size(): number {
+    return this.#catalog.committed.size;
+  }
+
+  /** Number of messages and dead letters in all queues. */
+  get queueEntries(): number {
+    let entries = 0;
+    for (const { data } of this.#catalog.committed.values()) {
+      if (data instanceof StoredWorkQueue) entries += data.committed.messages + data.committed.deadLetters;
+    }
+    return entries;
+  }
+
+  /** Allows retention, which needs the store's time base. */
+  start(): void {
+    this.#maintenance.start();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#maintenance.stop();
+    this.#nextChange.resolve();
+  }
+
+  /**
+   * Applies the events of one commit, and returns the resulting writes. Nothing has changed if this method rejects.
+   * Otherwise the caller must retry the writes until they succeed, and then call {@link commit}.
+   */
+  async apply(segments: readonly TurnEvents[]): Promise<KeyChanges> {
+    const commands = segments.flatMap(({ events }) => commandsIn(events));
+    const batch = await QueueBatch.read(this.#dependencies.database(), commands);
+    let nextCommand = 0;
+    for (const { events, shardIndex } of segments) {
+      for (let at = 0, end = 0; at < events.length; at = end) {
+        end = eventEnd(events, at, events.length);
+        const type = events[at];
+        if (type === EventType.appended) this.#append(events.subarray(at, end), shardIndex, batch);
+        else if (type === EventType.streamCommand)
+          this.#run(commands[nextCommand++] as StreamCommand, shardIndex, batch);
+        else if (type === EventType.ended || type === EventType.unsubscribed) this.#unsubscribe(events, at, end, batch);
+      }
+    }
+    this.#catalog.flush(batch.changes);
+    return batch.changes;
+  }
+
+  /** Makes the changes of {@link apply} visible to readers. */
+  commit(): void {
+    if (!this.#catalog.commit()) return;
+    this.#nextChange.resolve();
+    this.#nextChange = Promise.withResolvers();
+    this.#maintenance.changed();
+  }
+
+  async read(request: StreamRequest): Promise<StreamResponse> {
+    if (request.kind === "watch") return this.#watch(request.after);
+    if (request.kind === "cursorsOfSession") return this.#cursors.ofSession(request.session);
+    if (request.kind === "cursorsOfStream") {
+      const cursors = this.#cursors.ofStream(request.id).toSorted((one, other) => one.offset - other.offset);
+      return { cursors: cursors.slice(0, request.limit), count: cursors.length };
+    }
+    const data = this.#catalog.committed.get(request.id)?.data;
+    const [stream, queue] = [data instanceof StoredStream ? data : null, data instanceof StoredWorkQueue ? data : null];
+    const { database, time } = this.#dependencies;
+    switch (request.kind) {
+      case "read":
+        return stream && stream.read(request.from, request.filter);
+      case "seek":
+        return (
+          stream && { offset: await stream.seek(request.position, request.filter), next: stream.tail.committed.next }
+        );
+      case "extent":
+        return stream && stream.extent();
+      case "available":
+        return queue && queue.available(database(), request, time.now());
+      case "granted":
+        return queue && queue.granted(request);
+      case "deadLetters":
+        return queue && queue.deadLetters(database(), request);
+    }
+  }
+
+  async #watch(after: number): Promise<StreamChanges> {
+    // Only a running broker waits for changes. Tools that open a data directory must not delete anything.
+    if (after >= 0) this.#maintenance.enable();
+    for (;;) {
+      if (this.#isClosed) throw new Error("the store is closed");
+      const changes = this.#catalog.changesAfter(after);
+      if (changes !== null) return changes;
+      await this.#nextChange.promise;
+    }
+  }
+
+  #append(event: Buffer, slot: number, batch: QueueBatch): void {
+    const messageAt = appendedLayout.ids + event.readUInt16BE(appendedLayout.count) * 4;
+    for (let at = appendedLayout.ids; at < messageAt; at += 4) {
+      const data = this.#catalog.change(event.readUInt32BE(at));
+      if (data instanceof StoredStream) data.tail.append(event, messageAt, event.length, batch.changes);
+      else data?.append(event.subarray(messageAt), slot, batch);
+    }
+  }
+
+  #run(command: StreamCommand, slot: number, batch: QueueBatch): void {
+    const catalog = this.#catalog;
+    switch (command.kind) {
+      case "define":
+        // An inactive destination now belongs to the API.
+        return catalog.define(command.definition, (nodes) => (nodes?.length ? nodes : null), command.firstOffset);
+      case "declare":
+        return catalog.declare(command.node, command.definitions);
+      case "delete":
+        for (const cursor of this.#cursors.ofStream(command.id)) this.#cursors.delete(cursor, batch.changes);
+        return catalog.delete(command.id);
+      case "cursor":
+        if (catalog.has(command.cursor.id)) this.#cursors.set(command.cursor, batch.changes);
+        return undefined;
+      case "restart":
+        return this.#releaseSlots((each) => each === slot || each >= (command.slotsEnd ?? Infinity), batch);
+      case "claim":
+        return this.#changeQueue(command.id)?.claim(command, slot, batch);
+      case "settle":
+        return this.#changeQueue(command.id)?.settle(command, slot, batch);
+      case "retry":
+      case "discard":
+        return this.#changeQueue(command.id)?.resolve(command, batch);
+    }
+  }
+
+  #changeQueue(id: number): StoredWorkQueue | null {
+    const data = this.#catalog.change(id);
+    return data instanceof StoredWorkQueue ? data : null;
+  }
+
+  #releaseSlots(isGone: (slot: number) => boolean, batch: QueueBatch): void {
+    for (const { data } of this.#catalog.entries) {
+      if (data instanceof StoredWorkQueue && data.releaseSlots(isGone, batch)) this.#catalog.change(data.id);
+    }
+  }
+
+  /** Deletes the cursors that an `ended` or `unsubscribed` event makes obsolete. */
+  #unsubscribe(events: Buffer, at: number, end: number, { changes }: QueueBatch): void {
+    const cursors = this.#cursors.ofSession(events.readUIntBE(at + eventHead, numberBytes));
+    if (cursors.length === 0) return;
+    const filter = events[at] === EventType.ended ? null : events.toString("utf8", at + eventHead + numberBytes, end);
+    for (const cursor of cursors)
+      if (filter === null || cursor.filter === filter) this.#cursors.delete(cursor, changes);
+  }
+}
+
+function commandsIn(events: Buffer): StreamCommand[] {
+  const commands: StreamCommand[] = [];
+  for (let at = 0, end = 0; at < events.length; at = end) {
+    end = eventEnd(events, at, events.length);
+    if (events[at] !== EventType.streamCommand) continue;
+    commands.push(JSON.parse(events.toString("utf8", at + eventHead, end)) as StreamCommand);
+  }
+  return commands;
+}

@@ -1,0 +1,123 @@
+import { damaged } from "../events/damaged.ts";
+import { messageLayout } from "../events/event-type.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import type { Database } from "../level/open-database.ts";
+import { openValue } from "../level/sealed-value.ts";
+import { type Block, recordHead, summarize } from "./stream-block.ts";
+import { type KeyChanges, offsetKey, offsetOf, rangeOf, taggedValue, valueTag } from "./stream-values.ts";
+
+/** A block is closed by the record with which it reaches this size. */
+export const blockBytes: number = 32 * 1024;
+
+/** The stored counters of a stream. */
+export interface StreamCounters {
+  /** The offset and the position of the next record. */
+  next: number;
+  position: number;
+  lastTimestamp: number;
+  /** The offset of the first record that is in no closed block. */
+  tailStart: number;
+}
+
+/** The committed end of a stream. */
+export interface StreamEnd extends Readonly<StreamCounters> {
+  readonly tail: Block;
+}
+
+/**
+ * Appends to a stream. The open block is kept in memory, and each commit stores its new records as a *piece*. When the
+ * block is full, it replaces its pieces. Block boundaries therefore depend only on the messages, not on the commits.
+ */
+export class StreamTail {
+  readonly counters: StreamCounters;
+  /** What readers may see. */
+  committed: StreamEnd;
+  readonly #id: number;
+  /** The value of the open block. Written bytes never change, so {@link committed} can share them. */
+  #value: Buffer = Buffer.of(valueTag);
+  #used = 1;
+  /** The end of the stored pieces, in `#value` and as an offset. */
+  #storedBytes = 1;
+  #storedTo: number;
+  #pieces: number[] = [];
+
+  constructor(id: number, counters: StreamCounters) {
+    this.#id = id;
+    this.counters = counters;
+    this.#storedTo = counters.next;
+    this.committed = this.#end();
+  }
+
+  /** Reads the pieces of the open block. @throws AkasaError `store_damaged` */
+  async load(database: Database): Promise<void> {
+    const { next, tailStart } = this.counters;
+    const pieces = await database.iterator(rangeOf(KeySpace.piece, this.#id, tailStart)).all();
+    this.#pieces = pieces.map(([key]) => offsetOf(key));
+    this.#value = taggedValue(...pieces.map(([key, stored]) => openValue(key, stored).subarray(1)));
+    this.#used = this.#value.length;
+    this.#storedBytes = this.#used;
+    let offset = tailStart;
+    for (let at = 1; at < this.#used; at += recordHead + this.#value.readUInt32BE(at)) offset++;
+    if (offset !== next) throw damaged("the newest messages of a stream are missing");
+    this.commit();
+  }
+
+  /** Appends the message in `source[start..end)`. */
+  append(source: Buffer, start: number, end: number, changes: KeyChanges): void {
+    const { counters } = this;
+    const size = recordHead + end - start;
+    if (this.#used + size > this.#value.length) this.#grow(this.#used + size);
+    // Nodes have different clocks, and a seek by time needs ordered timestamps.
+    counters.lastTimestamp = Math.max(counters.lastTimestamp, source.readUIntBE(start + messageLayout.arrived, 6));
+    this.#value.writeUInt32BE(end - start, this.#used);
+    this.#value.writeUIntBE(counters.lastTimestamp, this.#used + 4, 6);
+    source.copy(this.#value, this.#used + recordHead, start, end);
+    this.#used += size;
+    counters.next++;
+    counters.position += size;
+    if (this.#used >= blockBytes) this.#closeBlock(changes);
+  }
+
+  /** Stores the records that the current commit has added to the open block. */
+  flush(changes: KeyChanges): void {
+    if (this.#storedBytes === this.#used) return;
+    const piece = taggedValue(this.#value.subarray(this.#storedBytes, this.#used));
+    changes.push([offsetKey(KeySpace.piece, this.#id, this.#storedTo), piece]);
+    this.#pieces.push(this.#storedTo);
+    this.#storedBytes = this.#used;
+    this.#storedTo = this.counters.next;
+  }
+
+  /** Makes the appended records visible. */
+  commit(): void {
+    this.committed = this.#end();
+  }
+
+  #end(): StreamEnd {
+    const { tailStart, position } = this.counters;
+    const records = this.#value.subarray(1, this.#used);
+    return { ...this.counters, tail: { start: tailStart, position: position - records.length, records } };
+  }
+
+  #closeBlock(changes: KeyChanges): void {
+    const { next } = this.counters;
+    changes.push(
+      [offsetKey(KeySpace.block, this.#id, next), this.#value.subarray(0, this.#used)],
+      [offsetKey(KeySpace.blockIndex, this.#id, next), summarize(this.#end().tail)],
+    );
+    for (const piece of this.#pieces) changes.push([offsetKey(KeySpace.piece, this.#id, piece), null]);
+    this.#pieces = [];
+    this.#value = Buffer.of(valueTag);
+    this.#used = 1;
+    this.#storedBytes = 1;
+    this.#storedTo = next;
+    this.counters.tailStart = next;
+  }
+
+  #grow(needed: number): void {
+    // The extra space lets the last record of a block fit without another copy.
+    const grown = Buffer.allocUnsafeSlow(Math.max(needed, blockBytes + 4096));
+    this.#value.copy(grown, 0, 0, this.#used);
+    this.#value = grown;
+  }
+}

@@ -1,0 +1,73 @@
+// Keys and values of streams and queues. `KeySpace` lists the layouts of the keys.
+import { isError } from "../../base/mod.ts";
+import { numberBytes } from "../events/event-type.ts";
+import type { KeySpace } from "../events/store-keys.ts";
+import type { Database } from "../level/open-database.ts";
+import { openIfIntact, openValue } from "../level/sealed-value.ts";
+
+/** The first byte of every value. It is not an event type, so a value that lost its checksum bit is invalid. */
+export const valueTag = 0x40;
+
+/** The largest offset that a key can hold. */
+const offsetMax = 2 ** 48 - 1;
+
+/** Returns the key of a destination, which is also the prefix of its other keys. */
+export function idKey(space: KeySpace, id: number): Buffer {
+  const key = Buffer.allocUnsafe(5);
+  key[0] = space;
+  key.writeUInt32BE(id, 1);
+  return key;
+}
+
+/** Returns the key of a message or block. */
+export function offsetKey(space: KeySpace, id: number, offset: number): Buffer {
+  const key = Buffer.allocUnsafe(5 + numberBytes);
+  key[0] = space;
+  key.writeUInt32BE(id, 1);
+  key.writeUIntBE(Math.min(offset, offsetMax), 5, numberBytes);
+  return key;
+}
+
+/** Returns the offset in a result of {@link offsetKey}. */
+export function offsetOf(key: Buffer): number {
+  return key.readUIntBE(5, numberBytes);
+}
+
+/** Returns the range of a destination's keys in one space, from an offset on. */
+export function rangeOf(space: KeySpace, id: number, from = 0): { readonly gte: Buffer; readonly lt: Buffer } {
+  return { gte: offsetKey(space, id, from), lt: idKey(space, id + 1) };
+}
+
+/** Returns a value that holds these parts. */
+export function taggedValue(...parts: readonly Uint8Array[]): Buffer {
+  return Buffer.concat([Buffer.of(valueTag), ...parts]);
+}
+
+/** Returns a value that holds JSON. */
+export function jsonValue(content: object): Buffer {
+  return taggedValue(Buffer.from(JSON.stringify(content)));
+}
+
+/** Decodes a result of {@link jsonValue}. @throws AkasaError `store_damaged` */
+export function readJson(key: Buffer, stored: Buffer): unknown {
+  return JSON.parse(openValue(key, stored).toString("utf8", 1));
+}
+
+/** Returns a verified value without its tag; null if it is corrupt. */
+export function contentOf(key: Buffer, stored: Buffer): Buffer | null {
+  return openIfIntact(key, stored)?.subarray(1) ?? null;
+}
+
+/** Returns the verified value of a key without its tag; null if it is missing or corrupt. */
+export async function readContent(database: Database, key: Buffer): Promise<Buffer | null> {
+  try {
+    const stored = await database.get(key, { fillCache: false });
+    return stored === undefined ? null : contentOf(key, stored);
+  } catch (error) {
+    if (isError(error) && "code" in error && error.code === "LEVEL_CORRUPTION") return null;
+    throw error;
+  }
+}
+
+/** The writes of one commit, in order. A null value deletes its key. */
+export type KeyChanges = [key: Buffer, value: Buffer | null][];

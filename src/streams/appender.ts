@@ -1,0 +1,121 @@
+import { type TopicFilter, topicMatches } from "../protocol/mod.ts";
+import type { Topic } from "../router/mod.ts";
+import { type Appender, dropMessage, DropReason, type DropReports, PublishOutcome } from "../session/mod.ts";
+import type { EventLog, Journal, Publication } from "../store/mod.ts";
+import type { KnownDestination } from "./destinations.ts";
+
+const none: readonly number[] = [];
+
+/** Stands for a destination that is declared but not stored yet, because the store is failing. */
+const pendingId = 0;
+
+/** A queue, and the totals that this shard's slot has appended to it, committed or not. */
+interface QueueUsage {
+  readonly known: KnownDestination;
+  messages: number;
+  bytes: number;
+}
+
+/** Records each published message for the streams and queues whose filters match it. */
+export class DestinationAppender implements Appender {
+  readonly #journal: Journal;
+  readonly #log: EventLog;
+  readonly #reports: DropReports;
+  #filters: readonly (readonly [id: number, filter: TopicFilter])[] = [];
+  #queues = new Map<number, QueueUsage>();
+  /** Invalidates the matches that are cached in the topics. */
+  #version = 0;
+
+  constructor(journal: Journal, log: EventLog, reports: DropReports) {
+    this.#journal = journal;
+    this.#log = log;
+    this.#reports = reports;
+  }
+
+  get isEmpty(): boolean {
+    return this.#filters.length === 0;
+  }
+
+  /** @param pending the filters of destinations that are not stored yet; their messages are rejected */
+  define(all: Iterable<KnownDestination>, pending: readonly TopicFilter[]): void {
+    const filters = pending.map((filter): readonly [number, TopicFilter] => [pendingId, filter]);
+    const queues = new Map<number, QueueUsage>();
+    for (const known of all) {
+      const { id, definition, declaredBy } = known.destination;
+      if (declaredBy?.length !== 0) filters.push([id, definition.filter]);
+      if (definition.kind !== "queue") continue;
+      const [messages, bytes] = known.status.queue?.appendedBy[this.#log.shardIndex ?? 0] ?? [0, 0];
+      queues.set(id, this.#queues.get(id) ?? { known, messages, bytes });
+    }
+    this.#filters = filters;
+    this.#queues = queues;
+    this.#version++;
+  }
+
+  wants(topic: Topic): boolean {
+    if (topic.destinationsAt !== this.#version) this.#match(topic);
+    return topic.destinations.length > 0;
+  }
+
+  refusalOf(publication: Publication, { destinations }: Topic): PublishOutcome | null {
+    if (this.#journal.refuses || destinations[0] === pendingId) return PublishOutcome.storeRefused;
+    for (let index = 0; index < destinations.length; index++) {
+      if (this.#whenFull(destinations[index] as number, publication) === "refuse") return PublishOutcome.queueRefused;
+    }
+    return null;
+  }
+
+  append(publication: Publication, { destinations }: Topic, mustTake: boolean): void {
+    const journal = this.#journal;
+    // The publisher of a QoS 0 message cannot be rejected, and other subscribers still get the message.
+    const isLost = mustTake ? journal.isBacklogFull : journal.refuses;
+    if (isLost || destinations[0] === pendingId) {
+      return dropMessage(this.#reports, DropReason.storeRefused, null, publication);
+    }
+    const ids = this.#queues.size === 0 ? destinations : this.#withRoom(destinations, publication, mustTake);
+    if (ids.length === 0) return undefined;
+    const bytes = this.#log.appended(ids, publication);
+    for (let index = 0; index < ids.length; index++) {
+      const usage = this.#queues.get(ids[index] as number);
+      if (usage === undefined) continue;
+      usage.messages++;
+      usage.bytes += bytes;
+    }
+    return undefined;
+  }
+
+  #match(topic: Topic): void {
+    const ids = this.#filters.filter(([, filter]) => topicMatches(filter, topic.name)).map(([id]) => id);
+    topic.destinations = ids.length === 0 ? none : ids;
+    topic.destinationsAt = this.#version;
+  }
+
+  /** Drops the message for each queue that is full. Returns the other destinations. */
+  #withRoom(ids: readonly number[], publication: Publication, mustTake: boolean): readonly number[] {
+    let kept = ids;
+    for (let index = 0; index < ids.length; index++) {
+      const id = ids[index] as number;
+      const whenFull = this.#whenFull(id, publication);
+      if (whenFull === null || (whenFull === "refuse" && mustTake)) continue;
+      dropMessage(this.#reports, DropReason.queueFull, null, publication);
+      kept = kept.toSpliced(kept.indexOf(id), 1);
+    }
+    return kept;
+  }
+
+  /** Returns the queue's `when_full` setting if the message does not fit, and otherwise null. */
+  #whenFull(id: number, { payloadStart, payloadEnd }: Publication): "refuse" | "drop_newest" | null {
+    const usage = this.#queues.get(id);
+    if (usage === undefined) return null;
+    const { definition } = usage.known.destination;
+    const { queue } = usage.known.status;
+    if (queue === null || definition.kind !== "queue") return null;
+    const committed = queue.appendedBy[this.#log.shardIndex ?? 0];
+    const messages = queue.messages + queue.deadLetters + Math.max(0, usage.messages - (committed?.[0] ?? 0));
+    const bytes = queue.bytes + queue.deadLetterBytes + Math.max(0, usage.bytes - (committed?.[1] ?? 0));
+    const isFull =
+      messages >= (definition.messagesMax ?? Infinity) ||
+      bytes + payloadEnd - payloadStart > (definition.bytesMax ?? Infinity);
+    return isFull ? definition.whenFull : null;
+  }
+}

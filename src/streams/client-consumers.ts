@@ -1,0 +1,89 @@
+import type { Connection, ConnectionEnd, Consumers } from "../connection/mod.ts";
+import { isFailure, ReasonCode } from "../protocol/mod.ts";
+import type { Subscription } from "../router/mod.ts";
+import type { Session } from "../session/mod.ts";
+import type { QueueWorker } from "./queue-worker.ts";
+import type { StreamReader } from "./stream-reader.ts";
+import type { SubscriptionOutput } from "./subscription-output.ts";
+
+/** One subscription to a stream or queue. */
+export interface Consumer {
+  /** The destination's identifier. */
+  readonly id: number;
+  readonly output: SubscriptionOutput;
+  /** Null for a queue, and while the position is being read from the store. */
+  reader: StreamReader | null;
+  worker: QueueWorker | null;
+}
+
+/** A message that awaits its PUBACK. */
+interface Sent {
+  readonly consumer: Consumer;
+  readonly offset: number;
+  readonly claim: number;
+}
+
+/** The broker ends a connection with these codes for its own reasons, so the attempts of its worker do not count. */
+const blamelessCodes: ReadonlySet<ReasonCode | null> = new Set([
+  ReasonCode.serverShuttingDown,
+  ReasonCode.useAnotherServer,
+  ReasonCode.serverMoved,
+]);
+
+/** The readers and workers of one connection. */
+export class ClientConsumers implements Consumers {
+  readonly connection: Connection;
+  readonly session: Session;
+  readonly all: Map<Subscription, Consumer> = new Map();
+  /** By packet identifier. A message that has timed out stays here, because its identifier stays reserved. */
+  readonly #sent = new Map<number, Sent>();
+
+  constructor(connection: Connection, session: Session) {
+    this.connection = connection;
+    this.session = session;
+  }
+
+  sent(packetId: number, sent: Sent): void {
+    this.#sent.set(packetId, sent);
+  }
+
+  start(): void {
+    for (const { output } of this.all.values()) output.isStarted = true;
+    this.pump();
+  }
+
+  pump(): void {
+    for (const { reader, worker } of this.all.values()) (reader ?? worker)?.wake();
+  }
+
+  puback(packetId: number, reasonCode: number): void {
+    const sent = this.#sent.get(packetId);
+    if (sent === undefined) return;
+    this.#sent.delete(packetId);
+    sent.consumer.reader?.acknowledge(sent.offset);
+    sent.consumer.worker?.settle(sent, isFailure(reasonCode) ? "rejected" : null);
+  }
+
+  unsubscribe(subscription: Subscription): void {
+    const consumer = this.all.get(subscription);
+    this.all.delete(subscription);
+    if (consumer === undefined) return;
+    // [MQTT-3.10.4-3] The worker gets no more messages, but may still acknowledge those that it holds.
+    consumer.output.isStarted = false;
+    consumer.reader?.close();
+    consumer.worker?.retire();
+  }
+
+  leave({ reasonCode }: ConnectionEnd): void {
+    const workers = new Set([...this.all.values(), ...Array.from(this.#sent.values(), ({ consumer }) => consumer)]);
+    // These messages are not resent with the session. A stream continues at its cursor, and a queue redelivers.
+    for (const packetId of this.#sent.keys()) this.session.abandon(packetId);
+    this.#sent.clear();
+    this.all.clear();
+    for (const { reader, worker } of workers) {
+      reader?.store("prompt");
+      reader?.close();
+      worker?.close(blamelessCodes.has(reasonCode) ? null : "disconnected");
+    }
+  }
+}

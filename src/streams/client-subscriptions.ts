@@ -1,0 +1,217 @@
+import type { Connection, PreparedFilter, StreamSubscriptions } from "../connection/mod.ts";
+import {
+  type FilterTarget,
+  filterText,
+  localName,
+  parseFilter,
+  qualified,
+  ReasonCode,
+  type SubscribePacket,
+  type TopicFilter,
+  type TopicName,
+} from "../protocol/mod.ts";
+import type { Subscription } from "../router/mod.ts";
+import type { Session } from "../session/mod.ts";
+import type { StreamPosition } from "../store/mod.ts";
+import { type Address, parseAddress, parseOffsetProperty, parsePosition, type PositionResult } from "./address.ts";
+import { ClientConsumers, type Consumer } from "./client-consumers.ts";
+import type { KnownDestination } from "./destinations.ts";
+import type { Streams } from "./streams.ts";
+import { SubscriptionOutput } from "./subscription-output.ts";
+
+/** A filter that addresses an existing destination. */
+interface Resolved {
+  readonly address: Address;
+  readonly known: KnownDestination;
+  /** The narrowing filter with the client's mount point and tenant; null if there is none. */
+  readonly filter: TopicFilter | null;
+}
+
+/**
+ * Connects subscriptions to streams and queues. Such a subscription is stored and handed off with its session like any
+ * other, but gets its messages from a reader or worker that lasts as long as the connection.
+ */
+export class ClientSubscriptions implements StreamSubscriptions {
+  readonly #streams: Streams;
+
+  constructor(streams: Streams) {
+    this.#streams = streams;
+  }
+
+  addresses(connection: Connection, filter: TopicFilter | TopicName): boolean {
+    return this.#resolve(connection, filter) !== null;
+  }
+
+  withoutPosition(connection: Connection, target: FilterTarget): FilterTarget {
+    const position = this.#resolve(connection, target.filter)?.address.position ?? null;
+    if (position === null) return target;
+    const at = target.filter.indexOf("@", connection.namespace?.mountPoint.length ?? 0);
+    return {
+      ...target,
+      filter: (target.filter.slice(0, at) + target.filter.slice(at + 1 + position.length)) as TopicFilter,
+    };
+  }
+
+  prepare(
+    connection: Connection,
+    { entries, properties }: SubscribePacket,
+    isAllowed: (index: number) => boolean,
+  ): Promise<ReadonlyMap<number, PreparedFilter>> | null {
+    const wanted = entries.flatMap(({ filter }, index) => {
+      const target = isAllowed(index) ? parseFilter(filter) : null;
+      const resolved = target === null ? null : this.#resolve(connection, target.filter);
+      return target === null || resolved === null ? [] : [{ index, target, resolved }];
+    });
+    if (wanted.length === 0) return null;
+    const property = properties.userProperties?.find(([name]) => name === "stream-offset")?.[1] ?? null;
+    const prepareAll = async (): Promise<ReadonlyMap<number, PreparedFilter>> => {
+      const prepared = new Map<number, PreparedFilter>();
+      for (const { index, target, resolved } of wanted) {
+        const routed = { ...target, filter: qualified(connection.namespace?.tenant, target.filter) };
+        const isNew = connection.session?.subscriptions.get(routed) === null;
+        prepared.set(index, await this.#prepareOne(resolved, { target, property, isNew }));
+      }
+      return prepared;
+    };
+    return prepareAll();
+  }
+
+  subscribed(connection: Connection, session: Session, subscription: Subscription, from: number | null): void {
+    this.#attach(connection, session, subscription, from ?? "new");
+  }
+
+  resumed(connection: Connection, session: Session): void {
+    const { consumers } = connection;
+    const { all } = this.#streams.destinations;
+    if (consumers instanceof ClientConsumers) {
+      for (const [subscription, { id }] of consumers.all) if (!all.has(id)) consumers.unsubscribe(subscription);
+    }
+    for (const subscription of session.subscriptions) this.#attach(connection, session, subscription, "resume");
+    connection.consumers?.start();
+  }
+
+  onCommitted(): void {
+    this.#streams.access.onCommitted();
+  }
+
+  /** @param text with the client's mount point, and with or without its tenant */
+  #resolve({ namespace }: Connection, text: string): Resolved | null {
+    const mountPoint = namespace?.mountPoint ?? "";
+    const local = namespace?.tenant === undefined ? text : localName(text);
+    if (local.charCodeAt(mountPoint.length) !== 0x24 || !local.startsWith(mountPoint)) return null;
+    const address = parseAddress(local.slice(mountPoint.length));
+    if (address === null) return null;
+    const known = this.#streams.destinations.find(address.kind, qualified(namespace?.tenant, address.name));
+    if (known === null) return null;
+    const filter = address.filter === null ? null : qualified(namespace?.tenant, mountPoint + address.filter);
+    return { address, known, filter: filter as TopicFilter | null };
+  }
+
+  async #prepareOne(
+    { address, known, filter }: Resolved,
+    {
+      target,
+      property,
+      isNew,
+    }: { readonly target: FilterTarget; readonly property: string | null; readonly isNew: boolean },
+  ): Promise<PreparedFilter> {
+    if (target.shareName !== null) {
+      const reason = "streams and queues cannot be shared subscriptions; use $queue/NAME for a pool of workers";
+      return { ok: false, code: ReasonCode.sharedSubscriptionsNotSupported, reason };
+    }
+    if (address.filter === "") return invalid("the filter after the name is empty");
+    if (address.kind === "queue") {
+      return address.position === null ? { ok: true, from: null } : invalid("a queue has no positions");
+    }
+    const parsed = this.#positionOf(address, property);
+    if (!parsed.ok) return invalid(parsed.error);
+    if (!isNew) return { ok: true, from: null };
+    try {
+      const found = await this.#streams.seek(known.destination.id, parsed.position, filter);
+      if (found === null || found.offset <= found.next) return { ok: true, from: found?.offset ?? null };
+      return invalid(`invalid stream position: the offset is beyond the stream's next offset, ${found.next}`);
+    } catch (error) {
+      this.#streams.access.retryLater(error, () => {});
+      return { ok: false, code: ReasonCode.implementationSpecificError, reason: "the stream cannot be read now" };
+    }
+  }
+
+  /** A position in the filter has priority over the user property, which applies to all filters of its packet. */
+  #positionOf({ position }: Address, property: string | null): PositionResult {
+    const now = this.#streams.access.loop.wallTime();
+    if (position !== null) return parsePosition(position, now);
+    return parseOffsetProperty(property ?? "latest", now);
+  }
+
+  #attach(
+    connection: Connection,
+    session: Session,
+    subscription: Subscription,
+    start: number | "new" | "resume",
+  ): void {
+    const resolved = subscription.group === null ? this.#resolve(connection, subscription.node.filter) : null;
+    if (resolved === null) return;
+    const consumers =
+      connection.consumers instanceof ClientConsumers ? connection.consumers : new ClientConsumers(connection, session);
+    connection.consumers = consumers;
+    if (consumers.all.has(subscription)) return;
+    const { access } = this.#streams;
+    const { id, definition } = resolved.known.destination;
+    const output = new SubscriptionOutput({
+      connection,
+      session,
+      subscription,
+      filter: definition.kind === "queue" ? resolved.filter : null,
+      wallOf: (monotonic) => access.log.time.wallOf(monotonic),
+      onSent: (packetId, offset, claim) => consumers.sent(packetId, { consumer, offset, claim }),
+    });
+    const consumer: Consumer = { id, output, reader: null, worker: null };
+    consumers.all.set(subscription, consumer);
+    if (definition.kind === "queue") {
+      consumer.worker = this.#streams.pumpOf(resolved.known).open(session.clientId, output);
+      return;
+    }
+    const open = (from: number): void => {
+      if (consumers.all.get(subscription) !== consumer) return;
+      consumer.reader = this.#streams.readers.open({
+        stream: resolved.known,
+        clientId: session.clientId,
+        filter: resolved.filter,
+        subscription: filterText({ filter: subscription.node.filter, shareName: null }),
+        session: () => session.durable?.session ?? null,
+        output,
+        from,
+      });
+      consumer.reader.store("prompt");
+      consumer.reader.wake();
+    };
+    if (typeof start === "number") return open(start);
+    const find = (): void =>
+      void this.#findStart(resolved, session, subscription, start).then(open, (error: unknown) =>
+        access.retryLater(error, find),
+      );
+    return find();
+  }
+
+  async #findStart(
+    resolved: Resolved,
+    session: Session,
+    { node }: Subscription,
+    start: "new" | "resume",
+  ): Promise<number> {
+    const { id } = resolved.known.destination;
+    const stored =
+      start === "resume" ? await this.#streams.cursorOf(id, session.durable?.session ?? null, node.filter) : null;
+    if (stored !== null) return stored;
+    const parsed = this.#positionOf(resolved.address, null);
+    // A resumed subscription without a cursor is older than its stream, so all of the stream's messages are new to it.
+    const fallback: StreamPosition = { kind: start === "new" ? "latest" : "earliest" };
+    const position = parsed.ok && start === "new" ? parsed.position : fallback;
+    const found = await this.#streams.seek(id, position, resolved.filter);
+    return Math.min(found?.offset ?? 0, found?.next ?? 0);
+  }
+}
+
+function invalid(reason: string): PreparedFilter {
+  return { ok: false, code: ReasonCode.topicFilterInvalid, reason };
+}

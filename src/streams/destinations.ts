@@ -1,0 +1,88 @@
+import type { Destination, DestinationStatus, StreamChanges } from "../store/mod.ts";
+import type { StreamAccess } from "./stream-access.ts";
+
+/** A destination as this shard knows it. */
+export interface KnownDestination {
+  destination: Destination;
+  status: DestinationStatus;
+}
+
+/** Notifications from {@link Destinations}. */
+export interface DestinationListener {
+  /** Destinations were created, updated or deleted. */
+  readonly defined: () => void;
+  readonly changed: (known: KnownDestination, before: DestinationStatus) => void;
+}
+
+/** Returns the key that identifies a destination by its kind and qualified name. */
+function keyOf(kind: string, name: string): string {
+  return `${kind} ${name}`;
+}
+
+/** A shard's copy of the definitions and counters of all streams and queues. It follows the store's commits. */
+export class Destinations {
+  /** By identifier. */
+  readonly all: Map<number, KnownDestination> = new Map();
+  readonly #byName = new Map<string, KnownDestination>();
+  readonly #access: StreamAccess;
+  readonly #listener: DestinationListener;
+  #version = -1;
+
+  constructor(access: StreamAccess, listener: DestinationListener) {
+    this.#access = access;
+    this.#listener = listener;
+  }
+
+  /** @param name qualified if the destination belongs to a tenant */
+  find(kind: "stream" | "queue", name: string): KnownDestination | null {
+    return this.#byName.get(keyOf(kind, name)) ?? null;
+  }
+
+  /** Loads the state that includes this shard's commits, or with `all` the commits of all nodes. */
+  async refresh(consistency: "own" | "all"): Promise<void> {
+    this.#apply(await this.#access.read({ kind: "watch", after: -1, consistency }));
+  }
+
+  /** Follows all further changes, until the shard stops. */
+  follow(): void {
+    this.#access.read({ kind: "watch", after: this.#version }).then(
+      (changes) => {
+        if (this.#access.isStopped) return;
+        this.#apply(changes);
+        this.follow();
+      },
+      (error: unknown) => this.#access.retryLater(error, () => this.follow()),
+    );
+  }
+
+  #apply({ version, destinations, statuses }: StreamChanges): void {
+    if (version <= this.#version) return;
+    this.#version = version;
+    const isRedefined = destinations !== null && this.#define(destinations, statuses);
+    const changed = statuses.flatMap((status) => {
+      const known = this.all.get(status.id);
+      if (known === undefined) return [];
+      const before = known.status;
+      known.status = status;
+      return [{ known, before }];
+    });
+    if (isRedefined) this.#listener.defined();
+    for (const { known, before } of changed) this.#listener.changed(known, before);
+  }
+
+  /** Returns false if no definition has changed. */
+  #define(destinations: readonly Destination[], statuses: readonly DestinationStatus[]): boolean {
+    const before = new Map(this.all);
+    const described = JSON.stringify([...before.values()].map(({ destination }) => destination));
+    this.all.clear();
+    this.#byName.clear();
+    for (const destination of destinations) {
+      const { id, definition } = destination;
+      const status = statuses.find((each) => each.id === id) ?? { id, next: 0, queue: null };
+      const known = Object.assign(before.get(id) ?? { status }, { destination });
+      this.all.set(id, known);
+      this.#byName.set(keyOf(definition.kind, definition.name), known);
+    }
+    return described !== JSON.stringify(destinations);
+  }
+}

@@ -1,0 +1,10 @@
+/**
+ * Streams and queues on a shard: appending, and delivery to readers and workers. The store keeps the data and assigns
+ * the offsets. Loaded on demand.
+ */
+export { parsePosition, type PositionResult } from "./address.ts";
+export { type QueueDelivery, type QueueOutput, QueueWorker } from "./queue-worker.ts";
+export { StreamAccess } from "./stream-access.ts";
+export { type StreamMessage, SharedPage } from "./stream-pages.ts";
+export { type Offer, type ReaderOptions, type StreamOutput, StreamReader } from "./stream-reader.ts";
+export { Streams, type StreamsDependencies } from "./streams.ts";

@@ -1,0 +1,328 @@
+import type { Timer } from "../base/mod.ts";
+import { dropMessage, DropReason, type DropReports } from "../session/mod.ts";
+import type { AvailableMessage, Publication, QueuePage, Release } from "../store/mod.ts";
+import type { KnownDestination } from "./destinations.ts";
+import { type QueueOutput, QueueWorker } from "./queue-worker.ts";
+import type { StreamAccess } from "./stream-access.ts";
+
+/** Maximum messages per search. */
+const pageMessages = 256;
+
+/** How long a failed message is kept from the worker that failed, if this shard has no other worker for it. */
+const backoffMilliseconds = 250;
+
+/** A slot competes for a queue for this long after its last claim. */
+const rivalMilliseconds = 30_000;
+
+/** The head start that the slot with the last claim gives its rivals, so that they take turns at a low rate. */
+const yieldMilliseconds = 5;
+
+/** Dependencies of a {@link QueuePump}. */
+export interface PumpDependencies extends DropReports {
+  readonly access: StreamAccess;
+  /** Calls `step` at the end of each turn until it returns true. */
+  readonly atTurnEnd: (step: () => boolean) => void;
+  /** Returns a string that no other worker has. */
+  readonly newKey: () => string;
+}
+
+interface Candidate extends AvailableMessage {
+  readonly publication: Publication;
+  /** The workers that may have the message now. */
+  readonly workers: readonly QueueWorker[];
+}
+
+/**
+ * Moves messages from one queue to this shard's workers. Each round searches for available messages that the workers
+ * may receive, claims them, and sends those that the store has granted. Other shards may have been faster.
+ */
+export class QueuePump {
+  readonly workers: Set<QueueWorker> = new Set();
+  readonly #queue: KnownDestination;
+  readonly #dependencies: PumpDependencies;
+  readonly #access: StreamAccess;
+  #counter = 0;
+  #isRunning = false;
+  #isSweeping = false;
+  /** Incremented by each change that can end a stall. */
+  #wakes = 0;
+  /** True if the last search reached the end of the queue. */
+  #isDrained = true;
+  /** The counters up to which the workers' cursors have been rewound. */
+  #seen = { returns: 0, retries: 0 };
+  #settled: { acknowledged: number[]; expired: number[]; released: Release[] } | null = null;
+  #timer: Timer | null = null;
+  #timerDue = Infinity;
+
+  constructor(queue: KnownDestination, dependencies: PumpDependencies) {
+    this.#queue = queue;
+    this.#dependencies = dependencies;
+    this.#access = dependencies.access;
+  }
+
+  /** Adds a worker. It starts with its first `wake`. */
+  open(clientId: string, output: QueueOutput): QueueWorker {
+    const worker = new QueueWorker(this, { clientId, key: this.#dependencies.newKey() }, output);
+    this.workers.add(worker);
+    return worker;
+  }
+
+  remove(worker: QueueWorker): void {
+    this.workers.delete(worker);
+    // At shutdown, the journal closes before the turn ends.
+    this.#recordSettled();
+    this.changed();
+  }
+
+  /** Searches again, because the queue has changed. */
+  changed(): void {
+    for (const worker of this.workers) worker.isStalled = false;
+    this.wake();
+  }
+
+  /** Searches from the start, for claims that have lapsed and for messages that the access rules now allow. */
+  rescan(): void {
+    this.#seen.retries = -1;
+    this.changed();
+  }
+
+  wake(): void {
+    this.#wakes++;
+    if (this.#isRunning || this.workers.size === 0) return;
+    this.#isRunning = true;
+    // All acknowledgements of this turn free their room before the round starts.
+    this.#dependencies.atTurnEnd(() => {
+      void this.#run();
+      return true;
+    });
+  }
+
+  acknowledge(offset: number): void {
+    this.#toSettle().acknowledged.push(offset);
+  }
+
+  release(release: Release): void {
+    this.#toSettle().released.push(release);
+  }
+
+  /** Removes the expired messages at the head of the queue, which would otherwise wait for a worker. */
+  async sweep(): Promise<void> {
+    if (this.#isSweeping) return;
+    this.#isSweeping = true;
+    try {
+      for (let from = 0, goesOn = true; goesOn;) {
+        const page = await this.#search(from, pageMessages);
+        const kept = page?.messages.filter((message) => this.#decode(message) !== null) ?? [];
+        goesOn = page?.isLast === false && kept.length < page.messages.length;
+        from = page?.to ?? from;
+      }
+    } catch (error) {
+      this.#access.retryLater(error, () => {});
+    }
+    this.#isSweeping = false;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.workers.clear();
+  }
+
+  async #run(): Promise<void> {
+    try {
+      for (let lead = this.#nextLead(); lead !== null; lead = this.#nextLead()) await this.#round(lead);
+    } catch (error) {
+      this.#access.retryLater(error, () => this.rescan());
+    }
+    this.#isRunning = false;
+  }
+
+  /** Returns the worker at whose cursor the next search starts; null if no worker can get a message. */
+  #nextLead(): QueueWorker | null {
+    const { next, queue } = this.#queue.status;
+    if (queue === null || this.#access.isStopped) return null;
+    const { returns, retries, lowestReturned } = queue;
+    const rewindTo = retries === this.#seen.retries ? (returns === this.#seen.returns ? next : lowestReturned) : 0;
+    this.#seen = { returns, retries };
+    let lead: QueueWorker | null = null;
+    for (const worker of this.workers) {
+      if (rewindTo < next) worker.cursor = Math.min(worker.cursor, rewindTo);
+      if (queue.messages === 0 || worker.isStalled || worker.cursor >= next || worker.output.room() === 0) continue;
+      if (lead === null || worker.searchedAt < lead.searchedAt) lead = worker;
+    }
+    return lead;
+  }
+
+  async #round(lead: QueueWorker): Promise<void> {
+    const access = this.#access;
+    const { id } = this.#queue.destination;
+    const rivals = this.#rivals();
+    if (rivals > 0 && this.#isDrained && this.#queue.status.queue?.lastClaimant === access.slot) {
+      await new Promise<void>((resolve) => void access.loop.after(yieldMilliseconds, resolve));
+    }
+    lead.searchedAt = ++this.#counter;
+    const [from, wakes] = [lead.cursor, this.#wakes];
+    const room = [...this.workers].reduce((sum, worker) => sum + worker.output.room(), 0);
+    // The spare candidates replace those that other shards claim first.
+    const page = await this.#search(from, Math.min(pageMessages, room * (rivals + 1) + 32));
+    if (page === null) return this.stop();
+    this.#isDrained = page.isLast;
+    const candidates = this.#examine(page, from, wakes);
+    const share = page.isLast ? Math.ceil(candidates.length / (rivals + 1)) : candidates.length;
+    const count = Math.min(
+      share,
+      this.#assign(candidates, () => {}),
+    );
+    if (count === 0) return undefined;
+    const claim = ++this.#counter;
+    const offsets = candidates.slice(0, access.log.shardIndex === null ? count : undefined).map(({ offset }) => offset);
+    this.#recordSettled();
+    access.record({ kind: "claim", id, claim, now: access.now(), count, offsets });
+    await access.written();
+    const request = { kind: "granted", id, slot: access.slot, claim, offsets, consistency: "own" } as const;
+    this.#send(candidates, new Map(await access.read(request)), claim);
+    for (const worker of this.workers) worker.isStalled = false;
+    return undefined;
+  }
+
+  #search(from: number, limit: number): Promise<QueuePage<AvailableMessage> | null> {
+    return this.#access.read({ kind: "available", id: this.#queue.destination.id, from, limit });
+  }
+
+  /** Returns the number of other slots that have workers. */
+  #rivals(): number {
+    const since = this.#access.now() - rivalMilliseconds;
+    const claims = Object.entries(this.#queue.status.queue?.claimedAt ?? {});
+    return claims.filter(([slot, at]) => Number(slot) !== this.#access.slot && at > since).length;
+  }
+
+  /** Returns the messages that a worker with room may have, and advances the cursors over the other messages. */
+  #examine(page: QueuePage<AvailableMessage>, from: number, wakes: number): Candidate[] {
+    const ready = [...this.workers].filter((worker) => worker.output.room() > 0);
+    /** The workers that the page covers, and that have not seen a message for them yet. */
+    const advancing = new Set(ready.filter(({ cursor }) => cursor >= from && cursor <= page.to));
+    const candidates: Candidate[] = [];
+    for (const message of page.messages) {
+      const publication = this.#decode(message);
+      if (publication === null) continue;
+      const workers = ready.filter((worker) => {
+        const admits = !worker.refused.has(message.offset) && worker.output.admits(publication);
+        if (admits !== false && advancing.delete(worker)) {
+          worker.isStalled = worker.cursor >= message.offset && wakes === this.#wakes;
+          worker.cursor = message.offset;
+        }
+        return admits === true && !this.#mustWait(worker, message, publication);
+      });
+      if (workers.length > 0) candidates.push({ ...message, publication, workers });
+    }
+    for (const worker of advancing) {
+      worker.cursor = page.to;
+      worker.isStalled = page.isLast && wakes === this.#wakes;
+    }
+    return candidates;
+  }
+
+  /** Returns true while a message is kept from the worker that failed it, so that another worker can take it. */
+  #mustWait(worker: QueueWorker, { offset, lastWorker, returnedAt }: AvailableMessage, message: Publication): boolean {
+    if (lastWorker !== worker.key) return false;
+    const hasOthers = [...this.workers].some(
+      (other) => other !== worker && !other.refused.has(offset) && other.output.admits(message) === true,
+    );
+    const left = returnedAt + (hasOthers ? this.#timeoutMilliseconds : backoffMilliseconds) - this.#access.now();
+    if (left > 0) this.#wakeAt(this.#access.loop.now() + left);
+    return left > 0;
+  }
+
+  /** Returns null for a message that is expired or corrupt, and removes such a message. */
+  #decode({ offset, message }: AvailableMessage): Publication | null {
+    const publication = message === null ? null : this.#access.decode(message);
+    if (publication !== null && publication.secondsLeft(this.#access.log.time.monotonicOf(this.#access.now())) !== 0) {
+      return publication;
+    }
+    const fields = { queue: this.#queue.destination.definition.name, offset };
+    if (publication === null) this.#dependencies.hooks.logger.error("queue message is corrupt; dropping it", fields);
+    else dropMessage(this.#dependencies, DropReason.expired, null, publication);
+    this.#toSettle().expired.push(offset);
+    return null;
+  }
+
+  /** Gives each candidate to the least loaded of its workers, or to null. Returns how many found a worker. */
+  #assign(candidates: readonly Candidate[], give: (candidate: Candidate, worker: QueueWorker | null) => void): number {
+    const states = new Map<QueueWorker, { room: number; load: number }>();
+    for (const worker of this.workers) states.set(worker, { room: worker.output.room(), load: worker.held.size });
+    let assigned = 0;
+    for (const candidate of candidates) {
+      let [best, bestLoad]: [QueueWorker | null, number] = [null, Infinity];
+      for (const worker of candidate.workers) {
+        const { room = 0, load = 0 } = states.get(worker) ?? {};
+        if (room === 0 || load > bestLoad || (load === bestLoad && worker.servedAt >= (best?.servedAt ?? 0))) continue;
+        [best, bestLoad] = [worker, load];
+      }
+      give(candidate, best);
+      if (best === null) continue;
+      states.set(best, { room: (states.get(best)?.room ?? 1) - 1, load: bestLoad + 1 });
+      assigned++;
+    }
+    return assigned;
+  }
+
+  /** @param attempts by offset, for the messages that the claim holds */
+  #send(candidates: readonly Candidate[], attempts: ReadonlyMap<number, number>, claim: number): void {
+    const { loop } = this.#access;
+    loop.wake();
+    const due = loop.now() + this.#timeoutMilliseconds;
+    const granted = candidates.filter(({ offset }) => attempts.has(offset));
+    this.#assign(granted, ({ offset, publication }, worker) => {
+      // The worker may have left or lost its rights during the claim, and an earlier message may have filled its output.
+      const isReady = worker !== null && worker.output.room() > 0 && worker.output.admits(publication) === true;
+      if (!isReady) return this.release({ offset, claim, failure: null, worker: "" });
+      worker.servedAt = ++this.#counter;
+      const result = worker.output.send({ offset, claim, attempt: attempts.get(offset) ?? 1, publication });
+      if (result === "done") return this.acknowledge(offset);
+      if (result === "sent" && this.workers.has(worker)) return void worker.held.set(offset, { claim, due });
+      worker.refused.add(offset);
+      return this.release({ offset, claim, failure: null, worker: "" });
+    });
+    this.#wakeAt(due);
+  }
+
+  get #timeoutMilliseconds(): number {
+    const { definition } = this.#queue.destination;
+    return definition.kind === "queue" ? definition.ackTimeoutSeconds * 1000 : 0;
+  }
+
+  #wakeAt(due: number): void {
+    if (due >= this.#timerDue) return;
+    const { loop } = this.#access;
+    this.#timer?.cancel();
+    this.#timerDue = due;
+    this.#timer = loop.after(Math.max(1, due - loop.now()), () => this.#onTimer());
+  }
+
+  #onTimer(): void {
+    const { loop } = this.#access;
+    loop.wake();
+    this.#timerDue = Infinity;
+    for (const worker of this.workers) {
+      for (const [offset, { claim, due }] of worker.held) {
+        if (due <= loop.now()) worker.settle({ offset, claim }, "timeout");
+        else this.#wakeAt(due);
+      }
+    }
+    this.changed();
+  }
+
+  #toSettle(): { acknowledged: number[]; expired: number[]; released: Release[] } {
+    if (this.#settled !== null) return this.#settled;
+    this.#dependencies.atTurnEnd(() => {
+      this.#recordSettled();
+      return true;
+    });
+    return (this.#settled = { acknowledged: [], expired: [], released: [] });
+  }
+
+  #recordSettled(): void {
+    if (this.#settled === null) return;
+    this.#access.record({ kind: "settle", id: this.#queue.destination.id, now: this.#access.now(), ...this.#settled });
+    this.#settled = null;
+  }
+}

@@ -1,0 +1,111 @@
+import type { Logger } from "../base/mod.ts";
+import type { StreamAccess } from "./stream-access.ts";
+import { StreamPages } from "./stream-pages.ts";
+import { type ReaderOptions, StreamReader } from "./stream-reader.ts";
+
+/** Messages that all readers together may send in one turn. Every other client waits for the turn to end. */
+const effortPerTurn = 128;
+
+/** Minimum interval between two warnings about overtaken readers. */
+const warningMilliseconds = 10_000;
+
+/** Dependencies of {@link Readers}. */
+export interface ReadersDependencies {
+  readonly access: StreamAccess;
+  readonly logger: Logger;
+  /** Calls `step` at the end of each turn until it returns true. */
+  readonly atTurnEnd: (step: () => boolean) => void;
+}
+
+/** The stream readers of a shard, which take turns. */
+export class Readers {
+  readonly access: StreamAccess;
+  readonly pages: StreamPages;
+  /** By stream identifier: messages that retention deleted before a reader on this shard got them. */
+  readonly lost: Map<number, number> = new Map();
+  readonly #dependencies: ReadersDependencies;
+  readonly #byStream = new Map<number, Set<StreamReader>>();
+  /** Readers whose page has just arrived. They go first, so that each read makes progress before its page is evicted. */
+  readonly #fresh = new Set<StreamReader>();
+  readonly #ready = new Set<StreamReader>();
+  readonly #unstored = new Set<StreamReader>();
+  #isScheduled = false;
+  #warnedAt = -Infinity;
+
+  constructor(dependencies: ReadersDependencies) {
+    this.#dependencies = dependencies;
+    this.access = dependencies.access;
+    this.pages = new StreamPages(dependencies.access);
+  }
+
+  /** Adds a reader. It starts with its first `wake`. */
+  open(options: ReaderOptions): StreamReader {
+    const reader = new StreamReader(options, this);
+    const { id } = options.stream.destination;
+    this.#byStream.set(id, (this.#byStream.get(id) ?? new Set<StreamReader>()).add(reader));
+    return reader;
+  }
+
+  of(id: number): ReadonlySet<StreamReader> {
+    return this.#byStream.get(id) ?? new Set();
+  }
+
+  remove(reader: StreamReader): void {
+    const { id } = reader.options.stream.destination;
+    const readers = this.#byStream.get(id);
+    if (readers?.delete(reader) === true && readers.size === 0) this.#byStream.delete(id);
+  }
+
+  /** Lets the reader send its page, in this turn or a later turn. */
+  schedule(reader: StreamReader, order: "first" | "last" = "last"): void {
+    (order === "first" ? this.#fresh : this.#ready).add(reader);
+    this.#runAtTurnEnd();
+  }
+
+  /** Records the reader's position at the end of the turn. */
+  storeLater(reader: StreamReader): void {
+    this.#unstored.add(reader);
+    this.#runAtTurnEnd();
+  }
+
+  /** Counts and logs messages that a reader has missed. */
+  overtaken({ options: { stream, clientId }, offset }: StreamReader, messages: number): void {
+    const { id, definition } = stream.destination;
+    this.lost.set(id, (this.lost.get(id) ?? 0) + messages);
+    const now = this.access.loop.now();
+    if (now - this.#warnedAt < warningMilliseconds) return;
+    this.#warnedAt = now;
+    const fields = { stream: definition.name, clientId, messages, nextOffset: offset };
+    this.#dependencies.logger.warn("stream reader fell behind the retention limits; messages skipped", fields);
+  }
+
+  #runAtTurnEnd(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#dependencies.atTurnEnd(() => this.#run());
+  }
+
+  #run(): boolean {
+    // Both sets get a share, so that a steady flow of new pages cannot starve the other readers.
+    const spent = this.#runSome(this.#fresh, this.#ready.size > 0 ? effortPerTurn / 2 : effortPerTurn);
+    this.#runSome(this.#ready, effortPerTurn - spent);
+    for (const reader of this.#unstored) reader.store("lazy");
+    this.#unstored.clear();
+    this.#isScheduled = this.#fresh.size + this.#ready.size > 0;
+    return !this.#isScheduled;
+  }
+
+  #runSome(readers: Set<StreamReader>, effortMax: number): number {
+    let effort = 0;
+    for (const reader of readers) {
+      if (effort >= effortMax) break;
+      readers.delete(reader);
+      try {
+        effort += Math.max(1, reader.step(effortMax - effort));
+      } catch (error) {
+        this.access.retryLater(error, () => reader.wake());
+      }
+    }
+    return effort;
+  }
+}

@@ -1,0 +1,207 @@
+import type { Random, Timer } from "../base/mod.ts";
+import { type ConnectionContext, forEachConnection } from "../connection/mod.ts";
+import type { TopicFilter } from "../protocol/mod.ts";
+import type { DestinationDefinition, DestinationStatus, StreamPosition, StreamResponse } from "../store/mod.ts";
+import { DestinationAppender } from "./appender.ts";
+import { ClientSubscriptions } from "./client-subscriptions.ts";
+import { Destinations, type KnownDestination } from "./destinations.ts";
+import { QueuePump } from "./queue-pump.ts";
+import { Readers } from "./readers.ts";
+import { StreamAccess } from "./stream-access.ts";
+
+/** Dependencies of {@link Streams}. */
+export interface StreamsDependencies {
+  /** Its journal must have a store. */
+  readonly context: ConnectionContext;
+  readonly random: Random;
+  /** Calls `step` at the end of each turn until it returns true. */
+  readonly atTurnEnd: (step: () => boolean) => void;
+  /** The name of the cluster node; empty for a standalone broker. */
+  readonly node: string;
+}
+
+/** Interval of the sweep for expired messages. */
+const tickMilliseconds = 1000;
+
+/** Ticks between searches of a whole queue, and between warnings about dead letters. */
+const ticksPerRescan = 5;
+
+/** The streams and queues of one shard. */
+export class Streams {
+  readonly access: StreamAccess;
+  readonly destinations: Destinations;
+  readonly readers: Readers;
+  /** By queue identifier. */
+  readonly pumps: Map<number, QueuePump> = new Map();
+  readonly #dependencies: StreamsDependencies;
+  readonly #appender: DestinationAppender;
+  readonly #subscriptions: ClientSubscriptions;
+  /** Called after destinations were created, updated or deleted. */
+  readonly #observers = new Set<() => void>();
+  /** The destinations of this node's configuration. */
+  #declared: readonly DestinationDefinition[] = [];
+  /** By queue name: the dead letters that have not been logged yet. */
+  readonly #newDeadLetters = new Map<string, number>();
+  #ticks = 0;
+  #timer: Timer | null = null;
+
+  private constructor(dependencies: StreamsDependencies) {
+    const { journal, loop, logger } = dependencies.context.dependencies;
+    this.#dependencies = dependencies;
+    this.access = new StreamAccess(journal, loop, logger);
+    this.readers = new Readers({ access: this.access, logger, atTurnEnd: dependencies.atTurnEnd });
+    this.destinations = new Destinations(this.access, {
+      defined: () => this.#defined(),
+      changed: (known, before) => this.#changed(known, before),
+    });
+    this.#appender = new DestinationAppender(journal, this.access.log, dependencies.context.dependencies);
+    this.#subscriptions = new ClientSubscriptions(this);
+  }
+
+  /** Loads the destinations. From then on, published messages are appended to them. */
+  static async open(dependencies: StreamsDependencies): Promise<Streams> {
+    const streams = new Streams(dependencies);
+    dependencies.context.streams = streams.#subscriptions;
+    await streams.destinations.refresh("own");
+    streams.destinations.follow();
+    return streams;
+  }
+
+  /**
+   * Releases the messages that this slot's previous shard held. Call once, after the restore and before clients connect.
+   * @param slotsEnd the number of slots of a standalone broker, which may have had more before; null in a cluster
+   */
+  restart(slotsEnd: number | null): void {
+    const hasClaims = [...this.destinations.all.values()].some(({ status }) => (status.queue?.inflight ?? 0) > 0);
+    // In a cluster, this node may not have applied the last claims yet.
+    if (hasClaims || slotsEnd === null) this.access.record({ kind: "restart", slotsEnd });
+  }
+
+  /** Stores the destinations of this node's configuration. Those that it no longer has become inactive. */
+  async declare(definitions: readonly DestinationDefinition[]): Promise<void> {
+    const { node, context } = this.#dependencies;
+    const wanted = new Set(definitions.map((definition) => JSON.stringify(definition)));
+    const isOwn = (nodes: readonly string[] | null): boolean =>
+      nodes?.some((each) => node === "" || each === "" || each === node) === true;
+    const own = [...this.destinations.all.values()]
+      .map(({ destination }) => destination)
+      .filter(({ declaredBy }) => isOwn(declaredBy));
+    this.#declared = definitions;
+    const isStored = own.every(
+      ({ definition, declaredBy }) => wanted.has(JSON.stringify(definition)) && declaredBy?.includes(node),
+    );
+    if (isStored && own.length === wanted.size) return;
+    const isCommitted = await this.access.commit({ kind: "declare", node, definitions });
+    if (isCommitted) await this.destinations.refresh("own");
+    else this.#defined();
+    for (const { definition } of own) {
+      if (this.isDeclared(definition)) continue;
+      const fields = { kind: definition.kind, name: definition.name };
+      const message = "stream or queue was removed from the configuration; keeping its data until it is deleted";
+      if (this.access.slot === 0 || node !== "") context.dependencies.logger.warn(message, fields);
+    }
+  }
+
+  /** True if this node's configuration declares the destination. */
+  isDeclared({ kind, name }: Pick<DestinationDefinition, "kind" | "name">): boolean {
+    return this.#declared.some((each) => each.kind === kind && each.name === name);
+  }
+
+  /** Calls `observer` after destinations were created, updated or deleted. */
+  observe(observer: () => void): Disposable {
+    this.#observers.add(observer);
+    return { [Symbol.dispose]: () => void this.#observers.delete(observer) };
+  }
+
+  /** Resolves a position whose `since` is wall clock time. Returns null if the stream is gone. */
+  seek(id: number, position: StreamPosition, filter: TopicFilter | null): Promise<StreamResponse<"seek">> {
+    const stored = position.kind === "since" ? { ...position, time: this.access.storedOf(position.time) } : position;
+    return this.access.read({ kind: "seek", id, position: stored, filter, consistency: "all" });
+  }
+
+  /** Returns the stored position of a session's subscription, or null if it has none in this stream. */
+  async cursorOf(id: number, session: number | null, filter: string): Promise<number | null> {
+    if (session === null) return null;
+    // The client's previous connection may have recorded its position moments ago.
+    await this.access.written();
+    const cursors = await this.access.read({ kind: "cursorsOfSession", session, consistency: "all" });
+    return cursors.find((cursor) => cursor.id === id && cursor.filter === filter)?.offset ?? null;
+  }
+
+  pumpOf(queue: KnownDestination): QueuePump {
+    const { context, atTurnEnd, random } = this.#dependencies;
+    const { statistics, hooks } = context.dependencies;
+    const newKey = (): string => `${this.access.slot}-${random.below(2 ** 31)}`;
+    const { id } = queue.destination;
+    const pump =
+      this.pumps.get(id) ?? new QueuePump(queue, { access: this.access, statistics, hooks, atTurnEnd, newKey });
+    this.pumps.set(id, pump);
+    return pump;
+  }
+
+  /** Call before the shard closes its connections. */
+  stop(): void {
+    this.access.isStopped = true;
+    this.#timer?.cancel();
+    for (const pump of this.pumps.values()) pump.stop();
+  }
+
+  #defined(): void {
+    const { context } = this.#dependencies;
+    const { all } = this.destinations;
+    const pending = this.#declared.filter(({ kind, name }) => this.destinations.find(kind, name) === null);
+    this.#appender.define(
+      all.values(),
+      pending.map(({ filter }) => filter),
+    );
+    context.dependencies.dispatcher.appender = this.#appender.isEmpty ? null : this.#appender;
+    for (const [id, pump] of this.pumps) {
+      if (all.has(id)) continue;
+      pump.stop();
+      this.pumps.delete(id);
+    }
+    forEachConnection(context, (connection) => {
+      if (connection.session !== null) this.#subscriptions.resumed(connection, connection.session);
+    });
+    for (const observer of this.#observers) observer();
+    if (this.#timer === null) this.#tick();
+  }
+
+  #changed({ destination, status }: KnownDestination, before: DestinationStatus): void {
+    const { id, definition } = destination;
+    if (status.queue === null) {
+      for (const reader of this.readers.of(id)) reader.wake();
+      return;
+    }
+    this.pumps.get(id)?.changed();
+    const added = status.queue.deadLetters - (before.queue?.deadLetters ?? 0);
+    if (added <= 0 || this.access.slot !== 0) return;
+    this.#newDeadLetters.set(definition.name, (this.#newDeadLetters.get(definition.name) ?? 0) + added);
+  }
+
+  #tick(): void {
+    const queues = [...this.destinations.all.values()].filter(({ status }) => status.queue !== null);
+    const isOn = queues.length > 0 && !this.access.isStopped;
+    this.#timer = isOn ? this.access.loop.after(tickMilliseconds, () => this.#onTick(queues)) : null;
+  }
+
+  #onTick(queues: readonly KnownDestination[]): void {
+    const rescans = ++this.#ticks % ticksPerRescan === 0;
+    for (const known of queues) {
+      const { queue } = known.status;
+      if (queue === null || queue.messages === 0 || !this.destinations.all.has(known.destination.id)) continue;
+      if (queue.mayExpire && this.access.slot === 0) void this.pumpOf(known).sweep();
+      if (rescans) this.pumps.get(known.destination.id)?.rescan();
+    }
+    if (rescans) this.#logDeadLetters();
+    this.#tick();
+  }
+
+  #logDeadLetters(): void {
+    const { logger } = this.#dependencies.context.dependencies;
+    for (const [queue, messages] of this.#newDeadLetters) {
+      logger.warn("queue messages used up their attempts; keeping them as dead letters", { queue, messages });
+    }
+    this.#newDeadLetters.clear();
+  }
+}

@@ -1,0 +1,142 @@
+import { encodeForwardedProperties } from "../codec/mod.ts";
+import type { Connection } from "../connection/mod.ts";
+import { type TopicFilter, topicMatches, type UserProperty } from "../protocol/mod.ts";
+import type { Subscription } from "../router/mod.ts";
+import { admitted, DropReason, type Session } from "../session/mod.ts";
+import { Publication } from "../store/mod.ts";
+import type { QueueDelivery, QueueOutput } from "./queue-worker.ts";
+import type { StreamMessage } from "./stream-pages.ts";
+import type { Offer, StreamOutput } from "./stream-reader.ts";
+
+/** Messages per round for a QoS 0 subscription, which has no Receive Maximum. */
+const qos0Room = 32;
+
+/** The subscription that an output serves. */
+export interface OutputOptions {
+  readonly connection: Connection;
+  readonly session: Session;
+  readonly subscription: Subscription;
+  /** Narrows the messages of a queue; null for all. */
+  readonly filter: TopicFilter | null;
+  /** Converts the monotonic clock to wall clock milliseconds. */
+  readonly wallOf: (monotonic: number) => number;
+  /** Called for each message that awaits a PUBACK. `claim` is 0 for a stream. */
+  readonly onSent: (packetId: number, offset: number, claim: number) => void;
+}
+
+/** Sends the messages of a stream or queue to a client, under their original topics. */
+export class SubscriptionOutput implements StreamOutput, QueueOutput {
+  /** False until the SUBACK has been sent. */
+  isStarted = false;
+  readonly #options: OutputOptions;
+
+  constructor(options: OutputOptions) {
+    this.#options = options;
+  }
+
+  isReady(): boolean {
+    return this.room() > 0;
+  }
+
+  room(): number {
+    const { connection, session, subscription } = this.#options;
+    if (!this.isStarted || connection.phase !== "open" || session.writer !== connection) return 0;
+    if (!connection.congested) return subscription.qos === 0 ? qos0Room : session.directRoom;
+    // If the socket takes all output at the end of this turn, there will be no drain event.
+    if (connection.overfull && connection.channel.outBytes > 0) connection.pumpLater();
+    return 0;
+  }
+
+  admits(publication: Publication): boolean | null {
+    const { connection, session, subscription, filter } = this.#options;
+    const { name } = publication.topic;
+    const { namespace } = connection;
+    if (subscription.noLocal && publication.publisherId === session.clientId) return false;
+    if (filter !== null && !topicMatches(filter, name)) return false;
+    if (namespace !== null && namespace.isMounted && !namespace.contains(name)) return false;
+    const { permissions } = session;
+    if (permissions === null) return true;
+    if (permissions.hides?.(name) === true) return false;
+    return permissions.receiveGate === undefined
+      ? permissions.mayReceive(name)
+      : permissions.receiveGate.decide(name, connection);
+  }
+
+  offer(message: StreamMessage): Offer {
+    const { connection, session } = this.#options;
+    const { offset, timestamp, publication } = message;
+    if (publication.secondsLeft(connection.context.turn.now) === 0) return "skipped";
+    const admits = this.admits(publication);
+    if (admits !== true) return admits === null ? "wait" : "skipped";
+    let sent = this.#hooked(publication);
+    if (sent === null) {
+      session.drop(DropReason.hook, publication);
+      return "skipped";
+    }
+    if (connection.version === 5) {
+      if (sent === publication) sent = message.annotated ??= annotated(sent, propertiesOf(offset, timestamp));
+      else sent = annotated(sent, propertiesOf(offset, timestamp));
+    }
+    const result = this.#send(sent, offset, 0);
+    if (result !== "refused") return result;
+    session.drop(DropReason.tooLarge, publication);
+    return "skipped";
+  }
+
+  send({ offset, claim, attempt, publication }: QueueDelivery): "sent" | "done" | "refused" {
+    const { connection, wallOf } = this.#options;
+    const sent = this.#hooked(publication);
+    if (sent === null) return "refused";
+    if (connection.version !== 5) return this.#send(sent, offset, claim);
+    const properties = propertiesOf(offset, Math.round(wallOf(publication.receivedAt)));
+    return this.#send(annotated(sent, [...properties, ["akasa-attempt", String(attempt)]]), offset, claim);
+  }
+
+  #hooked(publication: Publication): Publication | null {
+    const { connection, subscription } = this.#options;
+    const { hooks } = connection.context.dependencies;
+    return hooks.deliver === null ? publication : admitted(hooks, hooks.deliver, publication, subscription);
+  }
+
+  #send(publication: Publication, offset: number, claim: number): "sent" | "done" | "refused" {
+    const { session, subscription, onSent } = this.#options;
+    const packetId = session.sendDirectly(publication, subscription);
+    if (packetId === null) return "refused";
+    if (packetId === 0) return "done";
+    onSent(packetId, offset, claim);
+    return "sent";
+  }
+}
+
+/** The timestamp is in microseconds, so that a client can pass it as `stream-offset`. */
+function propertiesOf(offset: number, wallMilliseconds: number): UserProperty[] {
+  return [
+    ["akasa-offset", String(offset)],
+    ["akasa-timestamp", `${wallMilliseconds}000`],
+  ];
+}
+
+/** Returns a copy with user properties before the publisher's own, so that a publisher cannot forge the first value. */
+function annotated(source: Publication, userProperties: readonly UserProperty[]): Publication {
+  const { topic, qos, retain, messageExpiryInterval, receivedAt, publisherId, userName } = source;
+  const added = encodeForwardedProperties({ userProperties });
+  const propertiesEnd = added.length + source.propertiesEnd - source.propertiesStart;
+  const bytes = Buffer.allocUnsafe(propertiesEnd + source.payloadEnd - source.payloadStart);
+  added.copy(bytes);
+  source.bytes.copy(bytes, added.length, source.propertiesStart, source.propertiesEnd);
+  source.bytes.copy(bytes, propertiesEnd, source.payloadStart, source.payloadEnd);
+  return new Publication({
+    topic,
+    qos,
+    retain,
+    messageExpiryInterval,
+    receivedAt,
+    publisherId,
+    userName,
+    payload: null,
+    bytes,
+    propertiesStart: 0,
+    propertiesEnd,
+    payloadEnd: bytes.length,
+  });
+}
