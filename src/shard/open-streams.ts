@@ -53,7 +53,11 @@ export class StreamsLoader {
   /** Applies the configuration's streams and queues. */
   async declare(config: Config): Promise<void> {
     const definitions = destinationsOf(config);
-    if (definitions.length > 0 || this.#streams !== null) await (await this.load())?.declare(definitions);
+    if (definitions.length > 0 && this.#shard.journal.log === null) {
+      this.#shard.hooks.logger.error("streams and queues need a store; restart with the durability local or interval");
+    } else if (definitions.length > 0 || this.#streams !== null) {
+      await (await this.load())?.declare(definitions);
+    }
   }
 
   stop(): void {

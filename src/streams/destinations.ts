@@ -45,14 +45,14 @@ export class Destinations {
 
   /** Follows all further changes, until the shard stops. */
   follow(): void {
-    this.#access.read({ kind: "watch", after: this.#version }).then(
-      (changes) => {
+    this.#access
+      .read({ kind: "watch", after: this.#version })
+      .then((changes) => {
         if (this.#access.isStopped) return;
         this.#apply(changes);
         this.follow();
-      },
-      (error: unknown) => this.#access.retryLater(error, () => this.follow()),
-    );
+      })
+      .catch((error: unknown) => this.#access.retryLater(error, () => this.follow()));
   }
 
   #apply({ version, destinations, statuses }: StreamChanges): void {

@@ -48,6 +48,8 @@ export class QueuePump {
   #wakes = 0;
   /** True if the last search reached the end of the queue. */
   #isDrained = true;
+  /** True if no worker could have any message of the last search, although it was not at the end. */
+  #foundNothing = false;
   /** The counters up to which the workers' cursors have been rewound. */
   #seen = { returns: 0, retries: 0 };
   #settled: { acknowledged: number[]; expired: number[]; released: Release[] } | null = null;
@@ -163,10 +165,12 @@ export class QueuePump {
     const [from, wakes] = [lead.cursor, this.#wakes];
     const room = [...this.workers].reduce((sum, worker) => sum + worker.output.room(), 0);
     // The spare candidates replace those that other shards claim first.
-    const page = await this.#search(from, Math.min(pageMessages, room * (rivals + 1) + 32));
+    const limit = this.#foundNothing ? pageMessages : Math.min(pageMessages, room * (rivals + 1) + 32);
+    const page = await this.#search(from, limit);
     if (page === null) return this.stop();
     this.#isDrained = page.isLast;
     const candidates = this.#examine(page, from, wakes);
+    this.#foundNothing = candidates.length === 0 && !page.isLast;
     const share = page.isLast ? Math.ceil(candidates.length / (rivals + 1)) : candidates.length;
     const count = Math.min(
       share,

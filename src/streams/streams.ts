@@ -26,6 +26,9 @@ const tickMilliseconds = 1000;
 /** Ticks between searches of a whole queue, and between warnings about dead letters. */
 const ticksPerRescan = 5;
 
+/** A long queue is searched less often, so that this many messages are read per tick on average. */
+const rescannedPerTick = 1000;
+
 /** The streams and queues of one shard. */
 export class Streams {
   readonly access: StreamAccess;
@@ -72,9 +75,8 @@ export class Streams {
    * @param slotsEnd the number of slots of a standalone broker, which may have had more before; null in a cluster
    */
   restart(slotsEnd: number | null): void {
-    const hasClaims = [...this.destinations.all.values()].some(({ status }) => (status.queue?.inflight ?? 0) > 0);
-    // In a cluster, this node may not have applied the last claims yet.
-    if (hasClaims || slotsEnd === null) this.access.record({ kind: "restart", slotsEnd });
+    const hasQueues = [...this.destinations.all.values()].some(({ status }) => status.queue !== null);
+    if (hasQueues) this.access.record({ kind: "restart", slotsEnd });
   }
 
   /** Stores the destinations of this node's configuration. Those that it no longer has become inactive. */
@@ -154,6 +156,8 @@ export class Streams {
       all.values(),
       pending.map(({ filter }) => filter),
     );
+    // Another node may have deleted a destination that this node still declares.
+    if (pending.length > 0) this.access.record({ kind: "declare", node: this.#dependencies.node, definitions: this.#declared });
     context.dependencies.dispatcher.appender = this.#appender.isEmpty ? null : this.#appender;
     for (const [id, pump] of this.pumps) {
       if (all.has(id)) continue;
@@ -186,14 +190,15 @@ export class Streams {
   }
 
   #onTick(queues: readonly KnownDestination[]): void {
-    const rescans = ++this.#ticks % ticksPerRescan === 0;
+    this.#ticks++;
     for (const known of queues) {
       const { queue } = known.status;
       if (queue === null || queue.messages === 0 || !this.destinations.all.has(known.destination.id)) continue;
       if (queue.mayExpire && this.access.slot === 0) void this.pumpOf(known).sweep();
-      if (rescans) this.pumps.get(known.destination.id)?.rescan();
+      const interval = Math.max(ticksPerRescan, Math.floor(queue.messages / rescannedPerTick));
+      if (this.#ticks % interval === 0) this.pumps.get(known.destination.id)?.rescan();
     }
-    if (rescans) this.#logDeadLetters();
+    if (this.#ticks % ticksPerRescan === 0) this.#logDeadLetters();
     this.#tick();
   }
 

@@ -99,11 +99,13 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
   }
 
   #send(publication: Publication, offset: number, claim: number): "sent" | "done" | "refused" {
-    const { session, subscription, onSent } = this.#options;
+    const { connection, session, subscription, onSent } = this.#options;
     const packetId = session.sendDirectly(publication, subscription);
     if (packetId === null) return "refused";
     if (packetId === 0) return "done";
-    onSent(packetId, offset, claim);
+    // If sending has closed the connection, its other messages have already been abandoned.
+    if (session.writer === connection) onSent(packetId, offset, claim);
+    else session.abandon(packetId);
     return "sent";
   }
 }

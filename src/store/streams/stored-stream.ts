@@ -89,7 +89,7 @@ export class StoredStream {
     }
     if (position.kind !== "last") return first;
     if (filter === null || position.count === 0) return Math.max(first, end.next - position.count);
-    return Math.max(first, await this.#lastMatching(end, filter, position.count));
+    return Math.max(first, await this.#dependencies.scans.run(() => this.#lastMatching(end, filter, position.count)));
   }
 
   async read(from: number, filter: TopicFilter | null): Promise<StreamPage> {

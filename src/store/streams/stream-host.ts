@@ -1,4 +1,4 @@
-import type { Clock, Logger } from "../../base/mod.ts";
+import { type Clock, type Logger, Semaphore } from "../../base/mod.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { Database } from "../level/open-database.ts";
 import type { StoreTime } from "../store-time.ts";
@@ -11,6 +11,8 @@ export interface StreamStoreDependencies {
   readonly database: () => Database;
   /** Runs a write outside a commit. Returns false if the store cannot be written now. */
   readonly maintain: (write: (database: Database) => Promise<void>) => Promise<boolean>;
+  /** Limits the reads that may scan a whole stream, which would otherwise occupy the threads that commits need. */
+  readonly scans: Semaphore;
   readonly time: StoreTime;
   readonly pace: Clock;
   readonly logger: Logger;
@@ -27,8 +29,8 @@ export class StreamHost {
   #isEmpty = false;
   #isRestored = false;
 
-  constructor(dependencies: StreamStoreDependencies) {
-    this.#dependencies = dependencies;
+  constructor(dependencies: Omit<StreamStoreDependencies, "scans">) {
+    this.#dependencies = { ...dependencies, scans: new Semaphore(2) };
   }
 
   /** Call at startup, once the store's time base is valid. @throws AkasaError `store_damaged` */
