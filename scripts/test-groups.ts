@@ -18,9 +18,11 @@ const coreSystemTests = [
   "mosquitto-clients",
   "mqttjs-*",
   "paho",
+  "queues",
   "reload-config",
   "start-cost",
   "stopping",
+  "streams",
   "websocket",
 ];
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import fc from "fast-check";
 import { ProtocolError } from "./protocol-error.ts";
 import { ReasonCode } from "./reason-code.ts";
 import {
@@ -7,6 +8,7 @@ import {
   isTopicFilter,
   isTopicName,
   parseFilter,
+  topicBytesMatch,
   type TopicFilter,
   topicMatches,
   type TopicName,
@@ -176,4 +178,19 @@ test("a protocol error carries code and rule, and no stack", () => {
   assert.equal(error.stack?.includes("\n"), false);
   assert.deepEqual([error.reasonCode, error.rule, error.message], [0x81, "MQTT-1.5.4-1", "a text"]);
   assert.ok(new Error("x").stack?.includes("\n"), "other errors keep theirs");
+});
+
+test("matching UTF-8 bytes agrees with matching strings", () => {
+  const path = (...levels: string[]): fc.Arbitrary<string> =>
+    fc.array(fc.constantFrom(...levels), { minLength: 1, maxLength: 4 }).map((parts) => parts.join("/"));
+  const property = fc.property(
+    path("a", "ab", "é", "$a", "", "+", "#"),
+    path("a", "ab", "é", "$a", ""),
+    (filter, topic) => {
+      if (!isTopicFilter(filter) || !isTopicName(topic)) return;
+      const bytes = Buffer.from(`/${topic}/`);
+      assert.equal(topicBytesMatch(Buffer.from(filter), bytes, 1, bytes.length - 1), topicMatches(filter, topic));
+    },
+  );
+  fc.assert(property, { seed: 1, numRuns: 5000 });
 });

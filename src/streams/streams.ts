@@ -157,7 +157,8 @@ export class Streams {
       pending.map(({ filter }) => filter),
     );
     // Another node may have deleted a destination that this node still declares.
-    if (pending.length > 0) this.access.record({ kind: "declare", node: this.#dependencies.node, definitions: this.#declared });
+    if (pending.length > 0)
+      this.access.record({ kind: "declare", node: this.#dependencies.node, definitions: this.#declared });
     context.dependencies.dispatcher.appender = this.#appender.isEmpty ? null : this.#appender;
     for (const [id, pump] of this.pumps) {
       if (all.has(id)) continue;

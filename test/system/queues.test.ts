@@ -1,0 +1,189 @@
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, it } from "node:test";
+import { packets, prop, RawClient, temporaryFolder, type TestBroker } from "../kit/mod.ts";
+import {
+  durableBrokers,
+  numbers,
+  payloads,
+  persistent,
+  publishAll,
+  subscribed,
+  userProperty,
+} from "../kit/streams-under-test.ts";
+
+const queues = { jobs: { filter: "jobs/#" } };
+
+async function submit(broker: TestBroker, texts: readonly string[], topic = "jobs/a"): Promise<RawClient> {
+  const publisher = await RawClient.connected(broker, 5);
+  await publishAll(
+    publisher,
+    texts.map((text) => [topic, text]),
+  );
+  return publisher;
+}
+
+function worker(broker: TestBroker, receiveMaximum = 1, filter = "$queue/jobs"): Promise<RawClient> {
+  return subscribed(broker, filter, { properties: [[prop.receiveMaximum, receiveMaximum]] });
+}
+
+/** Receives a job without acknowledging it. Returns its payload and attempt, and its packet identifier. */
+async function take(client: RawClient): Promise<{ job: string; packetId: number }> {
+  const message = await client.next("publish");
+  return { job: `${message.payload.toString()}#${userProperty(message, "akasa-attempt")}`, packetId: message.packetId };
+}
+
+describe("a queue", () => {
+  it("keeps messages over a restart for an MQTT 3.1.1 worker that joins later", async () => {
+    const start = durableBrokers({ queues });
+    {
+      await using broker = await start();
+      await submit(broker, numbers(0, 300));
+    }
+    await using broker = await start();
+    const client = await RawClient.connected(broker, 4);
+    assert.deepEqual((await client.subscribe("$queue/jobs", { qos: 2 })).reasonCodes, [1]);
+    assert.deepEqual(await payloads(client, 300), numbers(0, 300));
+  });
+
+  it("gives each message to one worker, within its Receive Maximum", async () => {
+    await using broker = await durableBrokers({ queues })();
+    const workers = [await worker(broker, 2), await worker(broker, 2), await worker(broker, 2)];
+    await submit(broker, numbers(0, 20));
+    const held = await Promise.all(workers.map(async (each) => [(await take(each)).job, (await take(each)).job]));
+    for (const each of workers) await each.expectNothing();
+    assert.deepEqual(
+      held.flat().toSorted(),
+      numbers(0, 6).map((text) => `${text}#1`),
+    );
+    assert.deepEqual(await payloads(await worker(broker, 5), 14), numbers(6, 20));
+  });
+
+  it("redelivers to another worker after a disconnect, and not to the persistent session that left", async () => {
+    await using broker = await durableBrokers({ queues })();
+    await submit(broker, ["job"]);
+    const first = await subscribed(broker, "$queue/jobs", persistent("first"));
+    assert.equal((await take(first)).job, "job#1");
+    const second = await worker(broker);
+    await first.cut();
+    assert.equal((await take(second)).job, "job#2");
+    const resumed = await RawClient.connected(broker, 5, persistent("first"));
+    await submit(broker, ["next"]);
+    assert.equal((await take(resumed)).job, "next#1");
+  });
+
+  it("redelivers to another worker after a negative PUBACK", async () => {
+    await using broker = await durableBrokers({ queues })();
+    await submit(broker, ["job"]);
+    const first = await worker(broker);
+    const { packetId } = await take(first);
+    // With two shards, successive clients alternate, so the second worker is on the shard of the first.
+    await RawClient.connected(broker, 5);
+    const second = await worker(broker);
+    first.send(packets.puback(packetId, { reasonCode: 0x80 }));
+    assert.equal((await take(second)).job, "job#2");
+  });
+
+  it("redelivers after the timeout as a new PUBLISH, and keeps the old packet identifier reserved", async () => {
+    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", ack_timeout_seconds: 1 } } })();
+    await submit(broker, ["job"]);
+    const client = await worker(broker, 2);
+    const first = await take(client);
+    const second = await client.next("publish");
+    assert.deepEqual([userProperty(second, "akasa-attempt"), second.dup], ["2", false]);
+    assert.notEqual(second.packetId, first.packetId);
+    await submit(broker, ["next"]);
+    await client.expectNothing();
+    client.send(packets.puback(first.packetId));
+    assert.equal((await take(client)).job, "next#1");
+  });
+
+  it("stops redelivering after max_attempts, and counts the dead letter towards its limit", async () => {
+    await using broker = await durableBrokers({
+      queues: { jobs: { filter: "jobs/#", max_attempts: 2, max_messages: 2 } },
+    })();
+    const publisher = await submit(broker, ["bad"]);
+    const client = await worker(broker);
+    for (const attempt of [1, 2]) {
+      const { job, packetId } = await take(client);
+      assert.equal(job, `bad#${attempt}`);
+      client.send(packets.puback(packetId, { reasonCode: 0x99 }));
+    }
+    await publishAll(publisher, [["jobs/a", "good"]]);
+    assert.equal((await take(client)).job, "good#1");
+    assert.equal((await publisher.publishAcked("jobs/a", "more")).reasonCode, 0x97);
+  });
+
+  it("does not count a delivery that a restart of the broker has ended", async () => {
+    const start = durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 1 } } });
+    const broker = await start();
+    await submit(broker, ["job"]);
+    // The client is not registered with the broker under test, which would close it before the broker stops.
+    const client = await worker({ ...broker, adopt: () => {} });
+    await take(client);
+    await broker.stop();
+    client.close();
+    await using restarted = await start();
+    assert.equal((await take(await worker(restarted))).job, "job#1");
+  });
+
+  it("keeps the messages that a worker may not receive, cannot receive or has not asked for", async () => {
+    const file = join(temporaryFolder("acl"), "acl");
+    writeFileSync(file, "deny receive jobs/secret client=guest\nallow all #\nallow subscribe $queue/#\n");
+    await using broker = await durableBrokers({
+      queues: { jobs: { filter: "jobs/#", max_attempts: 1 } },
+      acl: { file },
+    })();
+    await submit(broker, numbers(0, 600), "jobs/secret");
+    await submit(broker, ["600".padEnd(2000)]);
+    await submit(broker, ["601"], "jobs/b/c");
+    await submit(broker, ["small"]);
+    const guest = await subscribed(broker, "$queue/jobs/jobs/+", {
+      clientId: "guest",
+      properties: [[prop.maximumPacketSize, 1000]],
+    });
+    assert.deepEqual(await payloads(guest, 1), ["small"]);
+    assert.deepEqual((await payloads(await worker(broker, 100), 602)).toSorted(), numbers(0, 602).toSorted());
+  });
+
+  it("lets a worker that has unsubscribed finish its message", async () => {
+    await using broker = await durableBrokers({ queues })();
+    await submit(broker, ["0", "1"]);
+    const leaving = await worker(broker);
+    const { packetId } = await take(leaving);
+    await leaving.unsubscribe("$queue/jobs");
+    leaving.send(packets.puback(packetId));
+    await leaving.expectNothing();
+    await leaving.disconnect();
+    await submit(broker, ["2"]);
+    assert.deepEqual(await payloads(await worker(broker), 2), ["1", "2"]);
+  });
+
+  for (const [when_full, code] of [
+    ["refuse", 0x97],
+    ["drop_newest", 0],
+  ] as const) {
+    it(`takes exactly max_messages from a pipelining publisher with when_full: ${when_full}`, async () => {
+      await using broker = await durableBrokers({
+        queues: { jobs: { filter: "jobs/#", max_messages: 5, when_full } },
+      })();
+      const publisher = await RawClient.connected(broker, 5);
+      const codes = await Promise.all(
+        numbers(0, 8).map(async (text) => (await publisher.publishAcked("jobs/a", text)).reasonCode),
+      );
+      assert.deepEqual(codes, [0, 0, 0, 0, 0, code, code, code]);
+      const client = await worker(broker, 10);
+      assert.deepEqual(await payloads(client, 5), numbers(0, 5));
+      await client.expectNothing();
+    });
+  }
+
+  it("does not deliver expired messages", async () => {
+    await using broker = await durableBrokers({ queues })();
+    const publisher = await RawClient.connected(broker, 5);
+    await publisher.publishAcked("jobs/a", "expired", { properties: [[prop.messageExpiryInterval, 0]] });
+    await publisher.publishAcked("jobs/a", "valid", { properties: [[prop.messageExpiryInterval, 1000]] });
+    assert.deepEqual(await payloads(await worker(broker), 1), ["valid"]);
+  });
+});

@@ -1,0 +1,69 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { connectAsync } from "mqtt";
+import { RawClient } from "../kit/mod.ts";
+import { mosquittoSub, paho } from "../kit/real-clients.ts";
+import { durableBrokers, numbers, publishAll } from "../kit/streams-under-test.ts";
+import { scenario } from "./scenario.ts";
+
+const settings = { streams: { telemetry: { filter: "plant/#" } }, queues: { jobs: { filter: "jobs/#" } } };
+
+/** The only example of a language in the guide. */
+function example(language: string, after: string): string {
+  const guide = readFileSync(join(import.meta.dirname, "../../docs/guide/streams.md"), "utf8");
+  return guide.slice(guide.indexOf(after)).split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
+}
+
+scenario("mosquitto_sub prints the history of a stream after a restart", async () => {
+  const start = durableBrokers(settings);
+  {
+    await using broker = await start();
+    await publishAll(
+      await RawClient.connected(broker, 5),
+      numbers(0, 3).map((text) => [`plant/${text}`, text]),
+    );
+  }
+  await using broker = await start();
+  const argv = ["-h", broker.host, "-p", String(broker.port), "-v", "-C", "3", "-t", "$stream/telemetry@earliest"];
+  assert.equal((await mosquittoSub(argv).finished).output, "plant/0 0\nplant/1 1\nplant/2 2\n");
+});
+
+scenario("the guide's MQTT.js chart gets history and then live values", async () => {
+  await using broker = await durableBrokers(settings)();
+  const publisher = await RawClient.connected(broker, 5);
+  await publishAll(publisher, [
+    ["plant/7/temperature", "20"],
+    ["plant/8/temperature", "99"],
+  ]);
+  const client = await connectAsync(`mqtt://${broker.host}:${broker.port}`, { protocolVersion: 5 });
+  const { promise, resolve } = Promise.withResolvers<{ time: number; value: number }[]>();
+  const drawChart = (points: { time: number; value: number }[]): void => {
+    if (points.length === 2) resolve(points);
+  };
+  const code = `export default (mqtt, drawChart) => { ${example("js", "last 24 hours")} }`;
+  (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default({ connect: () => client }, drawChart);
+  client.emit("connect", { cmd: "connack", sessionPresent: false });
+  await publishAll(publisher, [["plant/7/temperature", "21"]]);
+  const points = await promise;
+  await client.endAsync();
+  assert.deepEqual(
+    points.map(({ time, value }) => [Math.abs(time - Date.now()) < 60_000, value]),
+    [
+      [true, 20],
+      [true, 21],
+    ],
+  );
+});
+
+scenario("the guide's Paho worker takes the jobs that were waiting", async () => {
+  await using broker = await durableBrokers(settings)();
+  await publishAll(
+    await RawClient.connected(broker, 5),
+    numbers(0, 5).map((text) => ["jobs/print", text]),
+  );
+  await using worker = await paho(
+    example("python", "a worker pool").replace('"localhost", 1883', `"${broker.host}", ${broker.port}`),
+  );
+  for (const text of numbers(0, 5)) await worker.line(new RegExp(`^jobs/print ${text}$`));
+});
