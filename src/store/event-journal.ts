@@ -36,7 +36,7 @@ export class EventJournal implements Journal {
   committed = 0;
   onCommitted: () => void = () => {};
   // The store responds to each kind of request with the type that `ReadStreams` names.
-  readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest) as Promise<never>;
+  readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest);
   readonly #sink: EventSink;
   readonly #pace: Clock;
   /** Null if every write is durable. */

@@ -42,7 +42,7 @@ export function parsePosition(text: string, now: number): PositionResult {
       "since: expects a time with a zone, such as 2026-01-01T00:00:00Z, or an age, such as 15m (s, m, h, d)",
     );
   }
-  if (!/^\d{1,14}$/.test(value)) return invalid(`${kind}: expects a whole number of at most 14 digits`);
+  if (!/^\d{1,14}$/.test(value)) return invalid(`${kind}: expects an integer of at most 14 digits`);
   const number = Number(value);
   return { ok: true, position: kind === "last" ? { kind, count: number } : { kind: "offset", offset: number } };
 }

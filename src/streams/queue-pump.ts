@@ -276,7 +276,7 @@ export class QueuePump {
     const due = loop.now() + this.#timeoutMilliseconds;
     const granted = candidates.filter(({ offset }) => attempts.has(offset));
     this.#assign(granted, ({ offset, publication }, worker) => {
-      // The worker may have left or lost its rights during the claim, and an earlier message may have filled its output.
+      // During the claim, the worker may have left or lost its rights, or its output may have filled up.
       const isReady = worker !== null && worker.output.room() > 0 && worker.output.admits(publication) === true;
       if (!isReady) return this.release({ offset, claim, failure: null, worker: "" });
       worker.servedAt = ++this.#counter;

@@ -25,7 +25,7 @@ export class Readers {
   readonly lost: Map<number, number> = new Map();
   readonly #dependencies: ReadersDependencies;
   readonly #byStream = new Map<number, Set<StreamReader>>();
-  /** Readers whose page has just arrived. They go first, so that each read makes progress before its page is evicted. */
+  /** Readers whose page has just arrived. They go first, so that they make progress before the page is evicted. */
   readonly #fresh = new Set<StreamReader>();
   readonly #ready = new Set<StreamReader>();
   readonly #unstored = new Set<StreamReader>();

@@ -71,7 +71,7 @@ export class Streams {
   }
 
   /**
-   * Releases the messages that this slot's previous shard held. Call once, after the restore and before clients connect.
+   * Releases the messages that this slot's previous shard held. Call once, between the restore and the first client.
    * @param slotsEnd the number of slots of a standalone broker, which may have had more before; null in a cluster
    */
   restart(slotsEnd: number | null): void {

@@ -22,7 +22,7 @@ for (const seed of [1, 2]) {
     const readers = [
       { id: "every", filter: "$stream/all@earliest", step: 1, next: 0 },
       { id: "third", filter: "$stream/all@earliest/t/0", step: 3, next: 0 },
-    ];
+    ] satisfies [object, object];
     const finished = new Set<string>();
     let published = 0;
     let broker = await start();
@@ -67,7 +67,7 @@ for (const seed of [1, 2]) {
       for (let step = 0; step < 50; step++) {
         const choice = random.below(16);
         if (choice < 5) await publish(1 + random.below(60));
-        else if (choice < 10) await read(readers[choice % 2]!, random.below(60));
+        else if (choice < 10) await read(choice % 2 === 0 ? readers[0] : readers[1], random.below(60));
         else if (choice < 15) await work(random.below(40));
         else broker = await broker.stop().then(() => start());
       }

@@ -329,14 +329,12 @@ export class StoreWriter {
     const iterator = this.#store.database.iterator({ fillCache: false, highWaterMarkBytes: 1 << 20 });
     // The log position comes last, because it marks the copy as complete.
     const isPosition = ([key]: StoreEntries[number]): boolean => key[0] === KeySpace.position;
-    let position: StoreEntries = [];
+    const position: StoreEntries[number][] = [];
     try {
-      for (
-        let entries = await iterator.nextv(entriesPerPage);
-        entries.length > 0;
-        entries = await iterator.nextv(entriesPerPage)
-      ) {
-        position = [...position, ...entries.filter(isPosition)];
+      for (;;) {
+        const entries = await iterator.nextv(entriesPerPage);
+        if (entries.length === 0) break;
+        position.push(...entries.filter(isPosition));
         const others = entries.filter((entry) => !isPosition(entry));
         if (others.length > 0) yield others;
       }
