@@ -1,5 +1,5 @@
 import { execFileSync } from "node:child_process";
-import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
@@ -8,6 +8,7 @@ import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { describeMachine } from "./machine.ts";
 import { medianOf } from "./median.ts";
 import { asInstalled, type Peer, peers } from "./peers.ts";
+import { memoryOf } from "./process-memory.ts";
 import { shortNumber } from "./report.ts";
 import { appendResult } from "./results.ts";
 
@@ -66,18 +67,6 @@ function akasa(): Peer {
   const peer = peers.get("akasa");
   if (peer === undefined) throw new Error("akasa is not among the peers");
   return peer;
-}
-
-/** The resident memory of a process by kind, and its peak. */
-function memoryOf(pid: number): Measurement {
-  const text = readFileSync(`/proc/${pid}/status`, "utf8");
-  const bytes = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(text)?.[1] ?? 0) * 1024;
-  return {
-    rss_bytes: bytes("VmRSS"),
-    rss_peak_bytes: bytes("VmHWM"),
-    rss_anonymous_bytes: bytes("RssAnon"),
-    rss_file_bytes: bytes("RssFile"),
-  };
 }
 
 const generate = async (

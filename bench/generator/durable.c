@@ -1,4 +1,4 @@
-/* Messages for sessions that are away, from many publishers with one under way each; and the way back of those sessions.
+/* Messages for sessions that are away, from many publishers with `window` in flight each; and the way back of those sessions.
  * Session s belongs to publisher s modulo their number, and gets its messages in that one's order. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,8 +14,9 @@ enum { OPENING_MAX = 64, LOOK_NANOSECONDS = 10000000, PATIENCE_SECONDS = 60 };
 struct writer {
   struct connection connection; /* first: a connection is its writer */
   uint32_t session;             /* whose message is next */
-  bool waits;
-  uint64_t sent_at;
+  uint32_t in_flight;
+  uint32_t sent;
+  uint64_t sent_at; /* of the newest message, so latency is meaningful only with a window of 1 */
 };
 
 struct reader {
@@ -57,28 +58,32 @@ static void fill(uint8_t *from, const uint8_t *end) {
   }
 }
 
-static void write_next(struct connection *connection) {
-  struct writer *writer = (struct writer *)connection;
-  if (writer->waits || durable.sent_to[writer->session] == durable.each) return;
+static void write_one(struct writer *writer) {
+  struct connection *connection = &writer->connection;
   const struct template *template = &durable.templates[writer->session];
   uint8_t *out = connection_reserve(connection, template->length);
   memcpy(out, template->bytes, template->length);
-  wire_put16(out + template->packet_id_offset, 1);
+  wire_put16(out + template->packet_id_offset, writer->sent++ % (uint32_t)durable.options->window + 1);
   memcpy(out + template->payload_offset, &durable.sent_to[writer->session], sizeof(uint64_t));
   fill(out + template->payload_offset + sizeof(uint64_t), out + template->length);
   durable.sent_to[writer->session]++;
   connection->out_length += template->length;
-  writer->waits = true;
+  writer->in_flight++;
   writer->sent_at = clock_now();
   writer->session += (uint32_t)durable.options->publishers;
   if (writer->session >= (uint32_t)durable.options->subscribers) writer->session = connection->index;
+}
+
+static void write_next(struct connection *connection) {
+  struct writer *writer = (struct writer *)connection;
+  while (writer->in_flight < durable.options->window && durable.sent_to[writer->session] < durable.each) write_one(writer);
 }
 
 static void on_writer_packet(struct connection *connection, const struct packet *packet) {
   struct writer *writer = (struct writer *)connection;
   if (packet->type != PUBACK) return;
   durable.acknowledged++;
-  writer->waits = false;
+  writer->in_flight--;
   histogram_record(&durable.latency, loop.now - writer->sent_at);
   connection_mark(connection);
 }

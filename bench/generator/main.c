@@ -25,6 +25,8 @@ static const struct {
     {"offline", offline_run},
     {"durable-write", durable_write_run},
     {"durable-read", durable_read_run},
+    {"stream-read", stream_read_run},
+    {"queue-read", queue_read_run},
 };
 
 static void raise_file_limit(void) {

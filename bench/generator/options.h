@@ -18,6 +18,8 @@ struct options {
   long payload;          /* bytes */
   long milliseconds;     /* measured */
   long warmup;           /* milliseconds before the measured ones */
+  long linger;           /* milliseconds for which stream readers continue after the measurement */
+  long topics;           /* distinct topics in a stream or queue */
   long count;            /* connections, topics, subscriptions or messages, as the workload says */
   long frozen;           /* subscribers that stop reading */
   long bulk;             /* 64 KB messages per second to the first subscriber */

@@ -16,5 +16,7 @@ void subscriptions_run(const struct options *options);
 void offline_run(const struct options *options);
 void durable_write_run(const struct options *options);
 void durable_read_run(const struct options *options);
+void stream_read_run(const struct options *options);
+void queue_read_run(const struct options *options);
 
 #endif
