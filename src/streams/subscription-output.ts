@@ -1,9 +1,9 @@
-import { encodeForwardedProperties } from "../codec/mod.ts";
 import type { Connection } from "../connection/mod.ts";
-import { type TopicFilter, topicMatches, type UserProperty } from "../protocol/mod.ts";
+import { type TopicFilter, topicMatches } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { admitted, DropReason, type Session } from "../session/mod.ts";
-import { Publication } from "../store/mod.ts";
+import type { Publication } from "../store/mod.ts";
+import { annotated } from "./annotated.ts";
 import type { QueueDelivery, QueueOutput } from "./queue-worker.ts";
 import type { StreamMessage } from "./stream-pages.ts";
 import type { Offer, StreamOutput } from "./stream-reader.ts";
@@ -74,8 +74,8 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
       return "skipped";
     }
     if (connection.version === 5) {
-      if (sent === publication) sent = message.annotated ??= annotated(sent, propertiesOf(offset, timestamp));
-      else sent = annotated(sent, propertiesOf(offset, timestamp));
+      if (sent === publication) sent = message.annotated ??= annotated(sent, offset, timestamp, null);
+      else sent = annotated(sent, offset, timestamp, null);
     }
     const result = this.#send(sent, offset, 0);
     if (result !== "refused") return result;
@@ -88,8 +88,7 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
     const sent = this.#hooked(publication);
     if (sent === null) return "refused";
     if (connection.version !== 5) return this.#send(sent, offset, claim);
-    const properties = propertiesOf(offset, Math.round(wallOf(publication.receivedAt)));
-    return this.#send(annotated(sent, [...properties, ["akasa-attempt", String(attempt)]]), offset, claim);
+    return this.#send(annotated(sent, offset, wallOf(publication.receivedAt), attempt), offset, claim);
   }
 
   #hooked(publication: Publication): Publication | null {
@@ -108,37 +107,4 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
     else session.abandon(packetId);
     return "sent";
   }
-}
-
-/** The timestamp is in microseconds, so that a client can pass it as `stream-offset`. */
-function propertiesOf(offset: number, wallMilliseconds: number): UserProperty[] {
-  return [
-    ["akasa-offset", String(offset)],
-    ["akasa-timestamp", `${wallMilliseconds}000`],
-  ];
-}
-
-/** Returns a copy with user properties before the publisher's own, so that a publisher cannot forge the first value. */
-function annotated(source: Publication, userProperties: readonly UserProperty[]): Publication {
-  const { topic, qos, retain, messageExpiryInterval, receivedAt, publisherId, userName } = source;
-  const added = encodeForwardedProperties({ userProperties });
-  const propertiesEnd = added.length + source.propertiesEnd - source.propertiesStart;
-  const bytes = Buffer.allocUnsafe(propertiesEnd + source.payloadEnd - source.payloadStart);
-  added.copy(bytes);
-  source.bytes.copy(bytes, added.length, source.propertiesStart, source.propertiesEnd);
-  source.bytes.copy(bytes, propertiesEnd, source.payloadStart, source.payloadEnd);
-  return new Publication({
-    topic,
-    qos,
-    retain,
-    messageExpiryInterval,
-    receivedAt,
-    publisherId,
-    userName,
-    payload: null,
-    bytes,
-    propertiesStart: 0,
-    propertiesEnd,
-    payloadEnd: bytes.length,
-  });
 }
