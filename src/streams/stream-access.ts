@@ -2,12 +2,12 @@ import { assert, type Logger, type Loop } from "../base/mod.ts";
 import {
   type EventLog,
   type Journal,
-  LastTopic,
   type Publication,
   readMessage,
   type ReadStreams,
   type StreamCommand,
 } from "../store/mod.ts";
+import { RecentTopics } from "./recent-topics.ts";
 
 /** A shard's access to the streams and queues in the store. */
 export class StreamAccess {
@@ -32,7 +32,7 @@ export class StreamAccess {
     this.read = journal.readStreams;
     this.#journal = journal;
     this.#logger = logger;
-    this.#reading = { monotonicOf: (stored) => log.time.monotonicOf(stored), topics: new LastTopic() };
+    this.#reading = { monotonicOf: (stored) => log.time.monotonicOf(stored), topics: new RecentTopics() };
   }
 
   /** This shard's slot. */

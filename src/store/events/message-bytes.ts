@@ -88,7 +88,7 @@ export interface MessageReadOptions {
   /** Converts wall clock milliseconds to this process's monotonic clock. */
   readonly monotonicOf: (wall: number) => number;
   /** Set for bulk reads of short-lived messages, which then reference the source buffer. Null: messages are copied. */
-  readonly topics: LastTopic | null;
+  readonly topics: Pick<LastTopic, "read"> | null;
   /** With `topics`: true if a caller that keeps the message must get a copy, which does not pin the source buffer. */
   readonly isLive?: boolean;
 }
