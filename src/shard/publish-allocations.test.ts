@@ -59,6 +59,9 @@ const flows: readonly (readonly [flow: Flow, limit: number])[] = [
   // A persistent session needs a packed copy of the 100-byte payload and a pending PUBACK, shared in a fan-out.
   [{ workload: "persistent", qos: 1, persistent: true }, 420],
   [{ workload: "persistent fan-out", qos: 1, persistent: true, subscribers: 20 }, 48],
+  // Appending needs no copy on the heap. At QoS 1, the PUBACK is pending until the commit.
+  [{ workload: "append", qos: 0, stream: true }, 14],
+  [{ workload: "append", qos: 1, stream: true }, 90],
 ];
 for (const [flow, limit] of flows) {
   const beside = flow.tracing === true ? ", while others are traced," : flow.tenant === true ? " in a tenant" : "";

@@ -40,6 +40,17 @@ export class StoreTime {
     return this.#epoch + monotonic;
   }
 
+  /**
+   * Writes {@link storedOf} as six bytes of whole milliseconds. A timestamp is too large for a small integer, so
+   * passing it to another function would allocate.
+   */
+  writeStored(target: Buffer, at: number, monotonic: number): void {
+    const stored = Math.max(0, Math.floor(this.#epoch + monotonic));
+    const high = Math.floor(stored / 2 ** 24);
+    target.writeUIntBE(high, at, 3);
+    target.writeUIntBE(stored - high * 2 ** 24, at + 3, 3);
+  }
+
   /** Converts store time to this process's monotonic clock. */
   monotonicOf(stored: number): number {
     return stored - this.#epoch;

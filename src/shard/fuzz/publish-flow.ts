@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import * as packets from "../../../test/kit/packet-writer.ts";
 import { prop } from "../../../test/kit/property-table.ts";
-import { nextTurn, type Peer } from "../../base/mod.ts";
+import { nextTurn, type Peer, SeededRandom } from "../../base/mod.ts";
+import type { TopicFilter } from "../../protocol/mod.ts";
 import { ManualJournal } from "../../store/fuzz/manual-journal.ts";
 import { Channel, type ChannelOwner } from "../../transport/mod.ts";
 import type { ListenerContext } from "../../connection/mod.ts";
+import { StreamsLoader } from "../open-streams.ts";
 import { MemoryBroker } from "./memory-broker.ts";
 
 /** A channel that discards its output, so that only the broker is measured. */
@@ -47,6 +49,8 @@ export interface Flow {
   readonly tenant?: boolean;
   /** The subscribers have stored sessions. */
   readonly persistent?: boolean;
+  /** A stream stores the messages. */
+  readonly stream?: boolean;
 }
 
 /** A PUBACK for every packet identifier, in order. */
@@ -66,6 +70,7 @@ export class PublishFlow implements AsyncDisposable {
   readonly deliveries: number;
   readonly #broker: MemoryBroker;
   readonly #flow: Flow;
+  readonly #journal: ManualJournal | null;
   readonly #listener: ListenerContext;
   readonly #readers: Client[] = [];
   readonly #writers: ChannelOwner[] = [];
@@ -77,7 +82,8 @@ export class PublishFlow implements AsyncDisposable {
 
   private constructor(flow: Flow) {
     this.#flow = flow;
-    const journal = flow.persistent === true ? new ManualJournal() : null;
+    const journal = flow.persistent === true || flow.stream === true ? new ManualJournal() : null;
+    this.#journal = journal;
     if (journal !== null) journal.sink.isAutomatic = true;
     const settings = { max_inflight_client: 65_535, max_inflight_server: 65_535 };
     this.#broker = new MemoryBroker(settings, journal === null ? {} : { journal });
@@ -101,6 +107,7 @@ export class PublishFlow implements AsyncDisposable {
     const { qos, publishers = 1, subscribers = 1, properties = false, tracing = false } = this.#flow;
     const version = properties ? 5 : 4;
     if (tracing) await this.#broker.actions.call("spans", null);
+    if (this.#flow.stream === true) await this.#openStream();
     for (let number = 0; number < subscribers; number++) {
       const reader = await this.#connect(`reader ${number}`, version);
       const filters = [{ filter: topicOf(this.#flow, number), qos }];
@@ -110,6 +117,13 @@ export class PublishFlow implements AsyncDisposable {
     for (let number = 0; number < publishers; number++) {
       this.#writers.push((await this.#connect(`publisher ${number}`, version)).owner);
     }
+  }
+
+  async #openStream(): Promise<void> {
+    const limits = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
+    const definition = { kind: "stream", name: "history", filter: "a/#" as TopicFilter, ...limits } as const;
+    this.#journal?.sink.destinations.push({ id: 1, definition, declaredBy: null });
+    await new StreamsLoader(this.#broker.shard, new SeededRandom(1), "").open();
   }
 
   async #connect(clientId: string, version: 4 | 5): Promise<Client> {
@@ -127,6 +141,13 @@ export class PublishFlow implements AsyncDisposable {
     for (const [number, owner] of this.#writers.entries()) parseFrames(owner, this.#reads[number] as Buffer);
     this.#broker.shard.turn.flush();
     this.#turns++;
+    if (this.#flow.stream === true) {
+      this.#journal?.commit();
+      assert.ok(this.#journal?.sink.writing, "nothing was appended");
+      // Skip the store, whose allocations are not the shard's.
+      this.#journal.sink.writing = null;
+      this.#journal.sink.listener.written();
+    }
     if (this.#flow.qos === 0) return;
     const end = this.#acked + 4 * this.#readEach;
     for (const { owner } of this.#readers) owner.onBytes(pubacks, this.#acked, end);

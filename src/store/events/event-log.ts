@@ -16,6 +16,7 @@ import {
   QueuedBit,
   queuedLayout,
   forwardedLayout,
+  messageLayout,
 } from "./event-type.ts";
 import { LiveEntries, LiveEntry, type StoredFields } from "./live-entries.ts";
 import { messageBytesMax, writeMessage } from "./message-bytes.ts";
@@ -628,7 +629,8 @@ export class EventLog {
     const at = this.#buffer.used;
     const { bytes } = this.#begin(type, offset + messageBytesMax(publication));
     if (zeroAt > 0) bytes.writeUInt32BE(0, at + zeroAt);
-    this.#buffer.end(writeMessage(bytes, at + offset, publication, this.time.storedOf(publication.receivedAt)));
+    this.#buffer.end(writeMessage(bytes, at + offset, publication, 0));
+    this.time.writeStored(bytes, at + offset + messageLayout.arrived, publication.receivedAt);
     return at;
   }
 

@@ -6,6 +6,8 @@ import type { JournalStatistics } from "../journal.ts";
 import { noListener } from "../level/store-writer.ts";
 import type { PackedValues } from "../packed-values.ts";
 import { newStatistics } from "../ports/store-message.ts";
+import type { Destination } from "../streams/destination.ts";
+import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import { MapStore } from "./map-store.ts";
 
 /** A sink whose writes finish when the test calls {@link finish}. */
@@ -21,6 +23,8 @@ export class ManualSink implements EventSink {
   writing: { readonly events: Buffer; readonly fsync: boolean } | null = null;
   /** True to finish each write in a microtask. */
   isAutomatic = false;
+  /** Streams that accept messages, but discard them and never report a change. */
+  readonly destinations: Destination[] = [];
 
   write(events: Buffer, fsync: boolean): void {
     this.writing = { events, fsync };
@@ -40,8 +44,12 @@ export class ManualSink implements EventSink {
     return Promise.resolve(new Uint8Array(0));
   }
 
-  readStreams(): Promise<never> {
-    return Promise.reject(new Error("this sink has no streams"));
+  readStreams(request: StreamRequest): Promise<StreamResponse> {
+    const { destinations } = this;
+    if (destinations.length === 0 || request.kind !== "watch") {
+      return Promise.reject(new Error("this sink stores no streams"));
+    }
+    return request.after < 0 ? Promise.resolve({ version: 0, destinations, statuses: [] }) : new Promise(() => {});
   }
 
   recycle(): void {}
