@@ -145,6 +145,14 @@ export class ReplicatedWriter implements SharedWriter {
     return this.#options.replica.resumeTime();
   }
 
+  discardTime(): Promise<void> {
+    return this.#options.replica.discardTime();
+  }
+
+  resetTime(): Promise<void> {
+    return this.#options.replica.resetTime();
+  }
+
   get statistics(): JournalStatistics {
     return this.#options.replica.statistics;
   }

@@ -263,14 +263,9 @@ export class Incarnation {
   }
 
   async #begin(): Promise<void> {
-    const { index } = this.#options;
     // While any peer is unreachable, this node's sessions should stay with their current owner.
     await this.#awaitPeers(Infinity);
-    await waitUntilJoinable(this.#options, async () => {
-      const now = await this.#read();
-      this.meet(now);
-      return clockSkew(now, index, (node) => this.relay.clockAhead(node));
-    });
+    await this.#awaitClock();
     const { data } = this;
     if (data.kind === "serving") await this.#awaitReplica();
     else if (await this.#tryColdStart(data)) return;
@@ -279,6 +274,23 @@ export class Incarnation {
     await retryUntilAvailable(this.#options, () => this.membership.publishStatus({ isReady: true, unreached: [] }));
     this.first = await this.#awaitHomeSlots();
     await this.#awaitPeers(meetMilliseconds);
+  }
+
+  /**
+   * Waits until the local clock agrees with the other clocks. Store time ignores corrections of the clock, so it starts
+   * over after a wait. Otherwise this node would keep applying expiry and retention by its wrong clock.
+   */
+  async #awaitClock(): Promise<void> {
+    const writer = this.data.kind === "storing" ? this.data.writer : null;
+    let waits = 0;
+    await waitUntilJoinable(this.#options, async () => {
+      const now = await this.#read();
+      this.meet(now);
+      const reason = clockSkew(now, this.#options.index, (node) => this.relay.clockAhead(node));
+      if (reason !== null && waits++ === 0) await writer?.discardTime();
+      return reason;
+    });
+    if (waits > 0) await writer?.resetTime();
   }
 
   /** Cold start: takes all slots if none has a live owner. Returns false otherwise. */

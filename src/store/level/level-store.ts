@@ -117,10 +117,13 @@ export class LevelStore implements JournalDatabase {
    * arrives, so an interrupted copy starts over.
    */
   async beginCopy(log: bigint): Promise<void> {
-    await this.#database.clear();
     const key = Buffer.of(KeySpace.position);
     const value = positionEvent({ log, position: 0, lastSession: 0, lastBody: 0 });
+    // Clearing is not atomic, and data without a position would be taken for the data of a standalone broker.
     await this.#database.put(key, new ValueChecksummer().seal(key, value));
+    await this.flush();
+    await this.#database.clear({ lt: key });
+    await this.#database.clear({ gt: key });
   }
 
   /**
@@ -148,6 +151,8 @@ export class LevelStore implements JournalDatabase {
 
   /** Writes entries copied from another store, in order. */
   async fill(entries: readonly (readonly [key: Buffer, value: Buffer])[]): Promise<void> {
+    // The position marks the copy as complete, so it must not survive a power loss without the earlier entries.
+    if (entries.some(([key]) => key[0] === KeySpace.position)) await this.flush();
     const batch = this.#database.batch();
     for (const [key, value] of entries) batch.put(key, value);
     await batch.write();

@@ -314,6 +314,19 @@ export class StoreWriter {
     if (this.#timeMark !== null) this.time.resume(this.#timeMark);
   }
 
+  /** Deletes the time record, because it comes from a wrong clock. Call {@link resetTime} before the first write. */
+  async discardTime(): Promise<void> {
+    await this.#timeWrite;
+    this.#timeMark = null;
+    await this.#maintain((database) => database.del(spaceStart(KeySpace.time), { sync: true }));
+  }
+
+  /** Starts a new time base at the wall clock. */
+  async resetTime(): Promise<void> {
+    this.time.ahead = 0;
+    if (!this.#isTorn) await this.#recordTime();
+  }
+
   /** Passes a snapshot of the store to the visitor, without blocking writes. */
   scan(visitor: EntryVisitor, onPage: PageRead): Promise<LastNumbers> {
     return this.#store.guarded(() => scan(this.#store.database, visitor, new BodyCounts(), onPage));
@@ -537,6 +550,8 @@ export class StoreWriter {
   }
 
   #failed(segments: readonly TurnEvents[], target: BatchTarget | null, error: unknown): void {
+    // The store was closed while the batch was reading. The replicated log still has the events.
+    if (this.#closing && this.#isReplica) return;
     this.statistics.failures++;
     this.#isTorn = true;
     this.#outOfRoom = isOutOfSpace(error);
