@@ -2,18 +2,19 @@ import type { Random } from "../base/mod.ts";
 import { type Config, destinationsOf } from "../config/mod.ts";
 import { SharedJournal } from "../store/mod.ts";
 import type { Streams } from "../streams/mod.ts";
+import type { ShardNode } from "./cluster-flows.ts";
 import type { Shard } from "./shard.ts";
 
 /** Loads a shard's streams and queues when the first one appears, so that other brokers do not pay for them. */
 export class StreamsLoader {
   readonly #shard: Shard;
   readonly #random: Random;
-  readonly #node: string;
+  readonly #node: ShardNode | null;
   #streams: Promise<Streams> | null = null;
   #isStopped = false;
 
-  /** @param node the name of the cluster node; empty for a standalone broker */
-  constructor(shard: Shard, random: Random, node: string) {
+  /** @param node null for a standalone broker */
+  constructor(shard: Shard, random: Random, node: ShardNode | null) {
     this.#shard = shard;
     this.#random = random;
     this.#node = node;
@@ -30,7 +31,8 @@ export class StreamsLoader {
   async open(): Promise<void> {
     const { journal } = this.#shard;
     if (journal.log === null) return;
-    const { version, destinations } = await journal.readStreams({ kind: "watch", after: -1 });
+    // A replica that lags would hide a new queue, in which this slot's previous shard may hold messages.
+    const { version, destinations } = await journal.readStreams({ kind: "watch", after: -1, consistency: "all" });
     if (destinations?.length !== 0) return void (await this.load());
     // Another shard or node may create the first destination at any time.
     journal
@@ -46,8 +48,16 @@ export class StreamsLoader {
   async start(config: Config): Promise<void> {
     const { journal } = this.#shard;
     const slots = journal instanceof SharedJournal ? journal.shardCount : 1;
-    (await this.#streams)?.restart(this.#node === "" ? slots : null);
-    await this.declare(config);
+    const streams = await this.#streams;
+    streams?.restart(this.#node === null ? slots : null);
+    // During a rolling change, a failover must not bring back the settings of a node that has not been updated yet.
+    if (this.#node?.isHome === false) streams?.adopt(destinationsOf(config));
+    else await this.declare(config);
+  }
+
+  /** See {@link Streams.keepDeclarationsOf}. */
+  async keepDeclarationsOf(members: readonly string[]): Promise<void> {
+    (await this.#streams)?.keepDeclarationsOf(members);
   }
 
   /** Applies the configuration's streams and queues. */
@@ -74,6 +84,7 @@ export class StreamsLoader {
     const shard = this.#shard;
     const atTurnEnd = (step: () => boolean): void => shard.atTurnEnd(step);
     const loaded = await import("../streams/mod.ts");
-    return loaded.Streams.open({ context: shard.context, random: this.#random, atTurnEnd, node: this.#node });
+    const node = this.#node?.name ?? "";
+    return loaded.Streams.open({ context: shard.context, random: this.#random, atTurnEnd, node });
   }
 }

@@ -12,6 +12,7 @@ import type { HookSet } from "./hook-set.ts";
 import type { OperatorBans } from "./kept-bans.ts";
 import type { BrokerState, Lifetime } from "./lifetime.ts";
 import type { OpenListener } from "./open-listeners.ts";
+import type { StreamsLoader } from "./open-streams.ts";
 import { countQueued, noneQueued } from "./queued-totals.ts";
 import { readShard, type ShardDependencies } from "./read-shard.ts";
 
@@ -26,6 +27,7 @@ export interface RunningShardDependencies {
   readonly hooks: HookRunner;
   readonly hookSet: HookSet;
   readonly bans: OperatorBans | null;
+  readonly streams: StreamsLoader;
   /** Reloads the user, key and rule files that have changed. */
   readonly reloadFiles: () => Promise<unknown>;
 }
@@ -68,6 +70,10 @@ export class RunningShard extends ClientMethods implements OneShard {
 
   async setClusterBans(text: string): Promise<void> {
     await this.#dependencies.bans?.setOfCluster(text);
+  }
+
+  setClusterNodes(names: readonly string[]): Promise<void> {
+    return this.#dependencies.streams.keepDeclarationsOf(names);
   }
 
   readonly applyConfig: Broker["applyConfig"] = async (config) => {

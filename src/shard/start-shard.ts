@@ -166,6 +166,8 @@ export interface OneShard extends Broker {
   readCounters(): Promise<BrokerStats>;
   /** Replaces the cluster's bans: see {@link OneShardDependencies.clusterBans}. */
   setClusterBans(text: string): Promise<void>;
+  /** Reports the names of the cluster's nodes. Streams and queues that only other nodes declare become inactive. */
+  setClusterNodes(names: readonly string[]): Promise<void>;
   /** See `drainShard`. */
   moveClients(step: DrainStep | null): Promise<DrainProgress>;
   /** Prepares to move the shard's slot to another node. Returns false while a session handoff is in flight. */
@@ -216,7 +218,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const { ticketSecret = null } = services;
   const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ticketSecret, clock, logger });
   const listeners = listenerSet.open;
-  const streams = new StreamsLoader(shard, random, services.node?.name ?? "");
+  const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.streams = streams.load;
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
@@ -280,7 +282,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
     return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
-  const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans };
+  const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans, streams };
   return new RunningShard({ ...parts, applyConfig, reloadFiles });
 }
 

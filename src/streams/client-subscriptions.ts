@@ -126,6 +126,9 @@ export class ClientSubscriptions implements StreamSubscriptions {
     const parsed = this.#positionOf(address, property);
     if (!parsed.ok) return invalid(parsed.error);
     if (!isNew) return { ok: true, from: null };
+    if (this.#streams.access.isCutOff) {
+      return { ok: false, code: ReasonCode.implementationSpecificError, reason: "this node cannot reach a quorum" };
+    }
     try {
       const found = await this.#streams.seek(known.destination.id, parsed.position, filter);
       if (found === null || found.offset <= found.next) return { ok: true, from: found?.offset ?? null };

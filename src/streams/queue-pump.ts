@@ -17,6 +17,9 @@ const rivalMilliseconds = 30_000;
 /** The head start that the slot with the last claim gives its rivals, so that they take turns at a low rate. */
 const yieldMilliseconds = 5;
 
+/** The largest difference between the clocks of two nodes: each may be 30 seconds off when it joins. */
+const skewMilliseconds = 60_000;
+
 /** Dependencies of a {@link QueuePump}. */
 export interface PumpDependencies extends DropReports {
   readonly access: StreamAccess;
@@ -53,6 +56,8 @@ export class QueuePump {
   /** The counters up to which the workers' cursors have been rewound. */
   #seen = { returns: 0, retries: 0 };
   #settled: { acknowledged: number[]; expired: number[]; released: Release[] } | null = null;
+  /** The offsets whose corrupt copies have been logged. */
+  readonly #corrupt = new Set<number>();
   #timer: Timer | null = null;
   #timerDue = Infinity;
 
@@ -180,7 +185,8 @@ export class QueuePump {
     const claim = ++this.#counter;
     const offsets = candidates.slice(0, access.log.shardIndex === null ? count : undefined).map(({ offset }) => offset);
     this.#recordSettled();
-    access.record({ kind: "claim", id, claim, now: access.now(), count, offsets });
+    const skew = access.isReplicated ? skewMilliseconds : 0;
+    access.record({ kind: "claim", id, claim, now: access.now(), skew, count, offsets });
     await access.written();
     const request = { kind: "granted", id, slot: access.slot, claim, offsets, consistency: "own" } as const;
     this.#send(candidates, new Map(await access.read(request)), claim);
@@ -236,14 +242,21 @@ export class QueuePump {
     return left > 0;
   }
 
-  /** Returns null for a message that is expired or corrupt, and removes such a message. */
+  /** Returns null for a message that is expired or corrupt, and removes it unless a replica may have it. */
   #decode({ offset, message }: AvailableMessage): Publication | null {
     const publication = message === null ? null : this.#access.decode(message);
     if (publication !== null && publication.secondsLeft(this.#access.log.time.monotonicOf(this.#access.now())) !== 0) {
       return publication;
     }
     const fields = { queue: this.#queue.destination.definition.name, offset };
-    if (publication === null) this.#dependencies.hooks.logger.error("queue message is corrupt; dropping it", fields);
+    const { logger } = this.#dependencies.hooks;
+    if (publication === null && this.#access.isReplicated) {
+      // Only one replica is known to be corrupt, and a removal would apply to all replicas.
+      if (!this.#corrupt.has(offset)) logger.error("queue message is corrupt; leaving it to other nodes", fields);
+      this.#corrupt.add(offset);
+      return null;
+    }
+    if (publication === null) logger.error("queue message is corrupt; dropping it", fields);
     else dropMessage(this.#dependencies, DropReason.expired, null, publication);
     this.#toSettle().expired.push(offset);
     return null;

@@ -5,6 +5,7 @@ import {
   type Publication,
   readMessage,
   type ReadStreams,
+  SharedJournal,
   type StreamCommand,
 } from "../store/mod.ts";
 import { RecentTopics } from "./recent-topics.ts";
@@ -38,6 +39,16 @@ export class StreamAccess {
   /** This shard's slot. */
   get slot(): number {
     return this.log.shardIndex ?? 0;
+  }
+
+  /** True on a cluster node. */
+  get isReplicated(): boolean {
+    return this.#journal instanceof SharedJournal && this.#journal.isReplicated;
+  }
+
+  /** True while this node cannot reach a quorum, so that a read with the consistency `all` would wait. */
+  get isCutOff(): boolean {
+    return this.#journal.isCutOff;
   }
 
   /** Store time in whole milliseconds. */

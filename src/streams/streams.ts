@@ -93,6 +93,7 @@ export class Streams {
       ({ definition, declaredBy }) => wanted.has(JSON.stringify(definition)) && declaredBy?.includes(node),
     );
     if (isStored && own.length === wanted.size) return;
+    this.#warnOfConflicts(definitions);
     const isCommitted = await this.access.commit({ kind: "declare", node, definitions });
     if (isCommitted) await this.destinations.refresh("own");
     else this.#defined();
@@ -101,6 +102,19 @@ export class Streams {
       const fields = { kind: definition.kind, name: definition.name };
       const message = "stream or queue was removed from the configuration; keeping its data until it is deleted";
       if (this.access.slot === 0 || node !== "") context.dependencies.logger.warn(message, fields);
+    }
+  }
+
+  /** Notes the destinations of this node's configuration, which another shard of the node has stored. */
+  adopt(definitions: readonly DestinationDefinition[]): void {
+    this.#declared = definitions;
+  }
+
+  /** Withdraws the declarations of all nodes that are not among the cluster's members. */
+  keepDeclarationsOf(members: readonly string[]): void {
+    const nodes = new Set([...this.destinations.all.values()].flatMap((known) => known.destination.declaredBy ?? []));
+    for (const node of nodes) {
+      if (node !== "" && !members.includes(node)) this.access.record({ kind: "declare", node, definitions: [] });
     }
   }
 
@@ -146,6 +160,18 @@ export class Streams {
     this.access.isStopped = true;
     this.#timer?.cancel();
     for (const pump of this.pumps.values()) pump.stop();
+  }
+
+  #warnOfConflicts(definitions: readonly DestinationDefinition[]): void {
+    const { node, context } = this.#dependencies;
+    for (const definition of node === "" ? [] : definitions) {
+      const { kind, name } = definition;
+      const stored = this.destinations.find(kind, name)?.destination;
+      const others = stored?.declaredBy?.filter((other) => other !== node && other !== "").join(" ") ?? "";
+      if (others === "" || JSON.stringify(stored?.definition) === JSON.stringify(definition)) continue;
+      const message = "stream or queue is configured differently on other nodes; applying this node's settings to all";
+      context.dependencies.logger.warn(message, { kind, name, others });
+    }
   }
 
   #defined(): void {

@@ -40,6 +40,7 @@ export interface ThreadCalls {
   readCounters(): Promise<BrokerStats>;
   reload(): Promise<void>;
   setClusterBans(text: string): Promise<void>;
+  setClusterNodes(names: readonly string[]): Promise<void>;
   drain(): Promise<boolean>;
   moveClients(step: DrainStep | null): Promise<DrainProgress>;
   applyConfig(config: Config): Promise<readonly BrokerListener[]>;

@@ -41,6 +41,7 @@ export class ShardCalls implements ThreadCalls {
   readonly readCounters: ThreadCalls["readCounters"] = async () => this.#withDropped(await this.#broker.readCounters());
   readonly reload: ThreadCalls["reload"] = () => this.#broker.reload();
   readonly setClusterBans: ThreadCalls["setClusterBans"] = (text) => this.#broker.setClusterBans(text);
+  readonly setClusterNodes: ThreadCalls["setClusterNodes"] = (names) => this.#broker.setClusterNodes(names);
   readonly drain: ThreadCalls["drain"] = () => Promise.resolve(this.#broker.drain());
   readonly moveClients: ThreadCalls["moveClients"] = (step) => this.#broker.moveClients(step);
   readonly applyConfig: ThreadCalls["applyConfig"] = (config) => {

@@ -91,6 +91,8 @@ export class ClusterNode implements ClusterPeers {
   #end: { readonly cause: EndCause | "removed"; readonly sign: string } = { cause: "dead", sign: "" };
   /** The cluster state from the latest reconcile pass. */
   #latest: ClusterState | null = null;
+  /** The node names that each thread has last received. */
+  readonly #reportedNames = new WeakMap<ShardThread, string>();
   /** Resolves when the loop of the `starting` state has ended. */
   #startingLoop: Promise<void> = Promise.resolve();
   /** Resolves when the reconcile loop has ended. */
@@ -353,6 +355,7 @@ export class ClusterNode implements ClusterPeers {
     await run.membership.publishDraining(this.#drain.isDraining, own);
     run.log.checkProgress(state.end);
     run.meet(state);
+    this.#reportNodes(state);
     run.relay.onQuestion = async () => serialize(await threads.readCounters());
     this.isCoordinator =
       index === Math.min(...[...state.nodes].flatMap(([node, { isReady }]) => (isReady ? [node] : [])));
@@ -365,6 +368,18 @@ export class ClusterNode implements ClusterPeers {
     await this.#warnings.check(run, state);
     await this.#partitions.resolve(run, state);
     return this.#status.refresh(run, threads, this);
+  }
+
+  /** Passes the names of the cluster's nodes to the shards. A removed node counts until it has stopped. */
+  #reportNodes({ list, nodes }: ClusterState): void {
+    const names = list.flatMap(({ name, hasLeft }, node) => (hasLeft && !nodes.has(node) ? [] : [name]));
+    for (const thread of this.#threads.values()) {
+      if (!thread.isStarted || this.#reportedNames.get(thread) === names.join()) continue;
+      this.#reportedNames.set(thread, names.join());
+      thread.call("setClusterNodes", names).catch(() => {
+        // The shard has exited. Its replacement gets the names too.
+      });
+    }
   }
 
   /** The `evicted` state: rejoins with new shards, because other nodes take over the sessions of the old shards. */

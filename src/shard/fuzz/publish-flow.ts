@@ -123,7 +123,7 @@ export class PublishFlow implements AsyncDisposable {
     const limits = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
     const definition = { kind: "stream", name: "history", filter: "a/#" as TopicFilter, ...limits } as const;
     this.#journal?.sink.destinations.push({ id: 1, definition, declaredBy: null });
-    await new StreamsLoader(this.#broker.shard, new SeededRandom(1), "").open();
+    await new StreamsLoader(this.#broker.shard, new SeededRandom(1), { name: "", isHome: true }).open();
   }
 
   async #connect(clientId: string, version: 4 | 5): Promise<Client> {

@@ -75,8 +75,10 @@ export class StoredWorkQueue {
     counters.appendedBy[slot] = [messages + 1, bytes + message.length];
   }
 
-  claim({ claim, now, count, offsets }: StreamCommand & { kind: "claim" }, slot: number, batch: QueueBatch): void {
-    const holder = { slot, claim, until: now + this.settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds };
+  claim(command: StreamCommand & { kind: "claim" }, slot: number, batch: QueueBatch): void {
+    const { claim, now, skew = 0, count, offsets } = command;
+    const until = now + this.settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds + skew;
+    const holder = { slot, claim, until };
     this.counters.claimedAt = { ...this.counters.claimedAt, [slot]: now };
     let left = count;
     for (const offset of offsets) {

@@ -31,6 +31,8 @@ export type StreamCommand =
       readonly id: number;
       readonly claim: number;
       readonly now: number;
+      /** Milliseconds by which the clocks of two nodes may differ, and by which the claim lapses later. Default: 0. */
+      readonly skew?: number;
       readonly count: number;
       readonly offsets: readonly number[];
     }
