@@ -21,6 +21,7 @@ export const activities: Readonly<Record<string, Activity>> = {
   smallRetained,
   largeRetained,
   offlineQueue,
+  streamAndQueue,
   reload,
   dashboard,
   idle,
@@ -142,6 +143,37 @@ async function offlineQueue(context: ActivityContext): Promise<number> {
   );
   await after.client.endAsync({ properties: { sessionExpiryInterval: 0 } });
   return count;
+}
+
+/** Two workers must get each job once, and a live reader and a replay must get all messages in order. */
+async function streamAndQueue(context: ActivityContext): Promise<number> {
+  const count = 500 + context.random.below(1500);
+  const topic = `work/${context.step}`;
+  const subscriber = async (filter: string): Promise<SoakClient> => {
+    const opened = await openClient(anyBroker(context));
+    await opened.client.subscribeAsync(filter, { qos: 1 });
+    return opened;
+  };
+  const numbersOf = (...clients: readonly SoakClient[]): number[] =>
+    clients.flatMap(({ received }) => received.map(({ payload }) => Number(payload.toString())));
+  const live = await subscriber("$stream/events");
+  const workers = [await subscriber("$queue/jobs"), await subscriber("$queue/jobs")];
+  const { client: publisher } = await openClient(anyBroker(context));
+  await inBatches(count, 200, (index) => publisher.publishAsync(topic, `${index}`.padEnd(1000), { qos: 1 }));
+  const replay = await subscriber(`$stream/events@earliest/${topic}`);
+  for (const reader of [live, replay]) {
+    await poll(`${count} stream messages`, () => reader.received.length >= count);
+    assert.deepEqual(numbersOf(reader), range(count));
+  }
+  await poll(`${count} jobs`, () => numbersOf(...workers).length >= count);
+  assert.deepEqual(
+    numbersOf(...workers).toSorted((one, other) => one - other),
+    range(count),
+  );
+  await Promise.all(
+    [publisher, ...[live, replay, ...workers].map(({ client }) => client)].map((each) => each.endAsync()),
+  );
+  return 3 * count;
 }
 
 /** Changes the access rules and sends SIGHUP. The new rule must take effect. */

@@ -119,6 +119,8 @@ export class Deployment implements AsyncDisposable {
       auth: { enable: true, password_file: "passwords" },
       acl: { file: "access.acl" },
       data_dir: "data",
+      streams: { events: { filter: "work/#", max_bytes: 5_000_000 } },
+      queues: { jobs: { filter: "work/#", ack_timeout_seconds: 3600 } },
       ...more,
     };
     writeFileSync(join(folder, "akasa.yaml"), JSON.stringify(config, null, 2));
@@ -136,7 +138,8 @@ export class Deployment implements AsyncDisposable {
 
 /** Replaces a broker's access file with one that has `firstRule` and allows everything else. */
 export function writeAccessRules(folder: string, firstRule: string): void {
-  writeFileSync(join(folder, "access.acl"), `${firstRule}\nallow all #\n`);
+  const allowed = ["allow subscribe $stream/#", "allow subscribe $queue/#", "allow all #"];
+  writeFileSync(join(folder, "access.acl"), `${[firstRule, ...allowed].join("\n")}\n`);
 }
 
 async function isHealthy(httpUrl: string): Promise<boolean> {

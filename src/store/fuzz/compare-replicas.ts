@@ -15,14 +15,30 @@ const givenEnd = 31;
 /** Size of a value's trailing checksum. */
 const sealBytes = 4;
 
-/** Returns the differences between the replicas. */
-export function differencesOf(replicas: readonly Entries[]): string[] {
+/** Length of a key up to the end of the stream's identifier. */
+const streamIdEnd = 5;
+
+/** Returns the differences between the replicas. Streams may differ until each replica has applied retention. */
+export function differencesOf(stored: readonly Entries[]): string[] {
+  const replicas = stored.map(withJoinedPieces);
   const keys = new Set(replicas.flatMap((entries) => [...entries.keys()]));
   return [...keys].flatMap((key) => {
     const values = replicas.map((entries) => commonPart(key, entries.get(key)));
     if (new Set(values).size === 1) return [];
     return [`the replicas differ at ${Buffer.from(key, "latin1").toString("hex")}: ${values.join(" ")}`];
   });
+}
+
+/** Joins the pieces of each stream's open block, because their boundaries are the replica's own batches. */
+function withJoinedPieces(entries: Entries): Entries {
+  const joined = new Map(entries);
+  for (const key of [...entries.keys()].filter((each) => each.charCodeAt(0) === KeySpace.piece).toSorted()) {
+    const stream = key.slice(0, streamIdEnd);
+    const records = (entries.get(key) as Buffer).subarray(1, -sealBytes);
+    joined.set(stream, Buffer.concat([joined.get(stream) ?? Buffer.alloc(0), records]));
+    joined.delete(key);
+  }
+  return joined;
 }
 
 function commonPart(key: string, value: Buffer | undefined): string {

@@ -5,7 +5,11 @@ import { transportUnderTest } from "../../kit/transport-under-test.ts";
 
 process.once("message", ({ folder, shards }: { readonly folder: string; readonly shards: number }) => {
   const listeners = { mqtt: { addr: "127.0.0.1:0" } };
-  const config = createConfig({ ...transportUnderTest(), listeners, durability: "local", data_dir: folder, shards });
+  const streams = { all: { filter: "t/#" } };
+  // No job times out, so the restart itself must release the jobs that workers held.
+  const queues = { jobs: { filter: "t/#", ack_timeout_seconds: 86_400 } };
+  const store = { durability: "local", data_dir: folder, streams, queues } as const;
+  const config = createConfig({ ...transportUnderTest(), listeners, ...store, shards });
   startBroker(config).then(
     (broker) => process.send?.({ port: broker.listeners[0]?.port }),
     (error: unknown) => process.send?.({ error: String(error) }),

@@ -3,6 +3,8 @@ import { EventEmitter, once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../../../src/base/mod.ts";
+import { QueueWorker, StreamReader } from "../../system/cluster-history/stream-clients.ts";
+import { QueueJudge, StreamJudge } from "../../system/cluster-history/stream-judge.ts";
 import { NotingSubscriber, NumberedPublisher } from "./crash-clients.ts";
 import { CrashingBroker } from "./crashing-broker.ts";
 
@@ -32,6 +34,14 @@ class History {
   ];
 
   readonly #changes = new EventEmitter();
+  readonly #stream = new StreamJudge();
+  readonly #queue = new QueueJudge();
+  readonly #reader = this.#newReader("reader", true);
+  readonly #workers: readonly QueueWorker[] = ["w1", "w2", "w3"].map(
+    (name) => new QueueWorker(name, this.#queue, { queue: "jobs", onChange: () => this.#changes.emit("change") }),
+  );
+  /** The clients of the stream and of the queue. */
+  readonly #consumers: (StreamReader | QueueWorker)[] = [this.#reader, ...this.#workers];
 
   constructor(broker: CrashingBroker, { seed, shards = 1 }: CrashPlan) {
     this.#broker = broker;
@@ -64,8 +74,10 @@ class History {
       this.#disturb();
       await turn();
     }
+    assert.deepEqual(this.#queue.conflicts(), []);
     await this.#broker.kill();
-    await this.#until(() => [...this.#publishers, ...this.#subscribers].every(({ connected }) => !connected), "");
+    const clients = [...this.#publishers, ...this.#subscribers, ...this.#consumers];
+    await this.#until(() => clients.every(({ connected }) => !connected), "");
     await this.#broker.start();
   }
 
@@ -75,6 +87,12 @@ class History {
       if (index !== away && !subscriber.connected) subscriber.connect(this.#broker.port);
     }
     for (const publisher of this.#publishers) if (!publisher.connected) publisher.connect(this.#broker.port);
+    for (const consumer of this.#consumers) consumer.connect({ host: "127.0.0.1", port: this.#broker.port });
+  }
+
+  #newReader(name: string, isPersistent: boolean): StreamReader {
+    const onChange = (): void => void this.#changes.emit("change");
+    return new StreamReader(name, this.#stream, { stream: "all", isPersistent, onChange });
   }
 
   /** A subscriber stops to answer, or breaks its connection, or comes back. */
@@ -100,6 +118,46 @@ class History {
       await this.#connected(() => this.#missing(subscriber).length === 0, `${subscriber.clientId} misses messages`);
       for (const [topic, numbers] of subscriber.received) checkOrder(subscriber.clientId, topic, numbers);
     }
+    await this.#checkStream();
+    await this.#checkQueue();
+  }
+
+  /** A replay has every acknowledged message, at the offset at which the live reader got it before a crash. */
+  async #checkStream(): Promise<void> {
+    const replay = this.#newReader("replay", false);
+    this.#consumers.push(replay);
+    const { messages, faults } = this.#stream;
+    const missing = new Set(this.#acknowledged.map(([topic, number]) => `${topic} ${number}`));
+    let checkedTo = 0;
+    const isComplete = (): boolean => {
+      for (; checkedTo < Math.min(replay.next, this.#reader.next); checkedTo++) {
+        missing.delete(`${messages[checkedTo]?.topic} ${messages[checkedTo]?.number}`);
+      }
+      return missing.size === 0 || faults.length > 0;
+    };
+    await this.#connected(isComplete, "the stream misses messages");
+    assert.deepEqual(faults, []);
+    for (const [topic, stored] of Map.groupBy(messages, (message) => message.topic)) {
+      const numbers = stored.map(({ number }) => number);
+      checkOrder("the stream", topic, numbers);
+    }
+  }
+
+  async #checkQueue(): Promise<void> {
+    for (const worker of this.#workers) worker.finish();
+    const jobs = this.#acknowledged;
+    const areCompleted = (): boolean => {
+      for (let job = jobs.at(-1); job !== undefined && this.#queue.isCompleted(...job); job = jobs.at(-1)) jobs.pop();
+      return jobs.length === 0;
+    };
+    await this.#connected(areCompleted, "jobs are not delivered");
+    assert.deepEqual(this.#queue.conflicts(), []);
+  }
+
+  get #acknowledged(): (readonly [topic: string, number: number])[] {
+    return this.#publishers.flatMap(({ taken }) =>
+      [...taken].flatMap(([topic, numbers]) => numbers.map((number) => [topic, number] as const)),
+    );
   }
 
   /**
@@ -159,8 +217,8 @@ function checkOrder(who: string, topic: string, numbers: readonly number[]): voi
 }
 
 /**
- * Publishers and subscribers with persistent sessions go on while the broker is killed at random moments and started
- * again on the same data folder.
+ * Publishers and subscribers with persistent sessions, a stream reader and queue workers go on while the broker is
+ * killed at random moments and started again on the same data folder.
  * @returns messages that were acknowledged
  */
 export async function runCrashHistory(plan: CrashPlan): Promise<number> {

@@ -23,9 +23,9 @@ export class WireClient implements FrameTarget {
   readonly #handler: PacketHandler;
   #open = true;
 
-  constructor(port: number, handler: PacketHandler) {
+  constructor(port: number, handler: PacketHandler, host = "127.0.0.1") {
     this.#handler = handler;
-    this.#socket = connect({ host: "127.0.0.1", port, noDelay: true });
+    this.#socket = connect({ host, port, noDelay: true });
     this.#socket.on("data", (bytes: Buffer) => parseFrames(this, bytes, 0, bytes.length));
     this.#socket.on("error", () => {
       // "close" follows.

@@ -3,7 +3,8 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 
-const defects = /^.* ERROR .*(uncaught|crashed|internal error|thread failed|messages lost|missing or corrupt).*$/m;
+const defects =
+  /^.* ERROR .*(uncaught|crashed|internal error|thread failed|messages lost|corrupt|streams? (or|and) queue).*$/m;
 
 /** Throws if a node has logged an error that no fault justifies. */
 export function checkLogs({ numbers, logs }: ClusterMachines): void {

@@ -9,6 +9,7 @@ import { OrderedWrites } from "./retained-order.ts";
 import { HealthyClients } from "./healthy-clients.ts";
 import { Judge } from "./judge.ts";
 import { faultsOnDisks } from "./replicas.ts";
+import { StreamCheck } from "./streams.ts";
 
 /** Different messages that every subscriber gets while something is wrong, before a client moves: and so often. */
 const messagesPerMove = 30;
@@ -25,13 +26,15 @@ interface Receiver {
 
 /**
  * A cluster under load while things go wrong. Three clients publish numbers; two subscribers and the two members of a
- * shared group go from node to node; another subscriber is away and fetches its queue once in a round. After each round
- * everything that was acknowledged has to be there, and the nodes have to agree with each other.
+ * shared group go from node to node; another subscriber is away and fetches its queue once in a round. The messages
+ * also go to a stream and a queue. After each round everything that was acknowledged has to be there, and the nodes
+ * have to agree with each other.
  */
 export class History {
   readonly #world: World;
   readonly #changes: Changes;
   readonly #configuration: ConfigurationCheck;
+  readonly #streams: StreamCheck;
   readonly #publishers: readonly Publisher[];
   readonly #receivers: readonly Receiver[];
   readonly #members: readonly MqttClient[];
@@ -53,6 +56,7 @@ export class History {
     this.#changes = new Changes(world.patienceSeconds);
     this.#configuration = new ConfigurationCheck(world.machines, this.#changes);
     const endpoints = world.machines.numbers.map((machine) => world.machines.endpointOf(machine));
+    this.#streams = new StreamCheck(endpoints, this.#changes);
     const client = (name: string): MqttClient => wanderer(shuffled(endpoints, world.random), name);
     this.#receivers = ["one", "two"].map((name) => ({ client: client(name), judge: new Judge(name) }));
     this.#members = ["member-1", "member-2"].map(client);
@@ -123,6 +127,8 @@ export class History {
     );
     await this.#settle();
     this.#endPhase("delivery");
+    await this.#streams.check(this.#publishers);
+    this.#endPhase("streams");
     await writes.check();
     await this.#race(round);
     this.#endPhase("race");
@@ -145,6 +151,7 @@ export class History {
   }
 
   async end(): Promise<void> {
+    this.#streams.end();
     const clients = [...this.#receivers.map(({ client }) => client), ...this.#members];
     await Promise.all([
       ...this.#publishers.map((publisher) => publisher.end()),
@@ -210,6 +217,7 @@ export class History {
   /** Resolves when a random number of the clients have sent their next CONNECT. */
   #moveAll(): Promise<void> {
     const moving = [...this.#receivers, ...this.#publishers].map(({ client }) => client).concat(this.#members);
+    this.#streams.moveReader();
     let left = 1 + this.#world.random.below(moving.length);
     const { promise, resolve } = Promise.withResolvers<void>();
     for (const client of moving) {
@@ -223,6 +231,7 @@ export class History {
   #moveOne(): void {
     const moving = [...this.#receivers, ...this.#publishers].map(({ client }) => client).concat(this.#members);
     moving[this.#turns++ % moving.length]?.stream.destroy();
+    if (this.#turns % 3 === 0) this.#streams.moveReader();
   }
 
   /** Everything that was acknowledged has come. */

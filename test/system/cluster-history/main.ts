@@ -13,6 +13,7 @@ import { configurationSettings } from "./configuration.ts";
 import { type Fault, faults, type World } from "./faults.ts";
 import { History } from "./history.ts";
 import { smallQuotaBytes } from "./lifecycle-faults.ts";
+import { streamSettings } from "./streams.ts";
 
 const usage = `node test/system/cluster-history/main.ts [options]
 
@@ -164,7 +165,7 @@ async function run(words: Words): Promise<number> {
     leaseSeconds: lease,
     startSeconds: patience,
     settingsOf: configurationSettings(logFolder, site.machines.length),
-    settings: { shards },
+    settings: { shards, ...streamSettings },
   });
   const world: World = {
     machines,

@@ -1,0 +1,132 @@
+// The checks "streams have everything, in one order" and "each job is completed, by one worker at a time".
+import { systemClock, type Timer } from "../../../src/base/mod.ts";
+import type { ConfigSettings } from "../../../src/config/mod.ts";
+import type { Changes } from "./changes.ts";
+import type { Endpoint, Publisher } from "./clients.ts";
+import { Judge } from "./judge.ts";
+import { type Consumer, QueueWorker, StreamReader } from "./stream-clients.ts";
+import { QueueJudge, StreamJudge } from "./stream-judge.ts";
+
+const jobTopic = "history/a";
+
+/** No job times out during a history, so the cluster itself must release the jobs of a failed node. */
+export const streamSettings: ConfigSettings = {
+  streams: { history: { filter: "history/#" } },
+  queues: { jobs: { filter: jobTopic, max_attempts: 1_000_000, ack_timeout_seconds: 86_400 } },
+};
+
+/** Interval at which clients reconnect or ping. */
+const tickMilliseconds = 250;
+
+/** A persistent reader that moves between the nodes, and one worker on each node. */
+export class StreamCheck {
+  readonly #endpoints: readonly Endpoint[];
+  readonly #changes: Changes;
+  readonly #stream = new StreamJudge();
+  readonly #queue = new QueueJudge();
+  /** Gets each message of the stream once, in offset order. */
+  readonly #contents = new Judge("the stream");
+  readonly #reader: StreamReader;
+  readonly #workers: readonly QueueWorker[];
+  /** The clients that stay on one node, with their nodes. */
+  readonly #stationary = new Map<Consumer, Endpoint>();
+  #moves = 0;
+  /** The offset up to which {@link #contents} has the messages, and up to which all nodes have been compared. */
+  #judgedTo = 0;
+  #comparedTo = 0;
+  /** All jobs with lower numbers are completed. */
+  #nextJob = 0;
+  #timer: Timer | null = null;
+
+  constructor(endpoints: readonly Endpoint[], changes: Changes) {
+    this.#endpoints = endpoints;
+    this.#changes = changes;
+    const onChange = (): void => changes.tell();
+    this.#reader = new StreamReader("stream-reader", this.#stream, { stream: "history", isPersistent: true, onChange });
+    this.#workers = endpoints.map((endpoint, node) => {
+      const worker = new QueueWorker(`worker-${node}`, this.#queue, { queue: "jobs", onChange });
+      this.#stationary.set(worker, endpoint);
+      return worker;
+    });
+    this.#tick();
+  }
+
+  /** Makes the persistent reader resume on the next node. */
+  moveReader(): void {
+    this.#reader.cut();
+  }
+
+  /** Call while nothing is published, and all nodes are running. */
+  async check(publishers: readonly Publisher[]): Promise<void> {
+    const published = new Map(publishers.map(({ topic, acknowledged }) => [topic, acknowledged]));
+    await this.#checkContents(published);
+    await this.#compareNodes();
+    await this.#checkJobs(published.get(jobTopic) ?? 0);
+    const faults = [...this.#stream.faults, ...this.#contents.faults];
+    if (faults.length > 0) throw new Error(faults.slice(0, 10).join("\n"));
+  }
+
+  end(): void {
+    this.#timer?.cancel();
+    for (const client of [this.#reader, ...this.#stationary.keys()]) client.cut();
+  }
+
+  async #checkContents(published: ReadonlyMap<string, number>): Promise<void> {
+    const missing = (): string[] => {
+      for (const { topic, number } of this.#stream.messages.slice(this.#judgedTo, this.#reader.next).filter(Boolean)) {
+        // Only the publisher of history/b uses QoS 1, and may therefore append a message twice.
+        this.#contents.take({ topic, number, qos: topic === "history/b" ? 1 : 2 });
+      }
+      this.#judgedTo = this.#reader.next;
+      return this.#contents.missing(published);
+    };
+    await this.#changes.attempts(
+      async () => missing().length === 0 || null,
+      () =>
+        `the stream has all acknowledged messages (${[...missing(), ...this.#stream.faults.slice(0, 5)].join("; ")})`,
+    );
+  }
+
+  /** Replays the messages of this round on each node. */
+  async #compareNodes(): Promise<void> {
+    const options = { stream: "history", from: this.#comparedTo, isPersistent: false };
+    const readers = this.#endpoints.map((endpoint, node) => {
+      const name = `replay-${options.from}-${node}`;
+      const reader = new StreamReader(name, this.#stream, { ...options, onChange: () => this.#changes.tell() });
+      this.#stationary.set(reader, endpoint);
+      reader.connect(endpoint);
+      return reader;
+    });
+    await this.#changes.until(
+      () => readers.every(({ next }) => next >= this.#judgedTo),
+      () => `each node replays the stream up to ${this.#judgedTo} (${readers.map(({ next }) => next).join(", ")})`,
+    );
+    this.#comparedTo = this.#judgedTo;
+    for (const reader of readers) {
+      this.#stationary.delete(reader);
+      reader.cut();
+    }
+  }
+
+  async #checkJobs(jobs: number): Promise<void> {
+    for (const worker of this.#workers) worker.finish();
+    const areCompleted = (): boolean => {
+      while (this.#queue.isCompleted(jobTopic, this.#nextJob)) this.#nextJob++;
+      return this.#nextJob >= jobs;
+    };
+    await this.#changes.until(areCompleted, () => `job ${this.#nextJob} of ${jobs} is completed`);
+    await this.#changes.until(
+      () => this.#queue.conflicts().length === 0,
+      () => `a failure explains each redelivery (${this.#queue.conflicts().slice(0, 5).join("; ")})`,
+    );
+    for (const worker of this.#workers) worker.hold();
+  }
+
+  #tick(): void {
+    const reader = this.#reader;
+    if (!reader.connected) reader.connect(this.#endpoints[this.#moves++ % this.#endpoints.length] as Endpoint);
+    for (const [client, endpoint] of this.#stationary) client.connect(endpoint);
+    for (const client of [reader, ...this.#stationary.keys()]) client.ping();
+    this.#timer = systemClock.after(tickMilliseconds, () => this.#tick());
+  }
+}

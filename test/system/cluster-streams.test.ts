@@ -1,0 +1,247 @@
+import assert from "node:assert/strict";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after, afterEach, before, describe, it, type TestContext } from "node:test";
+import { fileURLToPath } from "node:url";
+import type { Packet } from "mqtt";
+import type { ConfigSettings } from "../../src/config/mod.ts";
+import { makeApiKey } from "../../src/http/mod.ts";
+import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
+import { askEtcd } from "../kit/etcd.ts";
+import { freePort, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { Changes } from "./cluster-history/changes.ts";
+import { checkLogs } from "./cluster-history/crashes.ts";
+import { type Consumer, QueueWorker, StreamReader } from "./cluster-history/stream-clients.ts";
+import { QueueJudge, StreamJudge } from "./cluster-history/stream-judge.ts";
+import { eventually } from "./cluster-processes.ts";
+import { MqttJs } from "./mqttjs-client.ts";
+
+const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
+
+/** So long that a busy machine evicts no node. The other nodes notice a killed process immediately. */
+const leaseSeconds = 60;
+
+const [victim, stateless] = [0, 3];
+const noMatchingSubscribers = 0x10;
+
+/** Larger than a request to etcd, and than a page of a snapshot. */
+const largePayload = Buffer.alloc(2_000_000, "large");
+
+// The tests share one cluster, and each continues with the state that the previous test has left.
+describe("streams and queues on three storage nodes and a stateless node", () => {
+  const folder = temporaryFolder("cluster-streams");
+  const apiKey = makeApiKey("test", "admin");
+  const changes = new Changes(120);
+  const onChange = (): void => changes.tell();
+  const stream = new StreamJudge();
+  const queue = new QueueJudge();
+  const clients: (Consumer | MqttJs)[] = [];
+  let machines: ClusterMachines;
+  let skipReason: string | null = null;
+  let apiAddress = "";
+  /** Streams that replace or extend the victim's configuration. */
+  let victimStreams: ConfigSettings["streams"] = {};
+  let events = 0;
+  let jobs = 0;
+
+  before(async () => {
+    apiAddress = `127.0.0.1:${await freePort()}`;
+    const http = { addr: apiAddress, keys_file: join(folder, "keys") };
+    writeFileSync(http.keys_file, apiKey.line);
+    const site = await loopbackMachines(4);
+    const streams = { events: { filter: "events/#" }, large: { filter: "large" }, changed: { filter: "old" } };
+    const settingsOf = (machine: number): ConfigSettings => ({
+      listeners: { mqtt: { addr: site.machines[machine]?.mqtt ?? "" }, ...(machine === 1 ? { http } : {}) },
+      streams: machine === victim ? { ...streams, ...victimStreams } : streams,
+      queues: { jobs: { filter: "jobs", ack_timeout_seconds: 3600 } },
+    });
+    const options = { folder, logs: join(folder, "logs"), leaseSeconds, stores: 3, startSeconds: 180, settingsOf };
+    try {
+      machines = await ClusterMachines.start(site, options);
+    } catch (error) {
+      if (!(error instanceof SkipTest)) throw error;
+      skipReason = error.message;
+    }
+  });
+  afterEach(() => {
+    for (const client of clients.splice(0)) {
+      if (client instanceof MqttJs) client.client.end(true);
+      else client.cut();
+    }
+  });
+  after(() => (skipReason === null ? machines[Symbol.asyncDispose]() : undefined));
+
+  const test = (name: string, body: () => Promise<void>): void =>
+    void it(name, (context: TestContext) => (skipReason === null ? body() : context.skip(skipReason)));
+
+  const logOf = (machine: number): string => readFileSync(join(machines.logs, `node-${machine}.log`), "utf8");
+  const until = (what: string, condition: () => boolean): Promise<void> => changes.until(condition, () => what);
+
+  async function connect(machine: number): Promise<MqttJs> {
+    const client = await eventually(() => MqttJs.connected(machines.endpointOf(machine), 5, { keepalive: 0 }));
+    client.client.on("error", () => {
+      // A node is killed while clients are connected.
+    });
+    clients.push(client);
+    return client;
+  }
+
+  async function subscribe<Client extends Consumer>(client: Client, machine: number): Promise<Client> {
+    clients.push(client);
+    const attempt = async (): Promise<Client | null> => {
+      client.connect(machines.endpointOf(machine));
+      await until(`node ${machine} responds`, () => client.isSubscribed || !client.connected);
+      return client.isSubscribed ? client : null;
+    };
+    return changes.attempts(attempt, () => `${client.name} subscribes on node ${machine}`);
+  }
+
+  /** Returns the reason code of the PUBACK. Retries while the node rejects the message, as after a disk stall. */
+  async function publish({ client }: MqttJs, topic: string, payload: string | Buffer): Promise<number> {
+    let reasonCode = 0;
+    const note = (packet: Packet): void => void (packet.cmd === "puback" && (reasonCode = packet.reasonCode ?? 0));
+    client.on("packetreceive", note);
+    await eventually(() => client.publishAsync(topic, payload, { qos: 1 }));
+    client.off("packetreceive", note);
+    return reasonCode;
+  }
+
+  /** Publishes through all given nodes concurrently. The messages are long enough to fill several blocks. */
+  async function publishEvents(nodes: readonly number[], countPerNode: number): Promise<void> {
+    const publishOn = async (machine: number): Promise<void> => {
+      const publisher = await connect(machine);
+      const payloads = Array.from({ length: countPerNode }, () => `${events++}`.padEnd(1000));
+      for (const payload of payloads) await publish(publisher, `events/${machine}`, payload);
+    };
+    await Promise.all(nodes.map(publishOn));
+  }
+
+  function reader(name: string, isPersistent: boolean): StreamReader {
+    return new StreamReader(name, stream, { stream: "events", isPersistent, onChange });
+  }
+
+  async function assertReadsAll(client: StreamReader): Promise<void> {
+    await until(`${client.name} reads ${events} messages`, () => client.next >= events);
+    assert.deepEqual(stream.faults, []);
+    assert.equal(new Set(stream.messages.map(({ number }) => number)).size, events);
+  }
+
+  async function assertHasLargeMessage(machine: number): Promise<void> {
+    const client = await connect(machine);
+    await client.client.subscribeAsync("$stream/large@earliest");
+    assert.ok((await client.receive(1, 120_000))[0]?.payload.equals(largePayload));
+  }
+
+  /** Publishes jobs through node 1 until each worker has received one. */
+  async function employ(workers: readonly QueueWorker[]): Promise<void> {
+    const { client } = await connect(1);
+    const attempt = async (): Promise<true | null> => {
+      const payloads = Array.from({ length: 20 }, () => `${jobs++}`);
+      await Promise.all(payloads.map((payload) => eventually(() => client.publishAsync("jobs", payload, { qos: 1 }))));
+      return workers.every(({ received }) => received > 0) || null;
+    };
+    await changes.attempts(attempt, () => `each worker gets a job (${workers.map(({ received }) => received).join()})`);
+  }
+
+  async function assertJobsAreCompleted(workers: readonly QueueWorker[]): Promise<void> {
+    for (const worker of workers) worker.finish();
+    const numbers = Array.from({ length: jobs }, (_, number) => number);
+    await until("all jobs are completed", () => numbers.every((number) => queue.isCompleted("jobs", number)));
+    assert.deepEqual(queue.conflicts(), []);
+  }
+
+  const worker = (name: string, machine: number): Promise<QueueWorker> =>
+    subscribe(new QueueWorker(name, queue, { queue: "jobs", onChange }), machine);
+
+  test("live readers on all nodes get the messages of all nodes in one order, with the same offsets", async () => {
+    const readers = await Promise.all(machines.numbers.map((node) => subscribe(reader(`live-${node}`, false), node)));
+    await publishEvents(machines.numbers, 25);
+    for (const each of readers) await assertReadsAll(each);
+  });
+
+  test("a message of 2 MB passes through the log and reaches a stateless node", async () => {
+    await publish(await connect(stateless), "large", largePayload);
+    await assertHasLargeMessage(stateless);
+  });
+
+  test("a persistent reader resumes at its first unacknowledged message on each node", async () => {
+    const mover = reader("mover", true);
+    for (const [step, machine] of [0, stateless, 1, 2].entries()) {
+      mover.acknowledgesTo = (step + 1) * 10;
+      await subscribe(mover, machine);
+      await until("the reader gets all messages", () => mover.expected === events);
+      assert.equal(mover.resumedAt, step * 10);
+      mover.disconnect();
+      await until("the node closes the connection", () => !mover.connected);
+    }
+    assert.deepEqual(stream.faults, []);
+  });
+
+  test("workers on all nodes get jobs, and each job goes to one worker", async () => {
+    const workers = await Promise.all(machines.numbers.map((node) => worker(`worker-${node}`, node)));
+    await employ(workers);
+    await assertJobsAreCompleted(workers);
+  });
+
+  test("after a node is killed, its jobs are redelivered and readers continue without a gap", async () => {
+    const live = await subscribe(reader("stateless", false), stateless);
+    const persistent = await subscribe(reader("survivor", true), victim);
+    const holder = await worker("holder", victim);
+    await employ([holder]);
+    await publishEvents([victim], 10);
+    await machines.end(victim, "node");
+    await until("the connections end", () => !persistent.connected && !holder.connected);
+    await publishEvents([1, stateless], 10);
+    await assertJobsAreCompleted([await worker("successor", stateless)]);
+    await assertReadsAll(live);
+    await assertReadsAll(await subscribe(persistent, 2));
+  });
+
+  test("a node that joins by snapshot has the same messages and offsets", async () => {
+    rmSync(machines.dataOf(victim), { recursive: true });
+    const etcd = machines.site.machines[1] as MachineAddresses;
+    const { header } = (await askEtcd(etcd, "kv/range", { key: "YQ==" })) as { header: { revision: string } };
+    // A storage node that has acknowledged a later message does not need the log up to this revision.
+    await publishEvents([1, 2], 1);
+    await eventually(async () => {
+      const response = await askEtcd(etcd, "kv/compaction", { revision: header.revision });
+      assert.match(JSON.stringify(response), /"header"|has been compacted/);
+    });
+    victimStreams = { changed: { filter: "new" }, own: { filter: "own" } };
+    machines.run(victim, "node");
+    await machines.listens(victim);
+    assert.match(logOf(victim), /copying a snapshot/);
+    await publishEvents([victim], 40);
+    await assertReadsAll(await subscribe(reader("copy", false), victim));
+    await assertHasLargeMessage(victim);
+  });
+
+  test("the settings of the node that started last apply on all nodes, also after its failover", async () => {
+    assert.match(logOf(victim), /configured differently on other nodes.*changed/);
+    const persistent = await subscribe(reader("witness", true), victim);
+    await machines.end(victim, "node");
+    await until("the connection ends", () => !persistent.connected);
+    // The session is available again once another node, which has the old settings, has taken over the slot.
+    await subscribe(persistent, 1);
+    await publishEvents([1, 2, stateless], 1);
+    const publisher = await connect(1);
+    assert.equal(await publish(publisher, "new", ""), 0);
+    assert.equal(await publish(publisher, "old", ""), noMatchingSubscribers);
+  });
+
+  test("a stream that only a removed node has configured takes no more messages", async () => {
+    const publisher = await connect(2);
+    assert.equal(await publish(publisher, "own", ""), 0);
+    const words = ["cluster", "leave", machines.site.machines[victim]?.node ?? ""];
+    const api = ["--key", apiKey.key, "--url", `http://${apiAddress}`];
+    const { exitCode, errors } = await run(process.execPath, [main, ...words, ...api], { within: 120_000 }).finished;
+    assert.equal(exitCode, 0, errors);
+    await eventually(async () => assert.equal(await publish(publisher, "own", ""), noMatchingSubscribers));
+    assert.equal(await publish(publisher, "events/2", "0"), 0);
+  });
+
+  test("no node logs an error about streams or queues, not even when it stops", async () => {
+    for (const machine of [stateless, 2]) await machines.end(machine, "node", "SIGTERM");
+    checkLogs(machines);
+  });
+});
