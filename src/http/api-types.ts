@@ -251,6 +251,118 @@ export interface ApiSchemas {
     readonly state?: string;
     readonly tenant?: string;
   };
+  readonly StreamSettings: {
+    readonly filter: string;
+    readonly maxAgeSeconds?: number | null;
+    readonly maxBytes?: number | null;
+    readonly maxMessages?: number | null;
+  };
+  readonly QueueSettings: {
+    readonly filter: string;
+    readonly maxAttempts?: number;
+    readonly ackTimeoutSeconds?: number;
+    readonly maxMessages?: number;
+    readonly maxBytes?: number;
+    readonly whenFull?: "refuse" | "drop_newest";
+  };
+  readonly Stream: {
+    readonly name: string;
+    readonly tenant?: string;
+    readonly source: "configuration" | "api" | "removed";
+    readonly filter: string;
+    readonly maxAgeSeconds: number | null;
+    readonly maxBytes: number | null;
+    readonly maxMessages: number | null;
+    readonly firstOffset: number;
+    readonly nextOffset: number;
+    readonly messages: number;
+    readonly bytes: number;
+    readonly oldestTime: string | null;
+    readonly newestTime: string | null;
+    readonly readers: number;
+    readonly lagMax: number;
+    readonly skipped: number;
+    readonly corruptBlocks: number;
+  };
+  readonly StreamReader: {
+    readonly clientId: string;
+    readonly filter: string;
+    readonly online: boolean;
+    readonly offset: number;
+    readonly lag: number;
+    readonly inflight: number;
+    readonly skipped: number;
+  };
+  readonly StreamMessage: {
+    readonly offset: number;
+    readonly time: string;
+    readonly topic: string;
+    readonly qos: number;
+    readonly payloadBytes: number;
+    readonly payload: string | null;
+    readonly encoding: "text" | "base64" | null;
+    readonly contentType: string | null;
+    readonly userProperties: readonly (readonly string[])[];
+    readonly expiresInSeconds: number | null;
+    readonly publisherId: string;
+    readonly tenant?: string;
+  };
+  readonly Queue: {
+    readonly name: string;
+    readonly tenant?: string;
+    readonly source: "configuration" | "api" | "removed";
+    readonly filter: string;
+    readonly maxAttempts: number;
+    readonly ackTimeoutSeconds: number;
+    readonly maxMessages: number;
+    readonly maxBytes: number;
+    readonly whenFull: "refuse" | "drop_newest";
+    readonly waiting: number;
+    readonly inflight: number;
+    readonly deadLetters: number;
+    readonly bytes: number;
+    readonly workers: number;
+    readonly appended: number;
+    readonly acknowledged: number;
+    readonly redelivered: number;
+    readonly expired: number;
+  };
+  readonly QueueWorker: {
+    readonly clientId: string;
+    readonly inflight: number;
+  };
+  readonly QueueMessage: {
+    readonly offset: number;
+    readonly time: string;
+    readonly topic: string;
+    readonly qos: number;
+    readonly payloadBytes: number;
+    readonly payload: string | null;
+    readonly encoding: "text" | "base64" | null;
+    readonly contentType: string | null;
+    readonly userProperties: readonly (readonly string[])[];
+    readonly expiresInSeconds: number | null;
+    readonly publisherId: string;
+    readonly tenant?: string;
+    readonly state: "waiting" | "sent";
+  };
+  readonly QueueDeadLetter: {
+    readonly offset: number;
+    readonly time: string;
+    readonly topic: string;
+    readonly qos: number;
+    readonly payloadBytes: number;
+    readonly payload: string | null;
+    readonly encoding: "text" | "base64" | null;
+    readonly contentType: string | null;
+    readonly userProperties: readonly (readonly string[])[];
+    readonly expiresInSeconds: number | null;
+    readonly publisherId: string;
+    readonly tenant?: string;
+    readonly attempts: number;
+    readonly failure: "rejected" | "timeout" | "disconnected";
+    readonly failureTime: string;
+  };
   readonly Subscription: {
     readonly filter: string;
     readonly qos: number;

@@ -47,6 +47,7 @@ import { addRuleRoutes } from "./routes/rule-routes.ts";
 import { addSubscriptionRoutes } from "./routes/subscription-routes.ts";
 import { addSessionRoutes } from "./routes/session-routes.ts";
 import { addStatusRoutes } from "./routes/status-routes.ts";
+import { addStreamRoutes } from "./routes/stream-routes.ts";
 import { addTalkerRoutes } from "./routes/top-routes.ts";
 import { addTopicExplorerRoutes } from "./routes/topic-explorer-routes.ts";
 import { addTraceRoutes } from "./routes/trace-routes.ts";
@@ -165,6 +166,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       api.addSchema(waitingMessage);
       addOneRetainedRoutes(api, broker);
       addRetainedRoutes(api, broker);
+      addStreamRoutes(api, broker);
       addSubscriptionRoutes(api, broker);
       addTenantRoutes(api, broker);
       addTopicRoutes(api, broker);

@@ -10,6 +10,16 @@ export { plainClient } from "./plain-client.ts";
 export { publishInOrder } from "./publish.ts";
 export { type ShardCalls, ShardOperations } from "./shard-operations.ts";
 export { type ClientFilterArgs, subscribeEntry } from "./client-actions.ts";
+export type {
+  DestinationStats,
+  OpenConsumerArgs,
+  PulledMessage,
+  StoredMessageReport,
+  StreamFailure,
+  StreamReport,
+  StreamResult,
+  WorkQueueReport,
+} from "./streams/stream-reports.ts";
 export type { StepStats, StepStatsByName, StepTimes } from "./step-times.ts";
 export {
   type Span,

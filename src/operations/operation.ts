@@ -2,6 +2,7 @@ import type { ConnectionContext } from "../connection/mod.ts";
 import type { FlowAssignment, Flows, SlotReport } from "../flow/mod.ts";
 import type { Streams } from "../streams/mod.ts";
 import type { ClientConflicts } from "./client-conflicts.ts";
+import type { StreamOperations } from "./streams/stream-operations.ts";
 import type { Watches } from "./watches.ts";
 
 /** The shard that an operation runs on. */
@@ -14,6 +15,8 @@ export interface OperationShard {
   readonly onFlowAssignment: ((assignment: FlowAssignment) => Promise<SlotReport>) | null;
   /** The streams and queues, loaded on first use. Null without a store, and after the broker has stopped. */
   readonly streams: () => Promise<Streams | null>;
+  /** The operations on streams and queues, loaded on first use. */
+  readonly streamOperations: () => Promise<StreamOperations>;
   readonly conflicts: ClientConflicts;
   /** Live event watches, loaded on first use. */
   readonly watches: () => Promise<Watches>;

@@ -5,6 +5,7 @@ import { ChangesInOrder } from "./changes-in-order.ts";
 import { ClientConflicts } from "./client-conflicts.ts";
 import type { Operation, OperationShard, Shards } from "./operation.ts";
 import { StepTimes } from "./step-times.ts";
+import type { StreamOperations } from "./streams/stream-operations.ts";
 import { type CallOperation, operationOf, type OperationName } from "./table.ts";
 import type { Watches } from "./watches.ts";
 
@@ -55,6 +56,10 @@ export class ShardOperations implements OperationShard {
   streams: OperationShard["streams"] = () => Promise.resolve(null);
   readonly watches: () => Promise<Watches> = () => (this.#watches ??= this.#openWatches());
   #watches: Promise<Watches> | null = null;
+  readonly streamOperations: () => Promise<StreamOperations> = () =>
+    (this.#openingStreamOperations ??= this.#openStreamOperations());
+  #openingStreamOperations: Promise<StreamOperations> | null = null;
+  #streamOperations: StreamOperations | null = null;
   readonly #changes: ChangesInOrder;
   readonly #dependencies: OperationsDependencies;
   readonly #uncommitted: { readonly ticket: number; readonly resolve: () => void }[] = [];
@@ -104,6 +109,11 @@ export class ShardOperations implements OperationShard {
       this.#uncommitted.shift()?.resolve();
   }
 
+  /** Closes the embedding application's stream readers and queue workers. Call before the journal closes. */
+  stopConsumers(): void {
+    this.#streamOperations?.consumers.stop();
+  }
+
   /** Stops running operations and rejects pending changes. */
   stop(): void {
     this.#changes.stop();
@@ -122,6 +132,13 @@ export class ShardOperations implements OperationShard {
   async #openWatches(): Promise<Watches> {
     const loaded = await import("./watches.ts");
     return new loaded.Watches(this.context, { now: this.#dependencies.now, flows: () => this.flows });
+  }
+
+  async #openStreamOperations(): Promise<StreamOperations> {
+    const loaded = await import("./streams/stream-operations.ts");
+    const { context, atTurnEnd } = this.#dependencies;
+    const dependencies = { context, atTurnEnd, call: this.call, streams: () => this.streams() };
+    return (this.#streamOperations = new loaded.StreamOperations(dependencies));
   }
 
   #shardsFor(name: OperationName, operation: Operation<unknown, unknown, unknown>): Shards<unknown, unknown> {

@@ -10,6 +10,7 @@ import type {
 } from "../flow/mod.ts";
 import type { OutgoingMessage, PublishReport, RuleReport, TrialMessage } from "../hooks/mod.ts";
 import type { ReasonCode } from "../protocol/mod.ts";
+import type { QueueConfig, StreamConfig } from "../config/mod.ts";
 import type { Takeover } from "../connection/mod.ts";
 import type { LastConnection } from "../store/mod.ts";
 import { type ClientConflict, joinConflicts, reportTakeovers } from "./client-conflicts.ts";
@@ -104,6 +105,36 @@ import {
   type TryRuleArgs,
 } from "./rules.ts";
 import { lastRefusal, latestRefusal, type Refusal, type RefusalArgs } from "./refusals.ts";
+import type { StreamOperations } from "./streams/stream-operations.ts";
+import type {
+  CloseConsumerArgs,
+  ConsumerArgs,
+  ConsumerList,
+  ConsumersArgs,
+  DefineArgs,
+  DeleteArgs,
+  DestinationArgs,
+  DestinationUsage,
+  MessagePage,
+  OpenConsumerArgs,
+  PulledMessage,
+  QueueDeadLetterReport,
+  QueuedMessageReport,
+  QueueMessagesArgs,
+  ReaderReport,
+  RemoveQueueDeadLettersArgs,
+  SettleArgs,
+  ShardConsumers,
+  ShardConsumersArgs,
+  StreamFailure,
+  StreamList,
+  StreamMessagePage,
+  StreamMessagesArgs,
+  StreamReport,
+  StreamResult,
+  WorkerReport,
+  WorkQueueReport,
+} from "./streams/stream-reports.ts";
 import {
   hasSubscribers,
   listSubscribers,
@@ -285,6 +316,87 @@ export interface Operations {
   readonly moveFlowQueue: Single<MoveFlowQueueArgs, QueueChange | null>;
   /** Deletes an orphaned queue and its dead letters. Returns null if the queue does not exist. */
   readonly deleteFlowQueue: Single<FlowArgs, QueueChange | null>;
+  /** Lists streams. */
+  readonly streams: Single<TenantArgs, StreamList<StreamReport>>;
+  /** Returns the state of a stream. */
+  readonly stream: Fallible<DestinationArgs, { readonly stream: StreamReport }>;
+  /** Creates or updates a stream. On success, all shards and nodes append to it. */
+  readonly defineStream: Fallible<DefineArgs<StreamConfig>, { readonly created: boolean }>;
+  /** Deletes a stream, and returns the number of its messages. */
+  readonly deleteStream: Fallible<DeleteArgs, { readonly messages: number }>;
+  /** Lists the readers of a stream that are furthest behind, including offline sessions. */
+  readonly streamReaders: Single<ConsumersArgs, ConsumerList<ReaderReport>>;
+  /** Returns a page of a stream's messages. */
+  readonly streamMessages: Fallible<StreamMessagesArgs, StreamMessagePage>;
+  /** Lists queues. */
+  readonly queues: Single<TenantArgs, StreamList<WorkQueueReport>>;
+  /** Returns the state of a queue. */
+  readonly queue: Fallible<DestinationArgs, { readonly queue: WorkQueueReport }>;
+  /** Creates or updates a queue. On success, all shards and nodes append to it. */
+  readonly defineQueue: Fallible<DefineArgs<QueueConfig>, { readonly created: boolean }>;
+  /** Deletes a queue, and returns the number of its messages and dead letters. */
+  readonly deleteQueue: Fallible<DeleteArgs, { readonly messages: number }>;
+  /** Lists the busiest workers of a queue. */
+  readonly queueWorkers: Single<ConsumersArgs, ConsumerList<WorkerReport>>;
+  /** Returns a page of a queue's messages without consuming them. */
+  readonly queueMessages: Fallible<QueueMessagesArgs, MessagePage<QueuedMessageReport>>;
+  /** Returns a page of a queue's dead letters. */
+  readonly queueDeadLetters: Fallible<QueueMessagesArgs, MessagePage<QueueDeadLetterReport>>;
+  /** Retries or deletes a queue's dead letters. Unless `next` is null, call it again with `after`. */
+  readonly removeQueueDeadLetters: Fallible<
+    RemoveQueueDeadLettersArgs,
+    { readonly messages: number; readonly next: string | null }
+  >;
+  /** Internal: makes all shards load the current streams and queues. Returns false if a shard has not confirmed it. */
+  readonly refreshDestinations: Operation<null, boolean, boolean>;
+  /** Internal: counts the readers and workers of streams and queues, by their identifiers. */
+  readonly destinationUsage: Gathering<readonly number[], readonly DestinationUsage[]>;
+  /** Internal: lists each shard's readers or workers of a stream or queue. */
+  readonly shardConsumers: Gathering<ShardConsumersArgs, ShardConsumers>;
+  /** Internal: starts a reader or worker for `readStream` or `consumeQueue`. */
+  readonly openConsumer: Fallible<OpenConsumerArgs, { readonly id: number; readonly offset: number }>;
+  /** Internal: waits for the messages of a reader or worker. Returns null if it is closed. */
+  readonly pullConsumer: Single<ConsumerArgs, readonly PulledMessage[] | null>;
+  /** Internal: acknowledges or rejects a worker's message. Returns true when that is durable. */
+  readonly settleDelivery: Single<SettleArgs, boolean>;
+  /** Internal: stops a reader or worker. */
+  readonly closeConsumer: Single<CloseConsumerArgs, boolean>;
+}
+
+/** An operation on a stream or queue. */
+type Fallible<Args, Value> = Single<Args, StreamResult<Value>>;
+
+/** An operation that returns the result of each shard that responds. */
+type Gathering<Args, Part> = Operation<Args, Part, { readonly parts: readonly Part[]; readonly incomplete: boolean }>;
+
+type StreamCall<Args, Value> = (loaded: StreamOperations, args: Args) => Promise<Value>;
+
+function withStreams<Args, Value>(run: StreamCall<Args, Value>): Single<Args, Value>["run"] {
+  return async (shard, args) => run(await shard.streamOperations(), args);
+}
+
+const stopped: StreamFailure = { ok: false, cause: "unavailable", error: "the broker or its shard has stopped" };
+
+function fallible<Args, Value extends object>(run: StreamCall<Args, Value>): Fallible<Args, Value> {
+  return onAnyShard<Args, StreamResult<Value>>(
+    stopped,
+    withStreams((loaded, args) => loaded.toResult(run(loaded, args))),
+  );
+}
+
+/** The dashboard lists streams and queues regularly, which must not load their code into a broker that has none. */
+function streamList<Item>(run: StreamCall<TenantArgs, Omit<Page<Item>, "next">>): Single<TenantArgs, StreamList<Item>> {
+  const list = fallible(run);
+  const none = { ok: true, items: [], incomplete: false } as const;
+  return { ...list, run: (shard, args) => (shard.context.streams === null ? none : list.run(shard, args)) };
+}
+
+function gathering<Args, Part>(run: StreamCall<Args, Part>): Gathering<Args, Part> {
+  return onAllShards<Args, Part, Gathering<Args, Part>["otherwise"]>(
+    { parts: [], incomplete: true },
+    withStreams(run),
+    (parts, missing) => ({ parts, incomplete: missing > 0 }),
+  );
 }
 
 const operations: Operations = {
@@ -374,6 +486,41 @@ const operations: Operations = {
   removeDeadLetters: onFlowsShard(removeDeadLetters),
   moveFlowQueue: onFlowsShard(moveFlowQueue, 15_000),
   deleteFlowQueue: onFlowsShard(deleteFlowQueue, 9000),
+  streams: streamList(({ reports }, args) => reports.streams(args)),
+  stream: fallible(({ reports }, args) => reports.stream(args)),
+  defineStream: fallible(({ changes }, args) => changes.defineStream(args)),
+  deleteStream: fallible(({ changes }, args) => changes.delete("stream", args)),
+  streamReaders: fallible(({ reports }, args) => reports.readers(args)),
+  streamMessages: fallible(({ messages }, args) => messages.ofStream(args)),
+  queues: streamList(({ reports }, args) => reports.queues(args)),
+  queue: fallible(({ reports }, args) => reports.queue(args)),
+  defineQueue: fallible(({ changes }, args) => changes.defineQueue(args)),
+  deleteQueue: fallible(({ changes }, args) => changes.delete("queue", args)),
+  queueWorkers: fallible(({ reports }, args) => reports.workers(args)),
+  queueMessages: fallible(({ messages }, args) => messages.ofQueue(args)),
+  queueDeadLetters: fallible(({ messages }, args) => messages.deadLetters(args)),
+  removeQueueDeadLetters: fallible(({ messages }, args) => messages.removeDeadLetters(args)),
+  refreshDestinations: onAllShards(
+    false,
+    withStreams(({ changes }) => changes.refresh()),
+    (parts, missing) => missing === 0 && !parts.includes(false),
+    6000,
+  ),
+  destinationUsage: gathering(({ reports }, ids) => reports.usage(ids)),
+  shardConsumers: gathering(({ reports }, args) => reports.shardConsumers(args)),
+  openConsumer: fallible(({ consumers }, args) => consumers.open(args)),
+  pullConsumer: onAnyShard<ConsumerArgs, readonly PulledMessage[] | null>(
+    null,
+    withStreams(({ consumers }, args) => consumers.pull(args)),
+  ),
+  settleDelivery: onAnyShard(
+    false,
+    withStreams(({ consumers }, args) => consumers.settle(args)),
+  ),
+  closeConsumer: onAnyShard(
+    false,
+    withStreams(({ consumers }, args) => consumers.close(args)),
+  ),
 };
 
 /** The name of an operation. */

@@ -132,6 +132,12 @@ const impossible = [
   // These need an orphaned queue; flow-orphans.test.ts covers them.
   "POST /flows/{flow}/move",
   "DELETE /flows/{flow}",
+  // These need a store; stream-api.test.ts covers them.
+  ...["GET", "PUT", "DELETE"].flatMap((method) => [`${method} /streams/{name}`, `${method} /queues/{name}`]),
+  ...["readers", "messages"].map((list) => `GET /streams/{name}/${list}`),
+  ...["workers", "messages", "dead-letters"].map((list) => `GET /queues/{name}/${list}`),
+  "POST /queues/{name}/dead-letters/retry",
+  "DELETE /queues/{name}/dead-letters",
 ];
 
 for (const [setup, overrides, runs] of [

@@ -19,6 +19,8 @@ export const requestExamples: Readonly<Record<string, unknown>> = {
   postConnections: { name: "webhook", values: { http: { url: "https://example.com/readings" } } },
   postRules: { name: "legacy", text: "refuse_unless: topic != 'legacy/status'\n" },
   postAccessRules: { effect: "allow", actions: ["publish"], topic: "meters/#", users: ["meter-1"] },
+  putStreamsByName: { filter: "plant/#", maxAgeSeconds: 604_800, maxBytes: 10_000_000_000 },
+  putQueuesByName: { filter: "jobs/#", maxAttempts: 5, ackTimeoutSeconds: 60 },
   postApiKeys: { name: "monitoring", role: "viewer" },
   postLogins: { name: "ann", password: "correct horse battery staple", role: "operator" },
 };
@@ -33,6 +35,34 @@ export const responseExamples: Readonly<Record<string, unknown>> = {
     next: null,
     incomplete: false,
   },
+  getStreamsByNameMessages: {
+    items: [
+      {
+        offset: 41,
+        time: "2026-01-15T09:30:00.000Z",
+        topic: "plant/7/temperature",
+        qos: 1,
+        payloadBytes: 4,
+        payload: "21.5",
+        encoding: "text",
+        contentType: null,
+        userProperties: [],
+        expiresInSeconds: null,
+        publisherId: "sensor-7",
+      },
+    ],
+    next: null,
+    nextOffset: 42,
+    skipped: 0,
+  },
+  getStreamsByNameReaders: {
+    items: [
+      { clientId: "chart", filter: "$stream/telemetry", online: true, offset: 40, lag: 2, inflight: 2, skipped: 0 },
+    ],
+    total: 1,
+    incomplete: false,
+  },
+  postQueuesByNameDeadLettersRetry: { messages: 3, next: null },
   getRetainedByTopic: {
     topic: "home/garage/door",
     qos: 1,

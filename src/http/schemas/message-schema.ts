@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { Type } from "typebox";
+import { type TProperties, Type } from "typebox";
 import type { ResultOf } from "../../operations/mod.ts";
 import { oneOf, orNull, tenantField } from "./schema-types.ts";
 
@@ -13,20 +13,25 @@ export interface ShownMessage extends Omit<Report, "payload" | "properties"> {
   readonly userProperties: string[][];
 }
 
+/** The fields of {@link ShownMessage}, without `tenant`. */
+export const messageFields: TProperties = {
+  topic: Type.String(),
+  qos: Type.Integer(),
+  payloadBytes: Type.Integer(),
+  payload: orNull(Type.String(), { description: "Null unless payloads were requested." }),
+  encoding: orNull(oneOf(["text", "base64"]), {
+    description: "Encoding of the payload: base64 if it is not valid UTF-8.",
+  }),
+  contentType: orNull(Type.String()),
+  userProperties: Type.Array(Type.Array(Type.String()), { description: "Name-value pairs." }),
+  expiresInSeconds: orNull(Type.Integer(), { description: "Null if the message does not expire." }),
+  publisherId: Type.String({ description: "Client ID of the publisher. Empty if the broker published the message." }),
+};
+
 /** The schema of {@link ShownMessage}, for `api.addSchema`. */
 export const waitingMessage: object = Type.Object(
   {
-    topic: Type.String(),
-    qos: Type.Integer(),
-    payloadBytes: Type.Integer(),
-    payload: orNull(Type.String(), { description: "Null unless payloads were requested." }),
-    encoding: orNull(oneOf(["text", "base64"]), {
-      description: "Encoding of the payload: base64 if it is not valid UTF-8.",
-    }),
-    contentType: orNull(Type.String()),
-    userProperties: Type.Array(Type.Array(Type.String()), { description: "Name-value pairs." }),
-    expiresInSeconds: orNull(Type.Integer(), { description: "Null if the message does not expire." }),
-    publisherId: Type.String({ description: "Client ID of the publisher. Empty if the broker published the message." }),
+    ...messageFields,
     state: Type.Optional(Type.String({ description: "For queued messages: waiting, or sent (not yet acknowledged)." })),
     tenant: tenantField,
   },

@@ -81,6 +81,12 @@ export class Catalog {
     return this.#entries.has(id);
   }
 
+  /** Returns a destination's next offset, including uncommitted appends; null if the destination is gone. */
+  nextOf(id: number): number | null {
+    const data = this.#entries.get(id)?.data;
+    return (data instanceof StoredStream ? data.tail : data)?.counters.next ?? null;
+  }
+
   /** Returns a destination's messages in order to change them; null if the destination is gone. */
   change(id: number): CatalogEntry["data"] | null {
     const entry = this.#entries.get(id);

@@ -23,7 +23,8 @@ export type StreamCommand =
   | { readonly kind: "define"; readonly definition: DestinationDefinition; readonly firstOffset?: number }
   /** Replaces the destinations that a node's configuration declares. */
   | { readonly kind: "declare"; readonly node: string; readonly definitions: readonly DestinationDefinition[] }
-  | { readonly kind: "delete"; readonly id: number }
+  /** With `ifNext`, has no effect unless that is still the destination's next offset. */
+  | { readonly kind: "delete"; readonly id: number; readonly ifNext?: number }
   | { readonly kind: "cursor"; readonly cursor: StreamCursor }
   /** Grants the recording slot the first `count` of `offsets` that are still available. */
   | {

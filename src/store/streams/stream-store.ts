@@ -151,6 +151,7 @@ export class StreamStore {
       case "declare":
         return catalog.declare(command.node, command.definitions);
       case "delete":
+        if (command.ifNext !== undefined && command.ifNext !== catalog.nextOf(command.id)) return undefined;
         for (const cursor of this.#cursors.ofStream(command.id)) this.#cursors.delete(cursor, batch.changes);
         return catalog.delete(command.id);
       case "cursor":

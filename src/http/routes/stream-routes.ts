@@ -1,0 +1,300 @@
+import type { FastifyInstance, FastifyRequest } from "fastify";
+import { type Static, type TProperties, type TSchema, Type } from "typebox";
+import type { Broker } from "../../broker/mod.ts";
+import type { QueueConfig, StreamConfig } from "../../config/mod.ts";
+import type { StreamFailure } from "../../operations/mod.ts";
+import { mayReadPayloads } from "../auth/role.ts";
+import { inTenant } from "../auth/tenant-scope.ts";
+import { Problem, wrongField } from "../problem.ts";
+import { pageQuery } from "../schemas/page-schema.ts";
+import { orNull } from "../schemas/schema-types.ts";
+import {
+  camelCase,
+  settingsOf,
+  shownQueue,
+  shownStoredMessage,
+  shownStream,
+  shownTime,
+  streamSchemas,
+} from "../schemas/stream-schemas.ts";
+
+type Kind = "stream" | "queue";
+
+const params = Type.Object({ name: Type.String({ description: "Name of the stream or queue." }) });
+
+const closed = { additionalProperties: false };
+
+const deleteQuery = Type.Object(
+  { confirm: Type.Optional(Type.Boolean({ description: "Must be true while there are messages or dead letters." })) },
+  closed,
+);
+
+const limitQuery = Type.Object({ limit: pageQuery.limit }, closed);
+
+const peekFields = {
+  ...pageQuery,
+  payloads: Type.Optional(
+    Type.Boolean({ description: "Include payloads. Requires the operator role. Default: true if the role allows it." }),
+  ),
+};
+
+const peekQuery = Type.Object(peekFields, closed);
+
+const readQuery = Type.Object(
+  {
+    from: Type.Optional(
+      Type.String({
+        description: "earliest (the default), latest, offset:N, last:N, since:2026-01-01T00:00:00Z or since:15m.",
+      }),
+    ),
+    until: Type.Optional(
+      Type.String({ description: "The end, which is not included: offset:N, a time, or an age such as 15m." }),
+    ),
+    filter: Type.Optional(Type.String({ description: "Topic filter. Default: all messages." })),
+    ...peekFields,
+  },
+  closed,
+);
+
+const removeQuery = Type.Object(
+  {
+    offsets: Type.Optional(
+      Type.String({ pattern: "^\\d{1,14}(?:,\\d{1,14}){0,499}$", description: "Comma-separated. Default: all." }),
+    ),
+    after: Type.Optional(Type.String({ description: "Cursor: `next` of the previous response." })),
+  },
+  closed,
+);
+
+const next = orNull(Type.String(), { description: "Cursor of the next page. Null on the last page." });
+const incomplete = Type.Boolean({ description: "True if a shard did not respond, so its clients are missing." });
+const total = Type.Integer({ description: "The number of all items, including those beyond the limit." });
+
+function listOf(item: string, fields: TProperties): Readonly<Record<number, TSchema>> {
+  return { 200: Type.Object({ items: Type.Array(Type.Ref(item)), ...fields }) };
+}
+
+type Named<Query extends TSchema = TSchema> = { Params: Static<typeof params>; Querystring: Static<Query> };
+
+const forViewers = { role: "viewer", tenants: "scoped" } as const;
+
+/** Registers the /streams and /queues routes. */
+export function addStreamRoutes(api: FastifyInstance, broker: Broker): void {
+  for (const schema of streamSchemas) api.addSchema(schema);
+  addDefinitionRoutes(api, broker, "stream");
+  addReadRoutes(api, broker);
+  addDefinitionRoutes(api, broker, "queue");
+  addQueueRoutes(api, broker);
+}
+
+function addDefinitionRoutes(api: FastifyInstance, broker: Broker, kind: Kind): void {
+  const item = kind === "stream" ? "Stream" : "Queue";
+  const show = async (incoming: FastifyRequest<Named>): Promise<object> => {
+    const { call } = inTenant(broker, incoming);
+    const { name } = incoming.params;
+    return kind === "stream"
+      ? shownStream(accepted(kind, await call("stream", { name })).stream)
+      : shownQueue(accepted(kind, await call("queue", { name })).queue);
+  };
+  api.get(
+    `/${kind}s`,
+    { config: forViewers, schema: { summary: `List ${kind}s`, response: listOf(item, { incomplete }) } },
+    async (incoming) => {
+      const { call } = inTenant(broker, incoming);
+      if (kind === "stream") return mapItems(accepted(kind, await call("streams", {})), shownStream);
+      return mapItems(accepted(kind, await call("queues", {})), shownQueue);
+    },
+  );
+  api.get<Named>(
+    `/${kind}s/:name`,
+    { config: forViewers, schema: { summary: `Get a ${kind}`, params, response: { 200: Type.Ref(item) } } },
+    show,
+  );
+  api.put<Named>(
+    `/${kind}s/:name`,
+    {
+      config: { role: "admin", tenants: "scoped" },
+      schema: {
+        summary: `Create a ${kind}, or replace its settings`,
+        description:
+          "An absent setting gets its default. Every matching message that is published after the response is " +
+          `stored. With the header \`If-None-Match: *\`, an existing ${kind} is not changed.`,
+        params,
+        body: Type.Ref(`${item}Settings`),
+        response: { 200: Type.Ref(item), 201: Type.Ref(item) },
+      },
+    },
+    async (incoming, reply) => {
+      const result = await inTenant(broker, incoming).call(`define${item}`, {
+        name: incoming.params.name,
+        // The operation validates the settings.
+        settings: settingsOf(incoming.body as object) as StreamConfig & QueueConfig,
+        mustBeNew: incoming.headers["if-none-match"] === "*",
+      });
+      const { created } = accepted(kind, result, "body");
+      const shown = await show(incoming);
+      return reply.code(created ? 201 : 200).send(shown);
+    },
+  );
+  api.delete<Named<typeof deleteQuery>>(
+    `/${kind}s/:name`,
+    {
+      config: { role: "admin", tenants: "scoped" },
+      schema: {
+        summary: `Delete a ${kind} and its messages`,
+        params,
+        querystring: deleteQuery,
+        response: { 200: Type.Object({ messages: Type.Integer({ description: "The number of deleted messages." }) }) },
+      },
+    },
+    async (incoming) => {
+      const args = { name: incoming.params.name, confirm: incoming.query.confirm === true };
+      return accepted(kind, await inTenant(broker, incoming).call(`delete${item}`, args));
+    },
+  );
+}
+
+function addReadRoutes(api: FastifyInstance, broker: Broker): void {
+  api.get<Named<typeof limitQuery>>(
+    "/streams/:name/readers",
+    {
+      config: forViewers,
+      schema: {
+        summary: "List the readers of a stream, highest lag first",
+        description: "Includes the stored positions of offline sessions.",
+        params,
+        querystring: limitQuery,
+        response: listOf("StreamReader", { total, incomplete }),
+      },
+    },
+    async (incoming) => accepted("stream", await inTenant(broker, incoming).call("streamReaders", argsOf(incoming))),
+  );
+  api.get<Named<typeof readQuery>>(
+    "/streams/:name/messages",
+    {
+      config: forViewers,
+      schema: {
+        summary: "Read the messages of a stream",
+        description:
+          "Expired messages are left out. A request scans a limited part of the stream, so a short or empty page is " +
+          "not necessarily the last. `after` replaces `from` and `until`.",
+        params,
+        querystring: readQuery,
+        response: listOf("StreamMessage", {
+          next,
+          nextOffset: Type.Integer({ description: "Continue with from=offset:N, also after the last page." }),
+          skipped: Type.Integer({ description: "Messages in the range that are deleted or corrupt." }),
+        }),
+      },
+    },
+    async (incoming) => {
+      const page = await inTenant(broker, incoming).call("streamMessages", messageArgsOf(incoming));
+      return mapItems(accepted("stream", page), shownStoredMessage);
+    },
+  );
+}
+
+function addQueueRoutes(api: FastifyInstance, broker: Broker): void {
+  api.get<Named<typeof limitQuery>>(
+    "/queues/:name/workers",
+    {
+      config: forViewers,
+      schema: {
+        summary: "List the workers of a queue, busiest first",
+        params,
+        querystring: limitQuery,
+        response: listOf("QueueWorker", { total, incomplete }),
+      },
+    },
+    async (incoming) => accepted("queue", await inTenant(broker, incoming).call("queueWorkers", argsOf(incoming))),
+  );
+  const peek = (summary: string, item: string) => ({
+    config: forViewers,
+    schema: { summary, params, querystring: peekQuery, response: listOf(item, { next }) },
+  });
+  api.get<Named<typeof peekQuery>>(
+    "/queues/:name/messages",
+    peek("List the messages of a queue without consuming them", "QueueMessage"),
+    async (incoming) => {
+      const page = await inTenant(broker, incoming).call("queueMessages", messageArgsOf(incoming));
+      return mapItems(accepted("queue", page), shownStoredMessage);
+    },
+  );
+  api.get<Named<typeof peekQuery>>(
+    "/queues/:name/dead-letters",
+    peek("List the dead letters of a queue", "QueueDeadLetter"),
+    async (incoming) => {
+      const page = await inTenant(broker, incoming).call("queueDeadLetters", messageArgsOf(incoming));
+      return mapItems(accepted("queue", page), (letter) => ({
+        ...shownStoredMessage(letter),
+        failureTime: shownTime(letter.failureTime),
+      }));
+    },
+  );
+  for (const retry of [true, false]) {
+    api.route<Named<typeof removeQuery>>({
+      method: retry ? "POST" : "DELETE",
+      url: `/queues/:name/dead-letters${retry ? "/retry" : ""}`,
+      config: { role: "operator", tenants: "scoped" },
+      schema: {
+        summary: retry ? "Move dead letters back into their queue" : "Delete dead letters of a queue",
+        description: "One request handles up to 10,000 dead letters. Unless `next` is null, repeat it with `after`.",
+        params,
+        querystring: removeQuery,
+        response: { 200: Type.Object({ messages: Type.Integer(), next }) },
+      },
+      handler: async (incoming) => {
+        const { offsets, ...rest } = argsOf(incoming);
+        const args = { ...rest, retry, ...(offsets === undefined ? {} : { offsets: offsets.split(",").map(Number) }) };
+        return accepted("queue", await inTenant(broker, incoming).call("removeQueueDeadLetters", args));
+      },
+    });
+  }
+}
+
+interface NamedRequest<Query> {
+  readonly params: Static<typeof params>;
+  readonly query: Query;
+}
+
+/** The query parameters are arguments of the operations. `inTenant` replaces `tenant`. */
+function argsOf<Query extends object>({ params: { name }, query }: NamedRequest<Query>): Query & { name: string } {
+  return { ...query, name };
+}
+
+function messageArgsOf<Query extends { readonly payloads?: boolean }>(
+  incoming: NamedRequest<Query> & Pick<FastifyRequest, "owner">,
+): Query & { name: string; payloads: boolean } {
+  const mayRead = mayReadPayloads(incoming.owner);
+  const { payloads = mayRead } = incoming.query;
+  if (payloads && !mayRead) throw new Problem("not-allowed", "payloads require the operator role");
+  return { ...argsOf(incoming), payloads };
+}
+
+function mapItems<Item>(list: { readonly items: readonly Item[] }, show: (item: Item) => object): object {
+  return { ...list, items: list.items.map(show) };
+}
+
+const problemsByCause = {
+  exists: "already-exists",
+  no_store: "not-configured",
+  configured: "declared-in-configuration",
+  not_empty: "not-empty",
+  limit: "limit-reached",
+  invalid: "bad-request",
+} as const;
+
+/** @throws Problem if the operation has failed */
+function accepted<Success extends { readonly ok: true }>(
+  kind: Kind,
+  result: Success | StreamFailure,
+  part: "query" | "body" = "query",
+): Success {
+  if (result.ok) return result;
+  const { cause, error, field } = result;
+  if (field !== undefined) {
+    throw wrongField(`${field.name === "name" ? "path" : part}.${camelCase(field.name)}`, field.expected);
+  }
+  if (cause === "unavailable") throw new Problem("store-unavailable", error, { retryAfterSeconds: 5 });
+  throw new Problem(cause === "not_found" ? `${kind}-not-found` : problemsByCause[cause], error);
+}

@@ -1,0 +1,195 @@
+import { Semaphore } from "../../base/mod.ts";
+import {
+  destinationFilterProblem,
+  destinationNameProblem,
+  destinationsMax,
+  type QueueConfig,
+  queueDefinition,
+  queueKeys,
+  type StreamConfig,
+  streamDefinition,
+  streamKeys,
+} from "../../config/mod.ts";
+import { tenantOf } from "../../protocol/mod.ts";
+import { quotasOf } from "../../session/mod.ts";
+import type { DestinationDefinition } from "../../store/mod.ts";
+import type { Streams } from "../../streams/mod.ts";
+import { checkedTenant } from "../tenants.ts";
+import { type DestinationLookup, type Found, invalid, OperationFailure } from "./destination-lookup.ts";
+import type { DefineArgs, DeleteArgs } from "./stream-reports.ts";
+
+/** Maximum number of streams and queues of one tenant, so that a tenant cannot use up {@link destinationsMax}. */
+const tenantDestinationsMax = 100;
+
+/** A change that has waited this long for earlier changes is given up. */
+const waitMilliseconds = 10_000;
+
+interface Defined {
+  readonly created: boolean;
+}
+
+/** Creates, updates and deletes streams and queues. */
+export class DestinationChanges {
+  readonly #lookup: DestinationLookup;
+  /** Changes run one at a time, so that concurrent requests cannot exceed a limit together. */
+  readonly #order = new Semaphore(1);
+
+  constructor(lookup: DestinationLookup) {
+    this.#lookup = lookup;
+  }
+
+  async defineStream(args: DefineArgs<StreamConfig>): Promise<Defined> {
+    check(args, streamKeys);
+    const definition = streamDefinition({ name: args.name, tenant: checkedTenant(args.tenant) }, args.settings);
+    return this.#inOrder(() => this.#define(definition, args));
+  }
+
+  async defineQueue(args: DefineArgs<QueueConfig>): Promise<Defined> {
+    check(args, queueKeys);
+    const definition = queueDefinition({ name: args.name, tenant: checkedTenant(args.tenant) }, args.settings);
+    return this.#inOrder(() => this.#define(definition, args));
+  }
+
+  /** Returns the number of deleted messages, including dead letters. */
+  delete(kind: "stream" | "queue", args: DeleteArgs): Promise<{ readonly messages: number }> {
+    return this.#inOrder(async () => {
+      const found = await this.#lookup.find(kind, args, "all");
+      const { streams, known, id } = found;
+      checkNotConfigured(streams, known.destination.definition);
+      const { messages, next } = await this.#contentOf(found);
+      const isConfirmed = args.confirm === true;
+      const notEmpty = (count: string): OperationFailure =>
+        new OperationFailure("not_empty", `the ${kind} ${args.name} holds ${count}; confirm to delete it`);
+      if (messages > 0 && !isConfirmed) throw notEmpty(messages === 1 ? "1 message" : `${messages} messages`);
+      await this.#lookup.commit(streams, { kind: "delete", id, ...(isConfirmed ? {} : { ifNext: next }) });
+      await this.#lookup.within(streams.destinations.refresh("own"));
+      if (streams.destinations.all.has(id)) throw notEmpty("new messages");
+      // A shard that misses this call loses nothing, and follows the store by itself.
+      await this.#lookup.call("refreshDestinations", null);
+      return { messages };
+    });
+  }
+
+  /** Loads the changes of all nodes on this shard. Returns false if the store does not respond. */
+  async refresh(): Promise<boolean> {
+    try {
+      const streams = await this.#lookup.load();
+      if (streams !== null) await this.#lookup.within(streams.destinations.refresh("all"));
+      return true;
+    } catch {
+      // The shard that made the change reports the failure.
+      return false;
+    }
+  }
+
+  #inOrder<Result>(change: () => Promise<Result>): Promise<Result> {
+    const { loop } = this.#lookup.context.dependencies;
+    const { promise, resolve, reject } = Promise.withResolvers<Result>();
+    let isGivenUp = false;
+    const timer = loop.after(waitMilliseconds, () => {
+      isGivenUp = true;
+      reject(new OperationFailure("unavailable", "earlier changes are still waiting; nothing was changed"));
+    });
+    void this.#order.run(async () => {
+      timer.cancel();
+      if (!isGivenUp) await change().then(resolve, reject);
+    });
+    return promise;
+  }
+
+  async #define(definition: DestinationDefinition, args: DefineArgs<StreamConfig | QueueConfig>): Promise<Defined> {
+    const lookup = this.#lookup;
+    const { kind } = definition;
+    const streams = await lookup.load();
+    if (streams === null) {
+      throw new OperationFailure(
+        "no_store",
+        "streams and queues are kept on disk; set durability to local or interval",
+      );
+    }
+    await lookup.within(streams.destinations.refresh("all"));
+    const before = streams.destinations.find(kind, definition.name)?.destination.definition ?? null;
+    if (before !== null && args.mustBeNew === true) {
+      throw new OperationFailure("exists", `a ${kind} named ${args.name} exists`);
+    }
+    checkNotConfigured(streams, definition);
+    const all = Array.from(streams.destinations.all.values(), ({ destination }) => destination.definition);
+    if (before === null && all.length >= destinationsMax) {
+      throw new OperationFailure("limit", `a broker can have at most ${destinationsMax} streams and queues`);
+    }
+    const tenant = tenantOf(definition.name);
+    if (tenant !== undefined) {
+      const others = all.filter((other) => other !== before && tenantOf(other.name) === tenant);
+      const { queuedBytesMax } = quotasOf(lookup.context.dependencies.sessions.settings, tenant);
+      checkQuota(args.settings.max_bytes ?? null, before, others, queuedBytesMax);
+    }
+    await lookup.commit(streams, { kind: "define", definition });
+    if (await lookup.call("refreshDestinations", null)) return { created: before === null };
+    const error = `the ${kind} is stored, but a shard may not be appending to it yet; repeat the request`;
+    throw new OperationFailure("unavailable", error);
+  }
+
+  async #contentOf(found: Found): Promise<{ readonly messages: number; readonly next: number }> {
+    const { next, queue } = found.known.status;
+    if (queue !== null) return { messages: queue.messages + queue.deadLetters, next };
+    const extent = await this.#lookup.read(found, found.streams.access.read({ kind: "extent", id: found.id }));
+    return { messages: extent.next - extent.first, next: extent.next };
+  }
+}
+
+function checkNotConfigured(streams: Streams, definition: DestinationDefinition): void {
+  const { kind, name } = definition;
+  const nodes = streams.destinations.find(kind, name)?.destination.declaredBy ?? [];
+  if (nodes.length === 0 && !streams.isDeclared(definition)) return;
+  const of = nodes.some((node) => node !== "") && tenantOf(name) === undefined ? ` of ${nodes.join(", ")}` : "";
+  throw new OperationFailure("configured", `the configuration${of} declares this ${kind}; change or remove it there`);
+}
+
+/** @param others the tenant's other streams and queues */
+function checkQuota(
+  bytesMax: number | null,
+  before: DestinationDefinition | null,
+  others: readonly DestinationDefinition[],
+  quota: number,
+): void {
+  if (before === null && others.length >= tenantDestinationsMax) {
+    throw new OperationFailure("limit", `a tenant can have at most ${tenantDestinationsMax} streams and queues`);
+  }
+  if (quota === Infinity) return;
+  if (bytesMax === null) throw invalid("max_bytes", "a limit, because the tenant has a max_queued_bytes quota");
+  const left = quota - others.reduce((sum, other) => sum + (other.bytesMax ?? Infinity), 0);
+  // A tenant whose quota was lowered can still reduce its limits.
+  if (bytesMax <= left || (before !== null && bytesMax <= (before.bytesMax ?? Infinity))) return;
+  const error = `the tenant's streams and queues may hold ${quota} bytes together (max_queued_bytes)`;
+  throw new OperationFailure("limit", `${error}, of which ${Math.max(0, left)} are left`);
+}
+
+interface Key {
+  readonly description: string;
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly string[];
+  readonly minimum?: number;
+  readonly maximum?: number;
+}
+
+/** Validates a name and settings, which may come from plain JavaScript. */
+function check({ name, settings }: DefineArgs<{ readonly filter: string }>, keys: Readonly<Record<string, Key>>): void {
+  const ofName = destinationNameProblem(typeof name === "string" ? name : "");
+  if (ofName !== null) throw invalid("name", ofName.replace(/^expected /, ""));
+  const ofFilter = destinationFilterProblem(typeof settings.filter === "string" ? settings.filter : "");
+  if (ofFilter !== null) throw invalid("filter", ofFilter.replace(/^expected /, ""));
+  for (const [key, value] of Object.entries<unknown>(settings)) {
+    const schema = Object.hasOwn(keys, key) ? keys[key] : undefined;
+    if (schema === undefined) throw invalid("settings", `only the keys ${Object.keys(keys).join(", ")}`);
+    const expected = key === "filter" || value === undefined ? null : expectationOf(schema, value);
+    if (expected !== null) throw invalid(key, expected);
+  }
+}
+
+/** Returns null if the value is valid. */
+function expectationOf({ type, enum: names, minimum = 0, maximum = 0 }: Key, value: unknown): string | null {
+  if (names !== undefined) return names.some((name) => name === value) ? null : `one of ${names.join(", ")}`;
+  if (value === null && type?.includes("null") === true) return null;
+  const isValid = typeof value === "number" && Number.isInteger(value) && value >= minimum && value <= maximum;
+  return isValid ? null : `an integer from ${minimum} to ${maximum}`;
+}

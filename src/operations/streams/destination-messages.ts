@@ -1,0 +1,198 @@
+import { nextTurn } from "../../base/mod.ts";
+import type { TopicFilter } from "../../protocol/mod.ts";
+import type { Publication, StreamPosition } from "../../store/mod.ts";
+import { parsePosition, SharedPage, type StreamAccess } from "../../streams/mod.ts";
+import { messageReport, payloadBytesMax } from "../retained.ts";
+import { checkedFilter, checkedLimit, type DestinationLookup, type Found, invalid } from "./destination-lookup.ts";
+import type {
+  MessagePage,
+  QueueDeadLetterReport,
+  QueuedMessageReport,
+  QueueMessagesArgs,
+  RemoveQueueDeadLettersArgs,
+  StoredMessageReport,
+  StreamMessagePage,
+  StreamMessagesArgs,
+} from "./stream-reports.ts";
+
+/** Pages of the store that one call reads. A search with few matches then returns a short page. */
+const readsMax = 40;
+
+/** Dead letters per command. */
+const removalBatchSize = 250;
+
+const offsetsMax = 1000;
+
+/** Offsets from `from` to before `end`. A cursor keeps its end, so that paging ends even while messages arrive. */
+interface Range {
+  readonly from: number;
+  readonly end: number;
+}
+
+/** Reads the messages of streams and queues without consuming them, and retries or deletes dead letters. */
+export class DestinationMessages {
+  readonly #lookup: DestinationLookup;
+
+  constructor(lookup: DestinationLookup) {
+    this.#lookup = lookup;
+  }
+
+  async ofStream(args: StreamMessagesArgs): Promise<StreamMessagePage> {
+    const [limit, filter] = [checkedLimit(args.limit), checkedFilter(args, args.filter)];
+    const found = await this.#lookup.find("stream", args, "own");
+    const { access } = found.streams;
+    const { from, end } = readCursor(args.after) ?? (await this.#rangeOf(found, args, filter));
+    const filterBytes = filter === null ? null : Buffer.from(filter);
+    const items: StoredMessageReport[] = [];
+    let [offset, skipped, bytes] = [from, 0, 0];
+    const hasRoom = (): boolean => offset < end && items.length < limit && bytes < payloadBytesMax;
+    for (let reads = 0; reads < readsMax && hasRoom(); reads++) {
+      const stored = await this.#lookup.read(found, access.read({ kind: "read", id: found.id, from: offset, filter }));
+      const page = new SharedPage(stored, 1, access);
+      // The cursor may come from a node that is ahead of this node.
+      if (page.end <= offset) break;
+      skipped += Math.min(page.lost, end - offset);
+      for (offset = Math.min(page.start, end); offset < page.end && hasRoom(); offset++) {
+        const message = page.message(offset, filterBytes);
+        if (message === null || isExpired(access, message.publication)) continue;
+        const report = storedReport(access, message, args.payloads);
+        items.push({ ...report, time: message.timestamp });
+        bytes += sizeOf(message.publication, report);
+      }
+      await nextTurn();
+    }
+    return { items, next: cursorOf({ from: offset, end }), nextOffset: offset, skipped };
+  }
+
+  async ofQueue(args: QueueMessagesArgs): Promise<MessagePage<QueuedMessageReport>> {
+    const { found, from, end, limit } = await this.#openQueue(args);
+    const { access } = found.streams;
+    const request = { kind: "available", id: found.id, from, limit } as const;
+    const [page, available] = await Promise.all([
+      this.#lookup.read(found, access.read({ ...request, includesClaimed: true })),
+      this.#lookup.read(found, access.read(request)),
+    ]);
+    const waiting = new Set(available.messages.map(({ offset }) => offset));
+    const items = page.messages.flatMap(({ offset, message }): QueuedMessageReport[] => {
+      const publication = message === null || offset >= end ? null : access.decode(message);
+      if (publication === null || isExpired(access, publication)) return [];
+      const state = waiting.has(offset) ? "waiting" : "sent";
+      return [{ ...storedReport(access, { offset, publication }, args.payloads), state }];
+    });
+    return { items, next: page.isLast ? null : cursorOf({ from: page.to, end }) };
+  }
+
+  async deadLetters(args: QueueMessagesArgs): Promise<MessagePage<QueueDeadLetterReport>> {
+    const { found, from, end, limit } = await this.#openQueue(args);
+    const { access } = found.streams;
+    const page = await this.#lookup.read(found, access.read({ kind: "deadLetters", id: found.id, from, limit }));
+    const items = page.messages.flatMap(({ offset, message, attempts, failure, failedAt }) => {
+      if (message === null || offset >= end) return [];
+      const report = storedReport(access, { offset, publication: access.decode(message) }, args.payloads);
+      return [{ ...report, attempts, failure, failureTime: access.wallOf(failedAt) }];
+    });
+    return { items, next: page.isLast ? null : cursorOf({ from: page.to, end }) };
+  }
+
+  /** Returns the number of dead letters, and a cursor if there are more. */
+  async removeDeadLetters(
+    args: RemoveQueueDeadLettersArgs,
+  ): Promise<{ readonly messages: number; readonly next: string | null }> {
+    const wanted = checkedOffsets(args.offsets);
+    const found = await this.#lookup.find("queue", args, "all");
+    const { streams, id } = found;
+    const { from: start, end } = readCursor(args.after) ?? { from: 0, end: found.known.status.next };
+    const skipTo = (offset: number): number =>
+      wanted === null ? offset : (wanted.find((each) => each >= offset) ?? end);
+    let [from, messages] = [skipTo(start), 0];
+    for (let reads = 0; from < end && (reads < readsMax || wanted !== null); reads++) {
+      const request = { kind: "deadLetters", id, from, limit: removalBatchSize } as const;
+      const page = await this.#lookup.read(found, streams.access.read(request));
+      const offsets = page.messages
+        .map(({ offset }) => offset)
+        .filter((offset) => offset < end && (wanted?.includes(offset) ?? true));
+      if (offsets.length > 0)
+        await this.#lookup.commit(streams, { kind: args.retry ? "retry" : "discard", id, offsets });
+      messages += offsets.length;
+      from = page.isLast ? end : skipTo(page.to);
+    }
+    return { messages, next: cursorOf({ from, end }) };
+  }
+
+  /** Resolves the position `from`, and returns it with the stream's next offset. */
+  async seek(found: Found, from: string, filter: TopicFilter | null): Promise<Range> {
+    const position = this.#parse(from);
+    if (position === null) {
+      throw invalid(
+        "from",
+        "earliest, latest, offset:N, last:N, since:TIME such as 2026-01-01T00:00:00Z, or since:15m",
+      );
+    }
+    const { offset, next } = await this.#lookup.read(found, found.streams.seek(found.id, position, filter));
+    if (offset > next) throw invalid("from", `at most the stream's next offset, ${next}`);
+    return { from: offset, end: next };
+  }
+
+  async #rangeOf(found: Found, args: StreamMessagesArgs, filter: TopicFilter | null): Promise<Range> {
+    const { from = "earliest", until } = args;
+    const range = await this.seek(found, from, filter);
+    if (until === undefined) return range;
+    const position = this.#parse(until.startsWith("offset:") ? until : `since:${until}`);
+    if (position === null)
+      throw invalid("until", "offset:N, a time such as 2026-01-01T00:00:00Z, or an age such as 15m");
+    const { offset } = await this.#lookup.read(found, found.streams.seek(found.id, position, null));
+    return { from: range.from, end: Math.min(range.end, offset) };
+  }
+
+  #parse(text: string): StreamPosition | null {
+    const parsed = parsePosition(text, this.#lookup.context.dependencies.loop.wallTime());
+    return parsed.ok ? parsed.position : null;
+  }
+
+  async #openQueue(args: QueueMessagesArgs): Promise<Range & { readonly found: Found; readonly limit: number }> {
+    const limit = checkedLimit(args.limit);
+    const found = await this.#lookup.find("queue", args, "own");
+    return { found, limit, ...(readCursor(args.after) ?? { from: 0, end: found.known.status.next }) };
+  }
+}
+
+/** True if the Message Expiry Interval has passed. */
+export function isExpired(access: StreamAccess, publication: Publication): boolean {
+  return publication.secondsLeft(access.log.time.monotonicOf(access.now())) === 0;
+}
+
+/** Copies a message of a stream or queue. */
+export function storedReport(
+  access: StreamAccess,
+  { offset, publication }: { readonly offset: number; readonly publication: Publication },
+  withPayload = true,
+): StoredMessageReport {
+  const { time } = access.log;
+  const report = messageReport(publication, time.monotonicOf(access.now()), withPayload);
+  return { offset, time: Math.round(time.wallOf(publication.receivedAt)), ...report };
+}
+
+/** The approximate size of a report. */
+export function sizeOf({ propertiesStart, propertiesEnd }: Publication, report: StoredMessageReport): number {
+  return report.topic.length + propertiesEnd - propertiesStart + (report.payload?.length ?? 0);
+}
+
+function cursorOf({ from, end }: Range): string | null {
+  return from < end ? `${from}-${end}` : null;
+}
+
+function readCursor(cursor: string | null = null): Range | null {
+  if (cursor === null) return null;
+  const [, from, end] = /^(\d{1,14})-(\d{1,14})$/.exec(cursor) ?? [];
+  if (from === undefined) throw invalid("after", "the `next` cursor of the previous page");
+  return { from: Number(from), end: Number(end) };
+}
+
+/** Returns the offsets in ascending order; null for all. */
+function checkedOffsets(offsets: readonly number[] | undefined): readonly number[] | null {
+  if (offsets === undefined) return null;
+  if (offsets.length > offsetsMax || !offsets.every((offset) => Number.isSafeInteger(offset) && offset >= 0)) {
+    throw invalid("offsets", `at most ${offsetsMax} integers`);
+  }
+  return offsets.toSorted((one, other) => one - other);
+}

@@ -1,0 +1,140 @@
+import assert from "node:assert/strict";
+import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
+import { startTestAdmin } from "../kit/admin-under-test.ts";
+import { type ConfigOverrides, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
+import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
+import { scenario } from "./scenario.ts";
+
+type Item = Readonly<Record<string, unknown>>;
+
+function stored(): ConfigOverrides {
+  return { durability: "local", data_dir: temporaryFolder("stream-api"), shards: shardsUnderTest() };
+}
+
+async function fieldsOf(api: TestApi, path: string, ...fields: string[]): Promise<string[]> {
+  const { items } = (await api.json(path)) as { items: readonly Item[] };
+  return items.map((item) => fields.map((field) => String(item[field])).join(" "));
+}
+
+async function statusOf(api: TestApi, line: string, body?: unknown): Promise<number> {
+  const [method = "", path = ""] = line.split(" ");
+  return (await api.request(path, { method, body })).status;
+}
+
+async function publishAll(api: TestApi, ...topics: string[]): Promise<void> {
+  for (const topic of topics) await api.admin.broker.publish({ topic, payload: `to ${topic}`, qos: 1 });
+}
+
+scenario("a stream that is created through the API stores the next message on every shard", async () => {
+  await using api = await startTestApi({ ...stored(), shards: 2 });
+  const clients = await Promise.all(Array.from({ length: 6 }, () => RawClient.connected(api.admin, 5)));
+  assert.equal(await statusOf(api, "PUT /streams/s", { filter: "a/#", maxMessages: 50 }), 201);
+  await Promise.all(clients.map((client) => client.publishAcked("a/b", "x")));
+  const { messages, maxMessages, maxBytes, source } = await api.json("/streams/s");
+  assert.deepEqual([messages, maxMessages, maxBytes, source], [6, 50, null, "api"]);
+  await clients[0]?.subscribe("$stream/s@offset:5");
+  assert.equal((await clients[0]?.receive())?.topic, "a/b");
+  assert.equal(await statusOf(api, "PUT /streams/s", { filter: "a/#", maxMessages: 2 }), 200);
+  assert.deepEqual(await fieldsOf(api, "/streams", "name", "firstOffset", "readers"), ["s 4 1"]);
+});
+
+scenario("the messages of a stream are read by position, filter and page, and viewers get no payloads", async () => {
+  await using api = await startTestApi({ ...stored(), streams: { s: { filter: "#" } } });
+  await publishAll(api, "a", "b", "a", "b", "a");
+  const offsets = (query: string): Promise<string[]> => fieldsOf(api, `/streams/s/messages?${query}`, "offset");
+  assert.deepEqual(await offsets("filter=a"), ["0", "2", "4"]);
+  assert.deepEqual(await offsets("from=last:1&filter=b"), ["3"]);
+  assert.deepEqual(await offsets("from=offset:1&until=offset:3"), ["1", "2"]);
+  assert.deepEqual(await offsets("from=since:1h&until=1h"), []);
+  const { next, nextOffset } = await api.json("/streams/s/messages?limit=3");
+  await publishAll(api, "c");
+  assert.deepEqual([nextOffset, await offsets(`after=${String(next)}`)], [3, ["3", "4"]]);
+  assert.deepEqual(await fieldsOf(api, "/streams/s/messages?from=last:1", "topic", "payload"), ["c to c"]);
+  assert.doesNotMatch(await (await api.request("/streams/s/messages", { role: "viewer" })).text(), /to a/);
+  assert.equal((await api.request("/streams/s/messages?payloads=true", { role: "viewer" })).status, 403);
+  for (const query of ["from=yesterday", "from=offset:7", "until=x", "filter=a%23", "after=1"]) {
+    assert.equal(await statusOf(api, `GET /streams/s/messages?${query}`), 400, query);
+  }
+});
+
+scenario("the readers of a stream are listed with their lag, also while they are offline", async () => {
+  await using api = await startTestApi({ ...stored(), streams: { s: { filter: "#" } } });
+  const reader = await RawClient.connected(api.admin, 4, { clientId: "r", cleanStart: false });
+  await reader.subscribe("$stream/s", { qos: 1 });
+  await publishAll(api, "a");
+  const readers = async (): Promise<string> =>
+    String(await fieldsOf(api, "/streams/s/readers", "clientId", "filter", "online", "lag"));
+  assert.equal(await readers(), "r $stream/s true 1");
+  await reader.disconnect();
+  await publishAll(api, "b");
+  while ((await readers()) !== "r $stream/s false 2");
+  assert.equal((await api.json("/streams/s/readers"))["total"], 1);
+});
+
+scenario("deleting messages needs confirmation, and the configuration's entries cannot be changed", async () => {
+  await using api = await startTestApi({ ...stored(), queues: { fixed: { filter: "f" } } });
+  for (const path of ["/streams/x", "/queues/x"]) {
+    await statusOf(api, `PUT ${path}`, { filter: "x" });
+    assert.equal(await statusOf(api, `DELETE ${path}`), 200);
+    await statusOf(api, `PUT ${path}`, { filter: "x" });
+    await publishAll(api, "x");
+    assert.equal(await statusOf(api, `DELETE ${path}`), 409);
+    assert.deepEqual(await api.json(`${path}?confirm=true`, { method: "DELETE" }), { messages: 1 });
+    assert.equal(await statusOf(api, `GET ${path}`), 404);
+  }
+  assert.equal(await statusOf(api, "PUT /queues/fixed", { filter: "g" }), 409);
+  assert.equal(await statusOf(api, "DELETE /queues/fixed?confirm=true"), 409);
+});
+
+scenario("dead letters are listed, retried and deleted by offset", async () => {
+  await using api = await startTestApi({ ...stored(), queues: { q: { filter: "#", max_attempts: 1 } } });
+  await publishAll(api, "a", "b", "c");
+  const failing = await RawClient.connected(api.admin, 5, { clientId: "w" });
+  await failing.subscribe("$queue/q", { qos: 1 });
+  while (String(await fieldsOf(api, "/queues/q/workers", "clientId", "inflight")) !== "w 3");
+  assert.deepEqual(await fieldsOf(api, "/queues/q/messages?limit=1", "topic", "state"), ["a sent"]);
+  failing.close();
+  while ((await api.json("/queues/q"))["deadLetters"] !== 3);
+  assert.deepEqual(await fieldsOf(api, "/queues/q/dead-letters?limit=1", "payload", "failure"), ["to a disconnected"]);
+  const deleted = await api.json("/queues/q/dead-letters?offsets=2,0,9", { method: "DELETE" });
+  assert.deepEqual(deleted, { messages: 2, next: null });
+  assert.deepEqual(await api.json("/queues/q/dead-letters/retry", { method: "POST" }), { messages: 1, next: null });
+  const worker = await RawClient.connected(api.admin, 5);
+  await worker.subscribe("$queue/q", { qos: 1 });
+  assert.equal((await worker.receive()).topic, "b");
+  await worker.expectNothing();
+});
+
+scenario("without a store, the lists are empty and a stream is refused with the reason", async () => {
+  await using api = await startTestApi({ durability: "memory" });
+  assert.deepEqual(await api.json("/queues"), { items: [], incomplete: false });
+  const { status, detail } = await api.json("/streams/s", { method: "PUT", body: { filter: "#" } });
+  assert.deepEqual([status, /set durability/.test(String(detail))], [409, true]);
+});
+
+scenario("a tenant manages only its own streams, within its quota", async () => {
+  const { auth, http, keys } = await tenantFiles();
+  const streams = { "zeta/secret": { filter: "#" }, plain: { filter: "#" } };
+  const tenants = { acme: { max_queued_bytes: 100_000 } };
+  await using admin = await startTestAdmin({ ...stored(), auth, listeners: { http }, streams, tenants });
+  const request = (line: string, body?: unknown): Promise<Response> => {
+    const [method = "", path = ""] = line.split(" ");
+    const json = body === undefined ? {} : { "content-type": "application/json" };
+    const headers = { authorization: `Bearer ${keys.acme}`, ...json };
+    return fetch(`${admin.url}/api/v1${path}`, { method, headers, body: JSON.stringify(body) ?? null });
+  };
+  assert.equal((await request("PUT /streams/a", { filter: "#" })).status, 400);
+  const both = ["streams/a", "streams/b"].map((path) => request(`PUT /${path}`, { filter: "#", maxBytes: 60_000 }));
+  assert.deepEqual(new Set((await Promise.all(both)).map(({ status }) => status)), new Set([201, 409]));
+  assert.equal((await request("PUT /streams/c", { filter: "#", maxBytes: 40_000 })).status, 201);
+  for (const tenant of ["acme", "zeta", null]) {
+    await (await RawClient.connected(admin, 5, loginOf(tenant))).publishAcked("t", `of ${tenant}`);
+  }
+  const text = await (await request("GET /streams/c/messages")).text();
+  assert.deepEqual(text.match(/of \w+/g), ["of acme"]);
+  assert.doesNotMatch(await (await request("GET /streams")).text(), /secret|plain|akasa-tenant/);
+  for (const name of ["secret", "plain", encodeURIComponent("$akasa-tenant/zeta/secret")]) {
+    assert.equal((await request(`GET /streams/${name}/messages`)).status, 404, name);
+  }
+  assert.equal((await request("GET /streams/secret?tenant=zeta")).status, 403);
+});
