@@ -43,9 +43,14 @@ export {
   type EmbeddedStats as BrokerStats,
   type FlowStatus,
   type BrokerServices,
+  type ConsumeQueueOptions,
+  type ConsumerOptions,
   createBroker,
   type EmbeddedBroker,
+  type QueueMessage,
+  type ReadStreamOptions,
   startBroker,
+  type StreamMessage,
 } from "./broker/mod.ts";
 export type { FlowMessage, FlowModule, FlowOutput } from "./flow/mod.ts";
 export {
@@ -116,7 +121,15 @@ export {
   type TopicRewriteOptions,
   type TopicSchema,
 } from "./builtins/mod.ts";
-export type { CallOperation, OperationName, ResultOf, OperationArgs } from "./operations/mod.ts";
+export type {
+  CallOperation,
+  OperationName,
+  ResultOf,
+  OperationArgs,
+  StreamFailure,
+  StreamReport,
+  WorkQueueReport,
+} from "./operations/mod.ts";
 export { type ProtocolVersion, type Properties, type Qos, ReasonCode, type SubscribeEntry } from "./protocol/mod.ts";
 export {
   type ChangedConfig,

@@ -88,6 +88,8 @@ const causes: Sentences = {
   waits: "该客户端离线，重新连接后会以 QoS {qos} 收到消息。",
   sentIfOfOthers: "该客户端在线，会以 QoS {qos} 收到消息，但收不到自己发布的：它的订阅设置了 No Local。",
   sent: "该客户端在线，会以 QoS {qos} 收到消息。",
+  stream: "消息会存入流 {name}，该客户端通过订阅 {filter} 按顺序读取。",
+  queue: "消息会存入队列 {name}，并只发给其中一个工作者；该客户端通过订阅 {filter} 参与。",
   publisherDenied: "{publisherId} 不能发布此消息：{why}",
   rules: "{verdict}：{rule}",
   authentication: "身份验证未通过：{reason}",

@@ -22,7 +22,7 @@ import {
   type BrokerListener,
   type BrokerServices,
   type EmbeddedStats,
-  ClientMethods,
+  BrokerMethods,
   type ClusterAddresses,
   type ClusterChange,
   type DrainChange,
@@ -53,7 +53,7 @@ export function createBroker(config: ConfigSettings = {}, services: BrokerServic
   return new StartedOnce(createConfig({ durability: "memory", ...config }), services);
 }
 
-class StartedOnce extends ClientMethods implements EmbeddedBroker {
+class StartedOnce extends BrokerMethods implements EmbeddedBroker {
   readonly #config: Config;
   readonly #services: BrokerServices;
   #starting: Promise<Broker> | null = null;

@@ -17,6 +17,13 @@ export type {
   RefusedNode,
   ShardStats,
 } from "../shard/mod.ts";
+export type {
+  ConsumeQueueOptions,
+  ConsumerOptions,
+  QueueMessage,
+  ReadStreamOptions,
+  StreamMessage,
+} from "../shard/mod.ts";
 export type { BrokerState } from "../shard/mod.ts";
 export { isLiveKey, renewedConfig } from "../shard/mod.ts";
 export { type ListenerStats, readListener } from "../shard/mod.ts";

@@ -41,6 +41,8 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["sub", async () => (await import("./commands/subscribe.ts")).addSubscribe],
     ["publish", async () => (await import("./commands/publish-by-api.ts")).addPublishByApi],
     ["retained", async () => (await import("./commands/retained.ts")).addRetained],
+    ["streams", async () => (await import("./commands/streams.ts")).addStreams],
+    ["queues", async () => (await import("./commands/queues.ts")).addQueues],
   ],
   Monitoring: [
     ["status", async () => (await import("./commands/status.ts")).addStatus],

@@ -20,6 +20,8 @@ export const deliveryCauses = [
   "waits",
   "sentIfOfOthers",
   "sent",
+  "stream",
+  "queue",
 ] as const;
 
 /** Machine-readable causes of a request's outcome. The dashboard translates them. */

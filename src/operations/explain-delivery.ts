@@ -47,7 +47,8 @@ const droppedWithinMilliseconds = 600_000;
  * existing state, so it adds no cost to the publish path. Returns null if the session is not on this shard.
  * @throws TypeError if the topic name is invalid
  */
-export function explainDelivery({ context }: OperationShard, args: DeliveryArgs): DeliveryExplanation | null {
+export async function explainDelivery(shard: OperationShard, args: DeliveryArgs): Promise<DeliveryExplanation | null> {
+  const { context } = shard;
   const { qos = 0, publisherId = "", retain = false } = args;
   const topic = routedTopicOf(args);
   const clientId = sessionKeyOf(args);
@@ -57,7 +58,9 @@ export function explainDelivery({ context }: OperationShard, args: DeliveryArgs)
   const matching = [...session.subscriptions].filter(({ node }) => filterCovers(node.filter, topic));
   const filters = matching.map((subscription) => subscriptionReport(subscription).filter);
   const explained = (reason: Reason): DeliveryExplanation => ({ ...reason, filters });
-  if (matching.length === 0) return explained(notSubscribed(session, topic));
+  if (matching.length === 0) {
+    return (await explainConsumer(shard, session, args)) ?? explained(notSubscribed(session, topic));
+  }
   if (!session.mayReceive(topic)) return explained(denied(context, args));
   if (retain) return explained(explainRetained(context, matching, topic));
   const own = matching.filter(({ noLocal }) => !(noLocal && publisherId === args.clientId));
@@ -76,6 +79,27 @@ export function explainDelivery({ context }: OperationShard, args: DeliveryArgs)
   return explained(
     isPublisherSettled || !session.online ? explainSuccess(context, session, granted) : explainNoLocal(granted),
   );
+}
+
+/** Returns null unless the client gets the topic from a stream or queue. */
+async function explainConsumer(
+  shard: OperationShard,
+  session: Session,
+  args: DeliveryArgs,
+): Promise<DeliveryExplanation | null> {
+  if (shard.context.streams === null || args.retain === true) return null;
+  const topic = routedTopicOf(args);
+  const consumers = await (await import("./streams/explain-consumers.ts")).consumersOf(shard, session, topic);
+  const [first] = consumers;
+  if (first === undefined) return null;
+  const filters = consumers.map(({ text }) => text);
+  if (!session.mayReceive(topic) || session.permissions?.hides?.(topic) === true) {
+    return { ...denied(shard.context, args), filters };
+  }
+  const { kind, name, text: filter } = first;
+  const how = kind === "stream" ? "which the client reads" : "and goes to one of its workers; the client is a worker";
+  const explanation = `the message is stored in the ${kind} ${name}, ${how} through the subscription ${filter}`;
+  return { delivered: true, cause: kind, explanation, about: { name, filter }, filters };
 }
 
 function undelivered(cause: DeliveryCause, explanation: string, about: Reason["about"] = {}): Reason {

@@ -28,6 +28,7 @@ import { Limit, quotasOf } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import { explainAccess, type RuleVisibility } from "./explain-access.ts";
 import type { OperationShard } from "./operation.ts";
+import type { Addressed } from "./streams/explain-consumers.ts";
 import { checkedTenant, routedTopicOf, sessionKeyOf } from "./tenants.ts";
 import { type requestCauses, requestRemarks } from "./explain-causes.ts";
 
@@ -110,10 +111,8 @@ function refusedByHook({ reason = "no reason given" }: { readonly reason?: strin
  * counters. Returns null if another shard may own the session.
  * @throws TypeError if the topic name or filter is invalid
  */
-export async function explainRequest(
-  { context }: OperationShard,
-  args: RequestArgs,
-): Promise<RequestExplanation | null> {
+export async function explainRequest(shard: OperationShard, args: RequestArgs): Promise<RequestExplanation | null> {
+  const { context } = shard;
   if (args.isAssumed !== true && context.dependencies.sessions.get(sessionKeyOf(args)) === null) return null;
   const listener = context.listeners.get(args.listener ?? "") ?? [...context.listeners.values()][0];
   if (listener === undefined || (args.listener !== undefined && listener.name !== args.listener)) {
@@ -123,9 +122,12 @@ export async function explainRequest(
   if (args.action === "connect") return explainConnect(context, args, listener);
   const standing = hasIdentity(args) ? null : clientStatusOf(context, sessionKeyOf(args));
   const requester = standing ?? assumed(args, listener, identityOf(args));
-  return args.action === "publish"
-    ? explainPublish(context, args, requester)
-    : explainSubscribe(context, args, requester);
+  const loaded = context.streams === null ? null : await import("./streams/explain-consumers.ts");
+  const addressed = (await loaded?.addressedBy(shard, args.tenant, args.topic ?? "")) ?? null;
+  if (args.action === "subscribe") return explainSubscribe(context, args, requester, addressed);
+  if (addressed === null) return explainPublish(context, args, requester);
+  const reason = `this is the address of the ${addressed.kind} ${addressed.name}; publish to a topic that it stores`;
+  return denied("badTopic", reason, { reason });
 }
 
 /** Returns true if the arguments specify the client's identity. */
@@ -376,13 +378,17 @@ async function explainSubscribe(
   context: ConnectionContext,
   args: RequestArgs,
   { client, principal, limits }: ClientStatus,
+  addressed: Addressed | null,
 ): Promise<RequestExplanation> {
   const { topic: filter = "", qos = 0 } = args;
   const target = parseFilter(filter);
   if (target === null) throw new TypeError(`not a topic filter: ${filter}`.slice(0, 200));
   const { authorizer, hooks, sessions } = context.dependencies;
-  const access = explainAccess(authorizer, principal, { action: "subscribe", target }, args);
+  const checked = addressed === null ? target : { ...target, filter: addressed.withoutPosition };
+  const access = explainAccess(authorizer, principal, { action: "subscribe", target: checked }, args);
   if (!access.allowed) return byRules(access);
+  const problem = addressed?.problem ?? null;
+  if (problem !== null) return denied("badTopic", problem, { reason: problem });
   if (hooks.authorizeSubscribe !== null) {
     const decision = await hooks.decide(hooks.authorizeSubscribe, { client, filter, qos });
     if (decision?.kind === "refused") return refusedByHook(decision);

@@ -12,6 +12,7 @@ import type {
 } from "../hooks/mod.ts";
 import {
   type CallOperation,
+  type DestinationStats,
   publishInOrder,
   sessionKeyOf,
   ShardOperations,
@@ -174,6 +175,17 @@ export class BrokerActions extends ClientMethods implements HookBroker {
   /** Completes the actions that waited for a journal commit. */
   onCommitted(): void {
     this.#operations.onCommitted();
+  }
+
+  /** Reports the streams and queues with this shard's readers and workers. Null if the broker has never had any. */
+  async readDestinations(): Promise<DestinationStats | null> {
+    if (this.#shard.context.streams === null) return null;
+    return (await this.#operations.streamOperations()).reports.stats();
+  }
+
+  /** See `ShardOperations.stopConsumers`. */
+  stopConsumers(): void {
+    this.#operations.stopConsumers();
   }
 
   /** Stops accepting actions and rejects the pending ones. */

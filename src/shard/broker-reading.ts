@@ -1,7 +1,7 @@
 import type { AuthenticationCounters } from "../auth/mod.ts";
 import type { FlowStatus } from "../flow/mod.ts";
 import type { HookStatistics } from "../hooks/mod.ts";
-import type { StepStatsByName, TenantReport } from "../operations/mod.ts";
+import type { DestinationStats, StepStatsByName, TenantReport } from "../operations/mod.ts";
 import type { Statistics } from "../session/mod.ts";
 import type { JournalStatistics } from "../store/mod.ts";
 import type { ListenerStats } from "./listener-reading.ts";
@@ -70,6 +70,8 @@ export interface BrokerStats {
     /** The value of `max_tenant_metrics`. */
     readonly metricsMax: number;
   };
+  /** Streams and queues. Absent if there have been none. In a cluster, the readers and workers are this node's. */
+  readonly destinations?: DestinationStats;
   readonly statistics: BrokerStatistics;
   readonly gauges: BrokerGauges;
   readonly authentication: BrokerAuthentication;

@@ -1,6 +1,7 @@
 import type { Client, HookBroker, TenantChoice } from "../hooks/mod.ts";
 import { type CallOperation, checkedTenant } from "../operations/mod.ts";
 import { type FilterTarget, inAllTenants, isEventRoute, isQualified, parseFilter, qualified } from "../protocol/mod.ts";
+import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
 
 /** Page size for iterating over all clients. */
 const pageSize = 500;
@@ -25,6 +26,25 @@ export abstract class ClientMethods implements Pick<
 
   readonly disconnectClient: HookBroker["disconnectClient"] = (clientId, options) =>
     this.call("disconnectClient", { ...options, clientId }).then((result) => result === true);
+}
+
+/** Adds the methods that the embedding application has, but hooks do not have. */
+export abstract class BrokerMethods extends ClientMethods {
+  abstract readonly state: string;
+
+  readonly readStream = (name: string, options: ReadStreamOptions = {}): AsyncIterableIterator<StreamMessage> =>
+    iterate(this, (loaded) => loaded.readStream(this, name, options));
+
+  readonly consumeQueue = (name: string, options: ConsumeQueueOptions = {}): AsyncIterableIterator<QueueMessage> =>
+    iterate(this, (loaded) => loaded.consumeQueue(this, name, options));
+}
+
+async function* iterate<Message>(
+  { state }: BrokerMethods,
+  open: (loaded: typeof import("./stream-iterators.ts")) => AsyncIterable<Message>,
+): AsyncIterableIterator<Message> {
+  if (state === "created") throw new Error("the broker is not started: await broker.start() first");
+  yield* open(await import("./stream-iterators.ts"));
 }
 
 async function* connectedClients(call: CallOperation, tenant: TenantChoice): AsyncIterableIterator<Client> {

@@ -25,7 +25,7 @@ export {
 } from "./cluster-reading.ts";
 export { problemsInFiles, settleStore } from "./check-files.ts";
 export { type DrainProgress, drainShard, type DrainStep } from "./drain-shard.ts";
-export { ClientMethods, subscriptionTargets } from "./client-methods.ts";
+export { BrokerMethods, subscriptionTargets } from "./client-methods.ts";
 export { type BrokerState, Lifetime } from "./lifetime.ts";
 export { isLiveKey, renewedConfig } from "./live-config.ts";
 export { type ListenerStats, readListener } from "./listener-reading.ts";
@@ -39,6 +39,13 @@ export {
   type OneShardDependencies,
   startShard,
 } from "./start-shard.ts";
+export type {
+  ConsumeQueueOptions,
+  ConsumerOptions,
+  QueueMessage,
+  ReadStreamOptions,
+  StreamMessage,
+} from "./stream-iterators.ts";
 export { openSystemTopics } from "./system-topics.ts";
 export type { SystemStats } from "./system-values.ts";
 export type { ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";

@@ -6,7 +6,7 @@ import { drainShard } from "./drain-shard.ts";
 import type { Broker, BrokerListener, OneShard } from "./start-shard.ts";
 import type { BrokerActions } from "./broker-actions.ts";
 import { withDeprecatedAliases } from "./broker-reading.ts";
-import { ClientMethods } from "./client-methods.ts";
+import { BrokerMethods } from "./client-methods.ts";
 import { noCluster } from "./cluster-reading.ts";
 import type { HookSet } from "./hook-set.ts";
 import type { OperatorBans } from "./kept-bans.ts";
@@ -33,7 +33,7 @@ export interface RunningShardDependencies {
 }
 
 /** A broker, or one of its shards, on this event loop. Its methods are bound, so they can be destructured. */
-export class RunningShard extends ClientMethods implements OneShard {
+export class RunningShard extends BrokerMethods implements OneShard {
   readonly nodeId: string;
   readonly call: CallOperation;
   readonly transport: Broker["transport"];
@@ -93,7 +93,9 @@ export class RunningShard extends ClientMethods implements OneShard {
     const { sources } = this.#dependencies;
     const { sessions, actions } = sources.shard;
     const queued = await countQueued(sessions.clients(), (step) => actions.steps.time("read", step));
-    return actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
+    const destinations = await actions.readDestinations();
+    const stats = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
+    return destinations === null ? stats : { ...stats, destinations };
   };
 
   readonly readCounters: OneShard["readCounters"] = () =>

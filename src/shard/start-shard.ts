@@ -42,6 +42,7 @@ import { gaugesOf } from "./read-shard.ts";
 import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
 import { RunningShard } from "./running-shard.ts";
 import { settingsOf } from "./settings.ts";
+import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
 import { openSystemTopics } from "./system-topics.ts";
 import type { SystemStats } from "./system-values.ts";
 import { type LocalClient, type LocalClientOptions, placementsClientId } from "../session/mod.ts";
@@ -135,6 +136,18 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws TypeError for invalid arguments
    */
   readonly call: CallOperation;
+  /**
+   * Iterates over a stream: history from a position, then new messages, with no gap and no duplicate. The iteration
+   * ends when the broker stops or the signal is aborted.
+   * @throws from the iteration: TypeError for invalid options; AkasaError `usage` if the stream does not exist or is
+   * deleted, and `broker_unreachable` if the store does not respond at the start
+   */
+  readonly readStream: (name: string, options?: ReadStreamOptions) => AsyncIterableIterator<StreamMessage>;
+  /**
+   * Works on a queue. Call `ack` or `nack` for each message. Leaving the loop returns the unsettled messages to the
+   * queue. Ends and throws like {@link Broker.readStream}.
+   */
+  readonly consumeQueue: (name: string, options?: ConsumeQueueOptions) => AsyncIterableIterator<QueueMessage>;
   /** Calls `listener` with the events of a hook point. Dispose of the result to stop listening. */
   on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable;
   /**
@@ -224,6 +237,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
     await listenerSet.close();
+    actions.stopConsumers();
     streams.stop();
     await stopFlows?.();
     await shard.stop(timeoutMilliseconds);

@@ -6,6 +6,7 @@ import { processMetrics } from "./metrics/process-metrics.ts";
 import type { Reading } from "./snapshot.ts";
 import { shardMetrics } from "./metrics/shard-metrics.ts";
 import { storeMetrics } from "./metrics/store-metrics.ts";
+import { streamMetrics } from "./metrics/stream-metrics.ts";
 import { tenantMetrics } from "./metrics/tenant-metrics.ts";
 
 /** Metric values by series name, including labels: `akasa_denied_total{action="publish"}`. */
@@ -18,6 +19,7 @@ export const readMetrics: readonly ReadMetric[] = [
   ...storeMetrics,
   ...clusterMetrics,
   ...flowMetrics,
+  ...streamMetrics,
   ...tenantMetrics,
   ...processMetrics,
 ];

@@ -4,6 +4,7 @@ import { brokerMetrics } from "./metrics/broker-metrics.ts";
 import { clusterMetrics } from "./metrics/cluster-metrics.ts";
 import { flowMetrics } from "./metrics/flow-metrics.ts";
 import { storeMetrics } from "./metrics/store-metrics.ts";
+import { streamMetrics } from "./metrics/stream-metrics.ts";
 import { CollectionObserver } from "./gc-observer.ts";
 import { LoopDelaySampler } from "./loop-delay-sampler.ts";
 import type { Metric, ObservedMetric, ReadMetric } from "./metrics/metric.ts";
@@ -20,6 +21,7 @@ export const metricChapters: readonly { readonly title: string; readonly metrics
   { title: "Durable store", metrics: storeMetrics },
   { title: "Cluster", metrics: clusterMetrics },
   { title: "Flows", metrics: flowMetrics },
+  { title: "Streams and queues", metrics: streamMetrics },
   { title: "Tenants", metrics: tenantMetrics },
   { title: "Process", metrics: [...processMetrics, eventLoopDelay, collectionDuration] },
 ];

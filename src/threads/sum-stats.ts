@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { HookStatistics, noRuleCounts, type RuleCounts } from "../hooks/mod.ts";
-import { joinTenants, type StepStats, type StepStatsByName } from "../operations/mod.ts";
+import { type DestinationStats, joinTenants, type StepStats, type StepStatsByName } from "../operations/mod.ts";
 import { Statistics } from "../session/mod.ts";
 import { type BrokerGauges, type BrokerStats, type ListenerStats, noneQueued } from "../shard/mod.ts";
 
@@ -54,8 +54,10 @@ const noGauges: BrokerGauges = {
 function plus(left: BrokerStats, right: BrokerStats): BrokerStats {
   const tenants = left.tenants ?? right.tenants;
   const reports = joinTenants([left.tenants?.reports ?? [], right.tenants?.reports ?? []]);
+  const destinations = sumOfDestinations(left.destinations, right.destinations);
   return {
     ...(tenants === undefined ? {} : { tenants: { ...tenants, reports } }),
+    ...(destinations === undefined ? {} : { destinations }),
     statistics: sum(left.statistics, right.statistics),
     gauges: sumOfGauges(left.gauges, right.gauges),
     authentication: sum(left.authentication, right.authentication),
@@ -68,6 +70,33 @@ function plus(left: BrokerStats, right: BrokerStats): BrokerStats {
     eventsDropped: left.eventsDropped + right.eventsDropped,
     shardCrashes: left.shardCrashes + right.shardCrashes,
   };
+}
+
+/** Every shard reports all stored messages, so only readers and workers are summed. */
+function sumOfDestinations(left?: DestinationStats, right?: DestinationStats): DestinationStats | undefined {
+  if (left === undefined || right === undefined) return left ?? right;
+  return {
+    streams: joinByName([...left.streams, ...right.streams], (one, other) => ({
+      readers: one.readers + other.readers,
+      lagMax: Math.max(one.lagMax, other.lagMax),
+      skipped: one.skipped + other.skipped,
+    })),
+    queues: joinByName([...left.queues, ...right.queues], (one, other) => ({ workers: one.workers + other.workers })),
+  };
+}
+
+function joinByName<Report extends DestinationStats["streams" | "queues"][number]>(
+  reports: readonly Report[],
+  join: (one: Report, other: Report) => Partial<Report>,
+): Report[] {
+  const joined = new Map<string, Report>();
+  for (const report of reports) {
+    const key = `${report.tenant ?? ""}/${report.name}`;
+    const known = joined.get(key);
+    const newer = known !== undefined && known.nextOffset >= report.nextOffset ? known : report;
+    joined.set(key, known === undefined ? report : { ...newer, ...join(known, report) });
+  }
+  return [...joined.values()];
 }
 
 type Rules = Readonly<Record<string, RuleCounts>>;
@@ -142,8 +171,9 @@ function sumOf(name: string, left: unknown, right: unknown): unknown {
 export function countersOf(reading: BrokerStats): BrokerStats {
   const { statistics, authentication, hooks, gauges, steps } = reading;
   const failed = gauges.listeners.map((listener) => ({ ...listener, pendingHandshakes: 0 }));
+  const { destinations: _, ...rest } = reading;
   return {
-    ...reading,
+    ...rest,
     statistics: {
       ...statistics,
       connections: 0,

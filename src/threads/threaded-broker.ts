@@ -17,7 +17,7 @@ import {
   type Broker,
   type BrokerListener,
   type BrokerState,
-  ClientMethods,
+  BrokerMethods,
   type ClusterAddresses,
   type ClusterChange,
   type EmbeddedStats,
@@ -43,7 +43,7 @@ export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
 };
 
 /** A broker whose shards run in threads. This object lives on the supervisor thread, which serves no clients. */
-export class ThreadedBroker extends ClientMethods implements Broker {
+export class ThreadedBroker extends BrokerMethods implements Broker {
   readonly nodeId: string;
   readonly clusterFiles: ClusterFiles | null;
   readonly #threads: ShardThreads;

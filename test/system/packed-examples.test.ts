@@ -179,6 +179,12 @@ describe("from the packed package, in an empty folder", () => {
       assert.equal((await child.finished).exitCode, 0);
     }));
 
+  it("the streams example reads its history and finishes its job", (t) =>
+    example(t, "streams-and-queues", async (at) => {
+      const { output } = await run(process.execPath, [join(at, "history-and-jobs.ts"), join(at, "data")]).finished;
+      assert.equal(output, "offset 0: plant/7/temperature 21.5\nattempt 1: jobs/print report.pdf\n");
+    }));
+
   it("hooks in a file refuse, change and rewrite, and SIGHUP loads them anew", (t) =>
     example(t, "hooks-in-a-file", async (at) => {
       const main = join(at, "../node_modules/akasa/bin/akasa.js");

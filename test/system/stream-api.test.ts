@@ -3,6 +3,7 @@ import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { type ConfigOverrides, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
+import { akasa } from "./akasa-process.ts";
 import { scenario } from "./scenario.ts";
 
 type Item = Readonly<Record<string, unknown>>;
@@ -137,4 +138,55 @@ scenario("a tenant manages only its own streams, within its quota", async () => 
     assert.equal((await request(`GET /streams/${name}/messages`)).status, 404, name);
   }
   assert.equal((await request("GET /streams/secret?tenant=zeta")).status, 403);
+});
+
+scenario("metrics count stored messages once, and the readers and workers of all shards", async () => {
+  const destinations = { streams: { s: { filter: "a" } }, queues: { q: { filter: "a" }, idle: { filter: "b" } } };
+  await using api = await startTestApi({ ...stored(), shards: 2, ...destinations });
+  const { admin } = api;
+  await publishAll(api, "a", "a", "a");
+  for (let count = 0; count < 4; count++) {
+    const client = await RawClient.connected(admin, 5);
+    await client.subscribe("$stream/s@offset:1", { qos: 1 });
+    await client.subscribe("$queue/idle", { qos: 1 });
+  }
+  while ((await admin.metric("akasa_queue_waiting_messages", { queue: "q" })) !== 3);
+  const names = ["messages", "appended_total", "readers", "reader_lag_max"];
+  const values = await Promise.all(names.map((name) => admin.metric(`akasa_stream_${name}`, { stream: "s" })));
+  assert.deepEqual([...values, await admin.metric("akasa_queue_workers", { queue: "idle" })], [3, 3, 4, 2, 4]);
+});
+
+scenario("explanations cover the subscriptions to streams", async () => {
+  await using api = await startTestApi({ ...stored(), streams: { s: { filter: "a/#" } } });
+  await (await RawClient.connected(api.admin, 5, { clientId: "r" })).subscribe("$stream/s@earliest/a/1");
+  const causeOf = async (action: string, topic: string): Promise<unknown> =>
+    (await api.json("/explain", { method: "POST", body: { clientId: "r", action, topic } }))["cause"];
+  assert.equal(await causeOf("receive", "a/1"), "stream");
+  assert.equal(await causeOf("receive", "a/2"), "notSubscribed");
+  assert.equal(await causeOf("subscribe", "$stream/s@never"), "badTopic");
+  assert.equal(await causeOf("publish", "$stream/s"), "badTopic");
+});
+
+scenario("akasa streams and akasa queues manage and print, and delete messages only after confirmation", async () => {
+  await using api = await startTestApi(stored());
+  const command = async (line: string): Promise<string> => {
+    const { output, errors } = await akasa(...line.split(" "), "--url", api.admin.url, "--key", api.keys.admin)
+      .finished;
+    return output + errors;
+  };
+  assert.equal(await command("streams create s --filter # --max-bytes 9000 --max-messages 5"), "stream s created\n");
+  await statusOf(api, "PUT /queues/q", { filter: "#", maxAttempts: 1 });
+  await api.admin.broker.publish({ topic: "a", payload: "x\u001b[2J", qos: 1 });
+  for await (const job of api.admin.broker.consumeQueue("q")) if (await job.nack()) break;
+  const tail = command("streams tail s --count 2");
+  const lines = ["streams create s --filter b", "streams update s --max-bytes none --json", "streams delete s"];
+  const [again, updated, refused, letters] = await Promise.all([...lines, "queues dead-letters q"].map(command));
+  assert.equal(again, "akasa: a stream named s exists\n");
+  assert.match(updated ?? "", /"filter":"#".*"maxBytes":null,"maxMessages":5/);
+  assert.match(refused ?? "", /its 1 messages; add --yes/);
+  assert.match(letters ?? "", /\n0 .* 1 +rejected +a +x\\u001b\[2J\n$/);
+  await publishAll(api, "b");
+  assert.match(await tail, /^0 {2}\S+ {2}a {2}x\\u001b\[2J\n1 {2}\S+ {2}b {2}to b\n$/);
+  const changes = await Promise.all(["queues dead-letters q --retry", "streams delete s --yes"].map(command));
+  assert.deepEqual(changes, ["1 dead letters requeued\n", "stream s deleted with 2 messages\n"]);
 });

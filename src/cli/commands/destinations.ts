@@ -1,0 +1,148 @@
+// The subcommands that `akasa streams` and `akasa queues` have in common.
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { nameInPath } from "../../base/mod.ts";
+import { queueKeys, streamKeys } from "../../config/mod.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
+import { confirm } from "../confirm.ts";
+import { payloadText } from "../output/payload-text.ts";
+import { type ItemTable, printItems } from "../output/print-items.ts";
+import { safeText, tableLines } from "../safe-text.ts";
+
+type Kind = "stream" | "queue";
+
+type Destination = ApiSchemas["Stream"] | ApiSchemas["Queue"];
+
+interface Key {
+  readonly description: string;
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly string[];
+  readonly default?: string | number | null;
+}
+
+/** The value of an option that removes a limit. */
+const none = "none";
+
+/** Adds the options of the API commands, and `--tenant`. */
+export function addDestinationOptions(command: Command): Command {
+  return addApiOptions(command.option("--tenant <name>", "the tenant that owns the stream or queue"));
+}
+
+/** Adds a subcommand whose argument is the name of a stream or queue. */
+export function namedCommand(parent: Command, name: string, description: string): Command {
+  const argument = `name of the ${parent.name().slice(0, -1)}`;
+  return parent.command(name).description(description).argument("<name>", argument);
+}
+
+/** Returns the API path of a stream or queue. */
+export function pathOf(kind: Kind, name: string): string {
+  return `/${kind}s/${nameInPath(name)}`;
+}
+
+/** Sends a request and returns the body of the response. */
+export async function requestJson<Body>(options: ApiOptions, path: string, request?: ApiRequest): Promise<Body> {
+  return (await (await callApi(options, path, request)).json()) as Body;
+}
+
+/** Parses the value of an option. @throws InvalidArgumentError */
+export function parseCount(text: string): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError("Expected an integer.");
+}
+
+/** Prints a list that has no pages, and warns if it is incomplete. */
+export async function printList<Item>(
+  options: ApiOptions,
+  path: string,
+  table: Omit<ItemTable<Item>, "json">,
+): Promise<void> {
+  type List = { readonly items: readonly Item[]; readonly total?: number; readonly incomplete: boolean };
+  const { items, total = 0, incomplete } = await requestJson<List>(options, path);
+  await printItems(items, { ...table, json: options.json });
+  if (total > items.length) process.stderr.write(`akasa: showing ${items.length} of ${total}\n`);
+  if (incomplete) process.stderr.write("akasa: a shard did not respond, so its readers and workers are missing\n");
+}
+
+/** Formats a payload for a terminal. Viewers get only its size. */
+export function payloadCell({ payload, encoding, payloadBytes }: ApiSchemas["StreamMessage"]): string {
+  return payload === null ? `[${payloadBytes} bytes]` : payloadText({ payload, encoding });
+}
+
+/** Adds `list`, `show`, `create`, `update` and `delete`. */
+export function addDestinationCommands<Item extends Destination>(
+  parent: Command,
+  kind: Kind,
+  { head, rowOf }: Omit<ItemTable<Item>, "json">,
+): void {
+  const list = parent.command("list", { isDefault: true }).description(`List the ${kind}s.`);
+  addDestinationOptions(list).action((options: ApiOptions) =>
+    printList<Item>(options, `/${kind}s`, {
+      head: [kind.toUpperCase(), "FILTER", "SOURCE", ...head],
+      rowOf: (item) => [nameWithTenant(item.name, item.tenant), safeText(item.filter), item.source, ...rowOf(item)],
+    }),
+  );
+  const show = namedCommand(parent, "show", `Show the settings and the state of a ${kind}.`);
+  addDestinationOptions(show).action(async (name: string, options: ApiOptions) => {
+    const item = await requestJson<Item>(options, pathOf(kind, name));
+    const rows = Object.entries(item).map(([key, value]) => [key, safeText(String(value ?? "-"))]);
+    process.stdout.write(`${options.json === true ? JSON.stringify(item) : tableLines(rows).join("\n")}\n`);
+  });
+  addDefine(parent, kind, "create");
+  addDefine(parent, kind, "update");
+  const remove = namedCommand(parent, "delete", `Delete a ${kind} and its messages.`);
+  addDestinationOptions(remove.option("--yes", "delete messages without asking")).action(
+    (name: string, options: ApiOptions & { readonly yes?: true }) => deleteDestination(kind, name, options),
+  );
+}
+
+function addDefine(parent: Command, kind: Kind, action: "create" | "update"): void {
+  const isNew = action === "create";
+  const description = isNew ? `Create a ${kind}.` : `Change some settings of a ${kind}.`;
+  const command = namedCommand(parent, action, description);
+  const keys: Readonly<Record<string, Key>> = kind === "stream" ? streamKeys : queueKeys;
+  const names = Object.entries(keys).map(([name, key]) => {
+    const option = optionOf(name, key, action);
+    command.addOption(option);
+    return option.attributeName();
+  });
+  addDestinationOptions(command).action(async (name: string, options: ApiOptions & Record<string, unknown>) => {
+    const path = pathOf(kind, name);
+    const before = isNew ? {} : await requestJson<Record<string, unknown>>(options, path);
+    const json = Object.fromEntries(
+      names.map((key) => [key, key !== "filter" && options[key] === none ? null : (options[key] ?? before[key])]),
+    );
+    const headers = isNew ? { "if-none-match": "*" } : {};
+    const item = await requestJson<Destination>(options, path, { method: "PUT", json, headers });
+    process.stdout.write(`${options.json === true ? JSON.stringify(item) : `${kind} ${safeText(name)} ${action}d`}\n`);
+  });
+}
+
+/** Converts a key of the configuration to an option, whose attribute has the name of the API's field. */
+function optionOf(name: string, key: Key, action: "create" | "update"): Option {
+  const flag = `--${name.replaceAll("_", "-")}`;
+  const text = key.description.replace("null:", `${none}:`);
+  const help = action === "create" && key.default !== undefined ? `${text} Default: ${key.default ?? none}.` : text;
+  if (key.enum !== undefined) return new Option(`${flag} <choice>`, help).choices(key.enum);
+  if (key.type === "string") return new Option(`${flag} <${name}>`, help).makeOptionMandatory(action === "create");
+  const mayBeNone = key.type?.includes("null") === true;
+  return new Option(`${flag} <number>`, help).argParser((value) =>
+    mayBeNone && value === none ? none : parseCount(value),
+  );
+}
+
+async function deleteDestination(
+  kind: Kind,
+  name: string,
+  options: ApiOptions & { readonly yes?: true },
+): Promise<void> {
+  const path = pathOf(kind, name);
+  const item = await requestJson<Destination>(options, path);
+  const held = "messages" in item ? item.messages : item.waiting + item.inflight + item.deadLetters;
+  // The broker refuses to delete what the configuration declares, so there is nothing to ask.
+  const asks = options.yes !== true && held > 0 && item.source !== "configuration";
+  if (asks) await confirm(`this deletes the ${kind} ${safeText(name)} and its ${held} messages`);
+  const query = `?confirm=${asks || options.yes === true}`;
+  const result = await requestJson<{ readonly messages: number }>(options, path + query, { method: "DELETE" });
+  const text = `${kind} ${safeText(name)} deleted with ${result.messages} messages`;
+  process.stdout.write(`${options.json === true ? JSON.stringify(result) : text}\n`);
+}

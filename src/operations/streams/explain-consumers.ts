@@ -1,0 +1,59 @@
+// The parts of explanations that concern `$stream` and `$queue` filters.
+import { localName, qualified, tenantOf, type TopicFilter, topicMatches, type TopicName } from "../../protocol/mod.ts";
+import type { Session } from "../../session/mod.ts";
+import type { Destination } from "../../store/mod.ts";
+import { type Address, parseAddress, parsePosition, type Streams } from "../../streams/mod.ts";
+import type { OperationShard } from "../operation.ts";
+
+/** A filter that names an existing stream or queue. */
+export interface Addressed extends Address {
+  readonly destination: Destination;
+  /** The filter that the access rules check. */
+  readonly withoutPosition: TopicFilter;
+  /** Why a subscription would be refused; null if the filter is valid. */
+  readonly problem: string | null;
+}
+
+/** Returns null unless a filter or topic names an existing stream or queue of the tenant. */
+export async function addressedBy(
+  shard: OperationShard,
+  tenant: string | null | undefined,
+  text: string,
+): Promise<Addressed | null> {
+  const streams = await shard.streams();
+  return streams === null ? null : resolve(streams, tenant, text);
+}
+
+/** Returns the session's subscriptions to streams and queues that store the topic and pass it on. */
+export async function consumersOf(
+  shard: OperationShard,
+  session: Session,
+  topic: TopicName,
+): Promise<readonly (Addressed & { readonly text: string })[]> {
+  const streams = await shard.streams();
+  const tenant = tenantOf(session.clientId);
+  return [...session.subscriptions].flatMap(({ node, group }) => {
+    const text = localName(node.filter);
+    const found = streams === null || group !== null ? null : resolve(streams, tenant, text);
+    if (found === null) return [];
+    const { definition, declaredBy } = found.destination;
+    const passes = found.filter === null || topicMatches(qualified(tenant, found.filter as TopicFilter), topic);
+    return passes && declaredBy?.length !== 0 && topicMatches(definition.filter, topic) ? [{ ...found, text }] : [];
+  });
+}
+
+function resolve(streams: Streams, tenant: string | null | undefined, text: string): Addressed | null {
+  const address = parseAddress(text);
+  const known = address === null ? null : streams.destinations.find(address.kind, qualified(tenant, address.name));
+  if (address === null || known === null) return null;
+  const { kind, name, position, filter } = address;
+  const parsed = parsePosition(position ?? "latest", streams.access.loop.wallTime());
+  const ofPosition =
+    kind === "queue" && position !== null ? "a queue has no positions" : parsed.ok ? null : parsed.error;
+  return {
+    ...address,
+    destination: known.destination,
+    withoutPosition: `$${kind}/${name}${filter === null ? "" : `/${filter}`}` as TopicFilter,
+    problem: filter === "" ? "the filter after the name is empty" : ofPosition,
+  };
+}

@@ -1,0 +1,49 @@
+import type { StreamReport, WorkQueueReport } from "../../operations/mod.ts";
+import type { Reading } from "../snapshot.ts";
+import type { ReadMetric } from "./metric.ts";
+
+type Numbers<Report> = { [Name in keyof Report]-?: Report[Name] extends number ? Name : never }[keyof Report];
+
+function metricsOf<Report extends StreamReport | WorkQueueReport>(
+  kind: "stream" | "queue",
+  reportsOf: (reading: Reading) => readonly Report[] | undefined,
+  rows: readonly (readonly [suffix: string, field: Numbers<Report>, unit: string, help: string])[],
+): ReadMetric[] {
+  return rows.map(([suffix, field, unit, help]) => ({
+    type: suffix.endsWith("_total") ? "counter" : "gauge",
+    name: `akasa_${kind}_${suffix}`,
+    unit,
+    help,
+    labels: { [kind]: [] },
+    read: (reading) =>
+      (reportsOf(reading) ?? []).map((report) => ({
+        // As in the configuration.
+        labels: { [kind]: report.tenant === undefined ? report.name : `${report.tenant}/${report.name}` },
+        value: report[field] as number,
+      })),
+  }));
+}
+
+/** Metrics by stream and by queue. In a cluster, every node reports all messages, and its own readers and workers. */
+export const streamMetrics: readonly ReadMetric[] = [
+  ...metricsOf<StreamReport>("stream", ({ destinations }) => destinations?.streams, [
+    ["messages", "messages", "messages", "Messages that the stream retains."],
+    ["bytes", "bytes", "bytes", "Size of the messages that the stream retains."],
+    ["appended_total", "nextOffset", "messages", "Messages appended since the stream was created."],
+    ["readers", "readers", "readers", "Connected readers of the stream."],
+    ["reader_lag_max", "lagMax", "messages", "The highest lag of a connected reader of the stream."],
+    ["skipped_total", "skipped", "messages", "Messages that were deleted or corrupt when a reader reached them."],
+    ["corrupt_blocks", "corruptBlocks", "blocks", "Corrupt blocks of the stream that were found since startup."],
+  ]),
+  ...metricsOf<WorkQueueReport>("queue", ({ destinations }) => destinations?.queues, [
+    ["waiting_messages", "waiting", "messages", "Messages that wait for a worker."],
+    ["inflight_messages", "inflight", "messages", "Messages that workers hold."],
+    ["dead_letters", "deadLetters", "messages", "Stored messages that have used up their attempts."],
+    ["bytes", "bytes", "bytes", "Size of the queue's messages and dead letters."],
+    ["workers", "workers", "workers", "Connected workers of the queue."],
+    ["appended_total", "nextOffset", "messages", "Messages appended since the queue was created."],
+    ["acknowledged_total", "acknowledged", "messages", "Messages acknowledged since the queue was created."],
+    ["redelivered_total", "redelivered", "messages", "Redeliveries since the queue was created."],
+    ["expired_total", "expired", "messages", "Messages that expired in the queue since it was created."],
+  ]),
+];
