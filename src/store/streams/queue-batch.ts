@@ -1,7 +1,7 @@
 import { KeySpace } from "../events/store-keys.ts";
 import type { Database } from "../level/open-database.ts";
 import type { StreamCommand } from "./stream-command.ts";
-import { contentOf, type KeyChanges, offsetKey, taggedValue } from "./stream-values.ts";
+import { contentOf, type KeyChanges, offsetKey, placeholderValue, taggedValue } from "./stream-values.ts";
 
 /** A queue message or dead letter. */
 interface StoredValue {
@@ -48,6 +48,12 @@ export class QueueBatch {
   put(key: Buffer, content: Buffer): void {
     if (this.#remembers) this.#values.set(key.toString("latin1"), { content, size: content.length });
     this.changes.push([key, taggedValue(content)]);
+  }
+
+  /** Stands in for a corrupt value that is moved, so that this replica keeps the same keys and sizes as the others. */
+  putCorrupt(key: Buffer, size: number): void {
+    this.#values.set(key.toString("latin1"), { content: null, size });
+    this.changes.push([key, placeholderValue(size)]);
   }
 
   /** Deletes a key. Returns its value, or null if it had none. */

@@ -70,7 +70,7 @@ export class StoredWorkQueue {
   append(message: Buffer, slot: number, batch: QueueBatch): void {
     const { counters } = this;
     batch.put(this.#key(KeySpace.queueMessage, counters.next++), message);
-    this.#add(message);
+    this.#add(message, message.length);
     const [messages, bytes] = counters.appendedBy[slot] ?? [0, 0];
     counters.appendedBy[slot] = [messages + 1, bytes + message.length];
   }
@@ -128,10 +128,12 @@ export class StoredWorkQueue {
       if (letter === null) continue;
       counters.deadLetters--;
       counters.deadLetterBytes -= letter.size - deadLetterHead;
-      if (kind === "discard" || letter.content === null) continue;
-      const message = letter.content.subarray(deadLetterHead);
-      batch.put(this.#key(KeySpace.queueMessage, offset), message);
-      this.#add(message);
+      if (kind === "discard") continue;
+      const key = this.#key(KeySpace.queueMessage, offset);
+      const message = letter.content?.subarray(deadLetterHead) ?? null;
+      if (message === null) batch.putCorrupt(key, letter.size - deadLetterHead);
+      else batch.put(key, message);
+      this.#add(message, letter.size - deadLetterHead);
       counters.retries++;
       this.#head = Math.min(this.#head, offset);
     }
@@ -217,22 +219,25 @@ export class StoredWorkQueue {
   }
 
   #bury({ offset, attempts, failure, failedAt }: Omit<QueueDeadLetter, "message">, batch: QueueBatch): void {
-    const message = this.#remove(offset, batch)?.content ?? null;
+    const message = this.#remove(offset, batch);
     if (message === null) return;
     const head = Buffer.alloc(deadLetterHead);
     head.writeUInt32BE(attempts, 0);
     head[4] = failures.indexOf(failure);
     head.writeUIntBE(failedAt, 5, 6);
-    batch.put(this.#key(KeySpace.deadLetter, offset), Buffer.concat([head, message]));
+    const key = this.#key(KeySpace.deadLetter, offset);
+    if (message.content === null) batch.putCorrupt(key, deadLetterHead + message.size);
+    else batch.put(key, Buffer.concat([head, message.content]));
     this.counters.deadLetters++;
-    this.counters.deadLetterBytes += message.length;
+    this.counters.deadLetterBytes += message.size;
   }
 
-  #add(message: Buffer): void {
+  /** @param message null if it is corrupt */
+  #add(message: Buffer | null, size: number): void {
     const { counters } = this;
     counters.messages++;
-    counters.bytes += message.length;
-    if (((message[0] as number) & MessageBit.expires) !== 0) counters.mayExpire = true;
+    counters.bytes += size;
+    if (((message?.[0] ?? 0) & MessageBit.expires) !== 0) counters.mayExpire = true;
   }
 
   #remove(offset: number, batch: QueueBatch): ReturnType<QueueBatch["take"]> {

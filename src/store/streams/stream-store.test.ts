@@ -6,10 +6,12 @@ import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { ManualClock, silentLogger, systemClock } from "../../base/mod.ts";
 import { topicMatches, type TopicFilter, topicName } from "../../protocol/mod.ts";
 import { readMessage } from "../events/message-bytes.ts";
+import { KeySpace } from "../events/store-keys.ts";
 import { LevelStore } from "../level/level-store.ts";
 import { LocalJournal } from "../level/local-journal.ts";
 import { Publication } from "../publication.ts";
 import type { StreamCommand } from "./stream-command.ts";
+import { offsetKey } from "./stream-values.ts";
 
 const [streamId, queueId] = [1, 2];
 const topics = ["a", "a/b", "a/c/d", "rare/x"];
@@ -17,6 +19,7 @@ const attemptsMax = 2;
 
 class Replica {
   journal!: LocalJournal;
+  #store!: LevelStore;
   readonly #folder = temporaryFolder("stream-store");
   readonly #clock: ManualClock;
 
@@ -26,7 +29,8 @@ class Replica {
 
   async open(): Promise<void> {
     const services = { clock: this.#clock, pace: systemClock, logger: silentLogger };
-    this.journal = new LocalJournal(await LevelStore.open(this.#folder), { storeBytesMax: 1e12 }, services);
+    this.#store = await LevelStore.open(this.#folder);
+    this.journal = new LocalJournal(this.#store, { storeBytesMax: 1e12 }, services);
     const ignore = (): void => {};
     const visitor = { session: ignore, presence: ignore, subscription: ignore, will: ignore, received: ignore };
     await this.journal.restore({ ...visitor, queue: ignore, retained: ignore });
@@ -46,6 +50,14 @@ class Replica {
 
   record(command: StreamCommand): void {
     this.journal.log.streamCommand(command, "prompt");
+  }
+
+  /** Flips a bit in a stored value. */
+  async corrupt(key: Buffer): Promise<void> {
+    await this.journal.settled();
+    const value = (await this.#store.database.get(key)) ?? assert.fail("the key is not stored");
+    value.writeUInt8(value.readUInt8(1) ^ 1, 1);
+    await this.#store.database.put(key, value);
   }
 
   /** Returns `offset payload` for each matching message, and the number of lost messages. */
@@ -230,3 +242,31 @@ it("a queue message is available, claimed, dead or gone, whatever the commits an
   );
   await fc.assert(property, { seed: 1, numRuns: 25 });
 });
+
+it("a replica with a corrupt copy of a job keeps the same counters as the other replicas", () =>
+  withReplicas(async (clock, replicas) => {
+    const [id, now, offsets] = [1, clock.wallTime(), [0]];
+    const applyToBoth = async (command: StreamCommand): Promise<void> => {
+      const statuses = [];
+      for (const replica of replicas) {
+        replica.record(command);
+        await replica.journal.settled();
+        statuses.push((await replica.journal.readStreams({ kind: "watch", after: -1 })).statuses);
+      }
+      assert.deepEqual(statuses[0], statuses[1], `after ${command.kind}`);
+    };
+    const common = { name: "q", filter: "#" as TopicFilter, messagesMax: null, bytesMax: null };
+    const settings = { attemptsMax: 1, ackTimeoutSeconds: 60, whenFull: "refuse" } as const;
+    await applyToBoth({ kind: "define", definition: { kind: "queue", ...common, ...settings } });
+    for (const replica of replicas) replica.append(id, "a", "job");
+    await replicas[0].corrupt(offsetKey(KeySpace.queueMessage, id, 0));
+
+    await applyToBoth({ kind: "claim", id, claim: 1, now, count: 1, offsets });
+    const released = [{ offset: 0, claim: 1, failure: "rejected", worker: "w" }] as const;
+    await applyToBoth({ kind: "settle", id, now, acknowledged: [], expired: [], released });
+    await applyToBoth({ kind: "retry", id, offsets });
+
+    const pages = replicas.map(({ journal }) => journal.readStreams({ kind: "available", id, from: 0, limit: 1 }));
+    const isCorrupt = (await Promise.all(pages)).map((page) => page?.messages.map(({ message }) => message === null));
+    assert.deepEqual(isCorrupt, [[true], [false]]);
+  }));

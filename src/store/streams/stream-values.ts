@@ -8,6 +8,9 @@ import { openIfIntact, openValue } from "../level/sealed-value.ts";
 /** The first byte of every value. It is not an event type, so a value that lost its checksum bit is invalid. */
 export const valueTag = 0x40;
 
+/** Replaces the tag of a value that stands in for a corrupt value. */
+const placeholderTag = 0x41;
+
 /** The largest offset that a key can hold. */
 const offsetMax = 2 ** 48 - 1;
 
@@ -43,6 +46,11 @@ export function taggedValue(...parts: readonly Uint8Array[]): Buffer {
   return Buffer.concat([Buffer.of(valueTag), ...parts]);
 }
 
+/** Returns a value with `size` bytes of content that is read as corrupt. */
+export function placeholderValue(size: number): Buffer {
+  return Buffer.alloc(1 + size).fill(placeholderTag, 0, 1);
+}
+
 /** Returns a value that holds JSON. */
 export function jsonValue(content: object): Buffer {
   return taggedValue(Buffer.from(JSON.stringify(content)));
@@ -55,7 +63,8 @@ export function readJson(key: Buffer, stored: Buffer): unknown {
 
 /** Returns a verified value without its tag; null if it is corrupt. */
 export function contentOf(key: Buffer, stored: Buffer): Buffer | null {
-  return openIfIntact(key, stored)?.subarray(1) ?? null;
+  const value = openIfIntact(key, stored);
+  return value?.[0] === valueTag ? value.subarray(1) : null;
 }
 
 /** Returns the verified value of a key without its tag; null if it is missing or corrupt. */
