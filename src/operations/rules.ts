@@ -2,7 +2,7 @@ import { AkasaError } from "../base/mod.ts";
 import { isRuleHooks, type RuleChange, type RuleCounts, type RuleReport, type TrialMessage } from "../hooks/mod.ts";
 import type { RuleTrial, TrialStep } from "../builtins/mod.ts";
 import type { ShadowStats } from "../rules/mod.ts";
-import { type FilePlan, planOf } from "./file-plan.ts";
+import type { FilePlan } from "./file-plan.ts";
 import type { OperationShard } from "./operation.ts";
 
 /** A change to a rule's files. */
@@ -152,6 +152,7 @@ export async function planRuleChange(
   { context }: OperationShard,
   { rule, change }: ChangeRuleArgs,
 ): Promise<FilePlan | null> {
+  const { planOf } = await import("./file-plan.ts");
   for (const { hooks } of context.dependencies.hooks.modules) {
     if (isRuleHooks(hooks) && hooks.ruleName === rule) return planOf(hooks.check(change));
   }

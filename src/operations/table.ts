@@ -89,7 +89,7 @@ import type { RequestExplanation, RequestArgs } from "./explain-request.ts";
 import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs } from "./pages.ts";
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
 import { listRetained, type MessageReport, type RetainedArgs } from "./retained.ts";
-import { type FilePlan, planFlowChange, type PlanFlowArgs } from "./file-plan.ts";
+import type { FilePlan, PlanFlowArgs } from "./file-plan.ts";
 import { endSession, type QueueReport, type QueueArgs, showQueue } from "./sessions.ts";
 import {
   changeRule,
@@ -452,7 +452,7 @@ const operations: Operations = {
   rules: onAllShards([], readRules, joinRules),
   changeRule: onAnyShard(null, changeRule),
   planRuleChange: onAnyShard(null, planRuleChange),
-  planFlowChange: onAnyShard(null, planFlowChange),
+  planFlowChange: onAnyShard(null, async (shard, args) => (await import("./file-plan.ts")).planFlowChange(shard, args)),
   tryRule: onAllShards(null, tryRule, joinDrafts),
   flows: onAllShards([], readFlows, joinFlows),
   assignFlows: {
