@@ -1,7 +1,7 @@
 // The subcommands that `akasa streams` and `akasa queues` have in common.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { nameInPath } from "../../base/mod.ts";
-import { queueKeys, streamKeys } from "../../config/mod.ts";
+import { destinationNameProblem, queueKeys, streamKeys } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
 import { confirm } from "../confirm.ts";
@@ -31,7 +31,19 @@ export function addDestinationOptions(command: Command): Command {
 /** Adds a subcommand whose argument is the name of a stream or queue. */
 export function namedCommand(parent: Command, name: string, description: string): Command {
   const argument = `name of the ${parent.name().slice(0, -1)}`;
-  return parent.command(name).description(description).argument("<name>", argument);
+  return parent.command(name).description(description).argument("<name>", argument, parseName);
+}
+
+function parseName(text: string): string {
+  const problem = destinationNameProblem(text);
+  if (problem === null) return text;
+  const hint = text.includes("/") ? " Pass a tenant with --tenant." : "";
+  throw new InvalidArgumentError(`${problem.replace(/^e/, "E")}.${hint}`);
+}
+
+/** Formats a number with its noun. */
+export function counted(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** Returns the API path of a stream or queue. */
@@ -140,9 +152,9 @@ async function deleteDestination(
   const held = "messages" in item ? item.messages : item.waiting + item.inflight + item.deadLetters;
   // The broker refuses to delete what the configuration declares, so there is nothing to ask.
   const asks = options.yes !== true && held > 0 && item.source !== "configuration";
-  if (asks) await confirm(`this deletes the ${kind} ${safeText(name)} and its ${held} messages`);
+  if (asks) await confirm(`this deletes the ${kind} ${safeText(name)} and its ${counted(held, "message")}`);
   const query = `?confirm=${asks || options.yes === true}`;
   const result = await requestJson<{ readonly messages: number }>(options, path + query, { method: "DELETE" });
-  const text = `${kind} ${safeText(name)} deleted with ${result.messages} messages`;
+  const text = `${kind} ${safeText(name)} deleted with ${counted(result.messages, "message")}`;
   process.stdout.write(`${options.json === true ? JSON.stringify(result) : text}\n`);
 }

@@ -1,8 +1,8 @@
-import { pause, systemClock } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, callApi } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
+import { pollDelay } from "../poll-delay.ts";
 import { safeText } from "../safe-text.ts";
 
 type DrainResponse = ApiSchemas["ClusterDrain"];
@@ -32,11 +32,8 @@ export async function drainNode(options: DrainOptions): Promise<void> {
   if (cancel) print(`${node} accepts clients`);
   else print(`${node} is draining: ${remainingClients} clients, ${clientsPerSecond} per second`);
   if (!cancel && wait) {
-    // The clock's timers do not keep the process alive, but a referenced port does.
-    using stack = new DisposableStack();
-    stack.adopt(new MessageChannel().port1, (port) => port.close()).ref();
     while (status.remainingClients > 0) {
-      await pause(systemClock, pollMilliseconds);
+      await pollDelay(pollMilliseconds);
       status = await ask();
     }
     if (!status.isDraining) throw new CommandError(ExitCode.failure, `the drain of ${safeText(node)} was cancelled`);

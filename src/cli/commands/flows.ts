@@ -1,13 +1,13 @@
 // `akasa flows`: lists and controls flows, their modules and their dead letters through the HTTP API.
 
 import { type Command, Option } from "commander";
-import { pause, systemClock } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, readBody, printUpdated } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
 import { printShadow } from "../output/print-shadow.ts";
 import { CommandError } from "../report-error.ts";
 import { payloadText } from "../output/payload-text.ts";
+import { pollDelay } from "../poll-delay.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { addDefinitionCommands } from "./definitions.ts";
 import { addFlowTest } from "./flow-test.ts";
@@ -143,7 +143,7 @@ function addQueueCommands(flows: Command): void {
 async function waitForMove(to: string, options: ApiOptions): Promise<void> {
   process.stderr.write("waiting for the move, which continues even if this command or the broker is stopped\n");
   const isMoving = ({ name, state }: FlowItem): boolean => name === to && state === "moving";
-  while ((await itemsOf<FlowItem>(options, "/flows")).some(isMoving)) await pause(systemClock, 500);
+  while ((await itemsOf<FlowItem>(options, "/flows")).some(isMoving)) await pollDelay(500);
 }
 
 function printQueueCounts({ json }: ApiOptions, counts: QueueCounts, done: string): void {

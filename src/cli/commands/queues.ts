@@ -1,5 +1,5 @@
 // `akasa queues`: manages queues and their dead letters through the HTTP API.
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, listItems } from "../api-connection.ts";
@@ -9,6 +9,7 @@ import { safeText } from "../safe-text.ts";
 import {
   addDestinationCommands,
   addDestinationOptions,
+  counted,
   namedCommand,
   pathOf,
   payloadCell,
@@ -17,11 +18,14 @@ import {
 } from "./destinations.ts";
 
 interface DeadLetterOptions extends ApiOptions {
-  readonly offsets?: string;
+  readonly offsets?: readonly number[];
   readonly retry?: true;
   readonly delete?: true;
   readonly yes?: true;
 }
+
+/** The limit of the API. */
+const offsetsMax = 500;
 
 const more = `
 Examples:
@@ -63,18 +67,23 @@ export function addQueues(program: Command): void {
   const letters = namedCommand(queues, "dead-letters", "List, retry or delete the dead letters of a queue.")
     .addOption(new Option("--retry", "move them back into the queue").conflicts("delete"))
     .option("--delete", "delete them")
-    .option("--offsets <list>", "only these offsets, separated by commas")
+    .option("--offsets <list>", "only these offsets, separated by commas", parseOffsets)
     .option("--yes", "delete all dead letters without asking");
   addDestinationOptions(letters).action((name: string, options: DeadLetterOptions) =>
     (options.retry ?? options.delete) ? removeDeadLetters(name, options) : listDeadLetters(name, options),
   );
 }
 
+function parseOffsets(text: string): number[] {
+  const offsets = text.split(",").map((offset) => offset.trim());
+  if (offsets.length <= offsetsMax && offsets.every((offset) => /^\d{1,14}$/.test(offset))) return offsets.map(Number);
+  throw new InvalidArgumentError(`Expected 1 to ${offsetsMax} offsets, such as 17,20.`);
+}
+
 function listDeadLetters(name: string, options: DeadLetterOptions): Promise<void> {
-  const wanted = options.offsets?.split(",").map((offset) => offset.trim());
   async function* selected(): AsyncGenerator<ApiSchemas["QueueDeadLetter"]> {
     const all = listItems<ApiSchemas["QueueDeadLetter"]>(options, `${pathOf("queue", name)}/dead-letters`, {});
-    for await (const item of all) if (wanted?.includes(String(item.offset)) ?? true) yield item;
+    for await (const item of all) if (options.offsets?.includes(item.offset) ?? true) yield item;
   }
   return printItems(selected(), {
     json: options.json,
@@ -91,9 +100,9 @@ async function removeDeadLetters(name: string, options: DeadLetterOptions): Prom
   const path = pathOf("queue", name);
   if (!retry && !yes && offsets === undefined) {
     const { deadLetters } = await requestJson<ApiSchemas["Queue"]>(options, path);
-    if (deadLetters > 0) await confirm(`this deletes the ${deadLetters} dead letters of ${safeText(name)}`);
+    if (deadLetters > 0) await confirm(`this deletes ${counted(deadLetters, "dead letter")} of ${safeText(name)}`);
   }
-  const query = new URLSearchParams(offsets === undefined ? {} : { offsets: offsets.replaceAll(" ", "") });
+  const query = new URLSearchParams(offsets === undefined ? {} : { offsets: offsets.join() });
   let messages = 0;
   for (;;) {
     const batch = await requestJson<{ readonly messages: number; readonly next: string | null }>(
@@ -105,6 +114,6 @@ async function removeDeadLetters(name: string, options: DeadLetterOptions): Prom
     if (batch.next === null) break;
     query.set("after", batch.next);
   }
-  const text = `${messages} dead letters ${retry ? "requeued" : "deleted"}`;
+  const text = `${counted(messages, "dead letter")} ${retry ? "requeued" : "deleted"}`;
   process.stdout.write(`${options.json === true ? JSON.stringify({ messages }) : text}\n`);
 }

@@ -1,14 +1,15 @@
 // `akasa streams`: manages and reads streams through the HTTP API.
 import { once } from "node:events";
-import { setTimeout as delay } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import type { ApiOptions } from "../api-connection.ts";
+import { pollDelay } from "../poll-delay.ts";
 import { safeText } from "../safe-text.ts";
 import {
   addDestinationCommands,
   addDestinationOptions,
+  counted,
   namedCommand,
   parseCount,
   pathOf,
@@ -88,7 +89,8 @@ async function printMessages(name: string, mode: "read" | "tail", options: ReadO
     const query = new URLSearchParams({ ...range, limit: String(Math.min(left, pageSize)) });
     if (filter !== undefined) query.set("filter", filter);
     const page = await requestJson<MessagePage>(options, `${pathOf("stream", name)}/messages?${query.toString()}`);
-    if (page.skipped > 0) process.stderr.write(`akasa: skipped ${page.skipped} deleted or corrupt messages\n`);
+    if (page.skipped > 0)
+      process.stderr.write(`akasa: skipped ${counted(page.skipped, "deleted or corrupt message")}\n`);
     const lines = page.items.map((item) =>
       options.json === true
         ? `${JSON.stringify(item)}\n`
@@ -97,7 +99,7 @@ async function printMessages(name: string, mode: "read" | "tail", options: ReadO
     if (lines.length > 0 && !process.stdout.write(lines.join(""))) await once(process.stdout, "drain");
     left -= lines.length;
     if (page.next === null && mode === "read") return;
-    if (page.next === null && left > 0) await delay(pollMilliseconds);
+    if (page.next === null && left > 0) await pollDelay(pollMilliseconds);
     range = page.next === null ? { from: `offset:${page.nextOffset}` } : { after: page.next };
   }
 }
