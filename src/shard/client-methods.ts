@@ -1,7 +1,14 @@
 import type { Client, HookBroker, TenantChoice } from "../hooks/mod.ts";
 import { type CallOperation, checkedTenant } from "../operations/mod.ts";
 import { type FilterTarget, inAllTenants, isEventRoute, isQualified, parseFilter, qualified } from "../protocol/mod.ts";
-import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
+import type * as iterators from "./stream-iterators.ts";
+import type {
+  ConsumeQueueOptions,
+  ConsumerOptions,
+  QueueMessage,
+  ReadStreamOptions,
+  StreamMessage,
+} from "./stream-iterators.ts";
 
 /** Page size for iterating over all clients. */
 const pageSize = 500;
@@ -33,18 +40,31 @@ export abstract class BrokerMethods extends ClientMethods {
   abstract readonly state: string;
 
   readonly readStream = (name: string, options: ReadStreamOptions = {}): AsyncIterableIterator<StreamMessage> =>
-    iterate(this, (loaded) => loaded.readStream(this, name, options));
+    iterate(this, options, (loaded, signal) => loaded.readStream(this, name, { ...options, signal }));
 
   readonly consumeQueue = (name: string, options: ConsumeQueueOptions = {}): AsyncIterableIterator<QueueMessage> =>
-    iterate(this, (loaded) => loaded.consumeQueue(this, name, options));
+    iterate(this, options, (loaded, signal) => loaded.consumeQueue(this, name, { ...options, signal }));
 }
 
-async function* iterate<Message>(
-  { state }: BrokerMethods,
-  open: (loaded: typeof import("./stream-iterators.ts")) => AsyncIterable<Message>,
+function iterate<Message>(
+  broker: BrokerMethods,
+  { signal }: ConsumerOptions,
+  open: (loaded: typeof iterators, signal: AbortSignal) => AsyncIterable<Message>,
 ): AsyncIterableIterator<Message> {
-  if (state === "created") throw new Error("the broker is not started: await broker.start() first");
-  yield* open(await import("./stream-iterators.ts"));
+  const left = new AbortController();
+  async function* generate(): AsyncGenerator<Message, void, undefined> {
+    if (broker.state === "created") throw new Error("the broker is not started: await broker.start() first");
+    const ended = signal === undefined ? left.signal : AbortSignal.any([signal, left.signal]);
+    yield* open(await import("./stream-iterators.ts"), ended);
+  }
+  const messages = generate();
+  const leave = messages.return.bind(messages);
+  // A generator defers `return` until a pending `next` has a message, which may never happen.
+  messages.return = (value) => {
+    left.abort();
+    return leave(value);
+  };
+  return messages;
 }
 
 async function* connectedClients(call: CallOperation, tenant: TenantChoice): AsyncIterableIterator<Client> {

@@ -28,7 +28,7 @@ export interface ReadStreamOptions extends ConsumerOptions {
 
 /** Options of `consumeQueue`. */
 export interface ConsumeQueueOptions extends ConsumerOptions {
-  /** Maximum number of messages that are neither acknowledged nor rejected, like Receive Maximum. Default: 1. */
+  /** Maximum number of messages that are not acknowledged, rejected or timed out yet. Default: 1. */
   readonly inflightMax?: number;
 }
 
@@ -112,9 +112,11 @@ function shown({
 class Consumer {
   readonly #broker: IteratedBroker;
   readonly #signal: AbortSignal | undefined;
-  /** The messages that the application has got and not settled. */
-  readonly #held = new Set<number>();
+  /** The claims of the messages that the application has got and not settled, by offset. */
+  readonly #held = new Map<number, number>();
   #args: OpenConsumerArgs;
+  #isOpen = false;
+  #closed: Promise<unknown> = Promise.resolve();
 
   constructor(
     broker: IteratedBroker,
@@ -127,11 +129,9 @@ class Consumer {
   }
 
   async *messages(): AsyncGenerator<PulledMessage, void, undefined> {
-    const { promise: aborted, resolve } = Promise.withResolvers<void>();
-    const onAbort = (): void => resolve();
     let isWaiting = false;
-    // A message that is being processed stays with the application until it asks for the next message.
-    void aborted.then(() => (isWaiting ? this.#close() : undefined));
+    // A message that is being processed stays with the application until it is settled or the loop ends.
+    const onAbort = (): void => (isWaiting || this.#held.size === 0 ? this.#close() : undefined);
     this.#signal?.addEventListener("abort", onAbort, { once: true });
     try {
       while (await this.#open()) {
@@ -146,11 +146,12 @@ class Consumer {
           }
           this.#args = { ...this.#args, from: `offset:${(batch.at(-1)?.offset ?? 0) + 1}` };
         }
-        await this.#close();
+        this.#close();
       }
     } finally {
       this.#signal?.removeEventListener("abort", onAbort);
-      await this.#close();
+      this.#close();
+      await this.#closed;
     }
   }
 
@@ -158,10 +159,10 @@ class Consumer {
   hold({ offset, claim }: PulledMessage): (outcome: "ack" | "nack") => Promise<boolean> {
     const { consumer, id } = this.#args;
     let settled: Promise<boolean> | null = null;
-    this.#held.add(offset);
+    this.#held.set(offset, claim);
     return (outcome) => {
       if (settled !== null) return settled;
-      this.#held.delete(offset);
+      if (this.#held.get(offset) === claim) this.#held.delete(offset);
       settled = this.#broker.call("settleDelivery", {
         consumer,
         id: id ?? 0,
@@ -169,6 +170,7 @@ class Consumer {
         claim,
         isDone: outcome === "ack",
       });
+      if (this.#held.size === 0 && this.#hasEnded()) this.#close();
       return settled;
     };
   }
@@ -183,6 +185,7 @@ class Consumer {
       this.#args = { ...this.#args, consumer: randomToken() };
       const result = await this.#broker.call("openConsumer", this.#args);
       if (result.ok) {
+        this.#isOpen = true;
         this.#args = { ...this.#args, id: result.id, from: `offset:${result.offset}` };
         return true;
       }
@@ -196,9 +199,11 @@ class Consumer {
     return false;
   }
 
-  async #close(): Promise<void> {
-    const abandoned = [...this.#held];
+  #close(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    const abandoned = [...this.#held.keys()];
     this.#held.clear();
-    await this.#broker.call("closeConsumer", { consumer: this.#args.consumer, abandoned });
+    this.#closed = this.#broker.call("closeConsumer", { consumer: this.#args.consumer, abandoned });
   }
 }

@@ -87,3 +87,34 @@ scenario("consumeQueue redelivers after nack, and leaving the loop returns the h
   const result = await broker.call("queue", { name: "q" });
   assert.deepEqual(result.ok && [result.queue.acknowledged, result.queue.waiting, result.queue.workers], [3, 0, 0]);
 });
+
+scenario("an abort releases a reader or worker, although the application does not ask for more", async () => {
+  await using broker = await started();
+  for (const topic of ["s/a", "q/a"]) await broker.publish({ topic, qos: 1 });
+  const controller = new AbortController();
+  const { signal } = controller;
+  await broker.readStream("s", { from: "earliest", signal }).next();
+  const job = await nextOf(broker.consumeQueue("q", { signal }));
+  controller.abort();
+  assert.equal(await job.ack(), true);
+  const { streams = [], queues = [] } = (await broker.stats()).destinations ?? {};
+  assert.deepEqual([streams[0]?.readers, queues[0]?.workers], [0, 0]);
+});
+
+scenario("return ends an iteration that is waiting for a message", async () => {
+  await using broker = await started();
+  const messages = broker.readStream("s");
+  const waiting = messages.next();
+  while ((await broker.stats()).destinations?.streams[0]?.readers !== 1);
+  await messages.return?.();
+  assert.deepEqual([(await waiting).done, (await broker.stats()).destinations?.streams[0]?.readers], [true, 0]);
+});
+
+scenario("a loop that is busy leaves the next jobs to other workers", async () => {
+  await using broker = await started();
+  await broker.publish({ topic: "q/a", qos: 1 });
+  await nextOf(broker.consumeQueue("q", { inflightMax: 5 }));
+  await broker.publish({ topic: "q/b", qos: 1 });
+  const { topic, attempt } = await nextOf(broker.consumeQueue("q"));
+  assert.deepEqual([topic, attempt], ["q/b", 1]);
+});

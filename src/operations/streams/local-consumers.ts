@@ -103,11 +103,13 @@ class LocalWorker extends LocalConsumer {
   readonly worker: QueueWorker;
   /** By offset, so that a redelivery replaces a delivery that timed out before it was pulled. */
   readonly #buffered = new Map<number, QueueDelivery>();
+  /** Messages are claimed only while the application waits. Otherwise they would use up their attempts unseen. */
+  #isAwaited = false;
 
   constructor(found: Found, args: OpenConsumerArgs, filter: TopicFilter | null) {
     super(found);
     this.worker = found.streams.pumpOf(found.known).open(qualified(checkedTenant(args.tenant), args.clientId), {
-      room: () => Math.max(0, args.inflightMax - this.worker.held.size),
+      room: () => (this.#isAwaited ? Math.max(0, args.inflightMax - this.worker.held.size) : 0),
       admits: ({ topic }) => filter === null || topicMatches(filter, topic.name),
       send: (delivery) => {
         this.#buffered.set(delivery.offset, delivery);
@@ -123,8 +125,10 @@ class LocalWorker extends LocalConsumer {
       const { attempt, claim } = delivery;
       this.#buffered.delete(offset);
       if (this.worker.held.get(offset)?.claim !== claim) continue;
+      this.#isAwaited = false;
       return [{ ...storedReport(this.found.streams.access, delivery), attempt, claim }];
     }
+    this.#isAwaited = true;
     this.worker.wake();
     return [];
   }
@@ -158,7 +162,7 @@ export class LocalConsumers {
     if (!Number.isInteger(inflightMax) || inflightMax < 1 || inflightMax > inflightLimit) {
       throw invalid("inflightMax", `an integer from 1 to ${inflightLimit}`);
     }
-    const found = await this.#lookup.find(kind, args, "own");
+    const found = await this.#lookup.find(kind, args);
     const { streams, id } = found;
     if (id !== (args.id ?? id)) throw notFound(kind, args.name);
     const offset = kind === "stream" ? (await this.#messages.seek(found, args.from, filter)).from : 0;
