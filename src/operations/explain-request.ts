@@ -123,7 +123,9 @@ export async function explainRequest(shard: OperationShard, args: RequestArgs): 
   const standing = hasIdentity(args) ? null : clientStatusOf(context, sessionKeyOf(args));
   const requester = standing ?? assumed(args, listener, identityOf(args));
   const loaded = context.streams === null ? null : await import("./streams/explain-consumers.ts");
-  const addressed = (await loaded?.addressedBy(shard, args.tenant, args.topic ?? "")) ?? null;
+  const { topic = "" } = args;
+  const text = args.action === "subscribe" ? (parseFilter(topic)?.filter ?? topic) : topic;
+  const addressed = (await loaded?.addressedBy(shard, args.tenant, text)) ?? null;
   if (args.action === "subscribe") return explainSubscribe(context, args, requester, addressed);
   if (addressed === null) return explainPublish(context, args, requester);
   const reason = `this is the address of the ${addressed.kind} ${addressed.name}; publish to a topic that it stores`;
@@ -387,7 +389,8 @@ async function explainSubscribe(
   const checked = addressed === null ? target : { ...target, filter: addressed.withoutPosition };
   const access = explainAccess(authorizer, principal, { action: "subscribe", target: checked }, args);
   if (!access.allowed) return byRules(access);
-  const problem = addressed?.problem ?? null;
+  const isShared = addressed !== null && target.shareName !== null;
+  const problem = isShared ? "streams and queues cannot be shared subscriptions" : (addressed?.problem ?? null);
   if (problem !== null) return denied("badTopic", problem, { reason: problem });
   if (hooks.authorizeSubscribe !== null) {
     const decision = await hooks.decide(hooks.authorizeSubscribe, { client, filter, qos });

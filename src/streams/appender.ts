@@ -21,12 +21,15 @@ export class DestinationAppender implements Appender {
   readonly #journal: Journal;
   readonly #log: EventLog;
   readonly #reports: DropReports;
+  readonly #hasQuota: (name: string) => boolean;
   #filters: readonly (readonly [id: number, filter: TopicFilter])[] = [];
   #queues = new Map<number, QueueUsage>();
   /** Invalidates the matches that are cached in the topics. */
   #version = 0;
 
-  constructor(journal: Journal, log: EventLog, reports: DropReports) {
+  /** @param hasQuota returns true if the destination of that name counts towards a tenant's quota */
+  constructor(journal: Journal, log: EventLog, reports: DropReports, hasQuota: (name: string) => boolean) {
+    this.#hasQuota = hasQuota;
     this.#journal = journal;
     this.#log = log;
     this.#reports = reports;
@@ -96,11 +99,16 @@ export class DestinationAppender implements Appender {
     for (let index = 0; index < ids.length; index++) {
       const id = ids[index] as number;
       const whenFull = this.#whenFull(id, publication);
-      if (whenFull === null || (whenFull === "refuse" && mustTake)) continue;
+      if (whenFull === null || (whenFull === "refuse" && mustTake && this.#mayOverflow(id))) continue;
       dropMessage(this.#reports, DropReason.queueFull, null, publication);
       kept = kept.toSpliced(kept.indexOf(id), 1);
     }
     return kept;
+  }
+
+  /** A tenant could otherwise exceed its quota without bound, with wills and delayed messages. */
+  #mayOverflow(id: number): boolean {
+    return !this.#hasQuota(this.#queues.get(id)?.known.destination.definition.name ?? "");
   }
 
   /** Returns the queue's `when_full` setting if the message does not fit, and otherwise null. */

@@ -1,6 +1,7 @@
 import type { Random, Timer } from "../base/mod.ts";
 import { type ConnectionContext, forEachConnection } from "../connection/mod.ts";
-import type { TopicFilter } from "../protocol/mod.ts";
+import { tenantOf, type TopicFilter } from "../protocol/mod.ts";
+import { quotasOf } from "../session/mod.ts";
 import type { DestinationDefinition, DestinationStatus, StreamPosition, StreamResponse } from "../store/mod.ts";
 import { DestinationAppender } from "./appender.ts";
 import { ClientSubscriptions } from "./client-subscriptions.ts";
@@ -57,7 +58,8 @@ export class Streams {
       defined: () => this.#defined(),
       changed: (known, before) => this.#changed(known, before),
     });
-    this.#appender = new DestinationAppender(journal, this.access.log, dependencies.context.dependencies);
+    const hasQuota = (name: string): boolean => this.quotaOf(name) < Infinity;
+    this.#appender = new DestinationAppender(journal, this.access.log, dependencies.context.dependencies, hasQuota);
     this.#subscriptions = new ClientSubscriptions(this);
   }
 
@@ -121,6 +123,13 @@ export class Streams {
   /** True if this node's configuration declares the destination. */
   isDeclared({ kind, name }: Pick<DestinationDefinition, "kind" | "name">): boolean {
     return this.#declared.some((each) => each.kind === kind && each.name === name);
+  }
+
+  /** Returns the `max_queued_bytes` of the tenant that owns a destination; Infinity if there is none. */
+  quotaOf(name: string): number {
+    const { settings } = this.#dependencies.context.dependencies.sessions;
+    const tenant = tenantOf(name);
+    return tenant === undefined ? Infinity : quotasOf(settings, tenant).queuedBytesMax;
   }
 
   /** Calls `observer` after destinations were created, updated or deleted. */

@@ -38,20 +38,24 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
   const clients: (Consumer | MqttJs)[] = [];
   let machines: ClusterMachines;
   let skipReason: string | null = null;
-  let apiAddress = "";
+  const apiAddresses: string[] = [];
   /** Streams that replace or extend the victim's configuration. */
   let victimStreams: ConfigSettings["streams"] = {};
   let events = 0;
   let jobs = 0;
 
   before(async () => {
-    apiAddress = `127.0.0.1:${await freePort()}`;
-    const http = { addr: apiAddress, keys_file: join(folder, "keys") };
-    writeFileSync(http.keys_file, apiKey.line);
+    while (apiAddresses.length < 4) apiAddresses.push(`127.0.0.1:${await freePort()}`);
+    const keysFile = join(folder, "keys");
+    writeFileSync(keysFile, apiKey.line);
     const site = await loopbackMachines(4);
     const streams = { events: { filter: "events/#" }, large: { filter: "large" }, changed: { filter: "old" } };
     const settingsOf = (machine: number): ConfigSettings => ({
-      listeners: { mqtt: { addr: site.machines[machine]?.mqtt ?? "" }, ...(machine === 1 ? { http } : {}) },
+      listeners: {
+        mqtt: { addr: site.machines[machine]?.mqtt ?? "" },
+        http: { addr: apiAddresses[machine] ?? "", keys_file: keysFile },
+      },
+      tenants: { acme: { max_queued_bytes: 1000 } },
       streams: machine === victim ? { ...streams, ...victimStreams } : streams,
       queues: { jobs: { filter: "jobs", ack_timeout_seconds: 3600 } },
     });
@@ -116,6 +120,26 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     await Promise.all(nodes.map(publishOn));
   }
 
+  function request(machine: number, line: string, body?: object): Promise<Response> {
+    const [method = "", path = ""] = line.split(" ");
+    const json = body === undefined ? {} : { "content-type": "application/json" };
+    const headers = { authorization: `Bearer ${apiKey.key}`, ...json };
+    return fetch(`http://${apiAddresses[machine]}/api/v1${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body) ?? null,
+    });
+  }
+
+  /** Returns the body of a response, which must be the same on all nodes. */
+  async function sameOnAllNodes(line: string): Promise<Record<string, unknown>> {
+    const [first = "", ...others] = await Promise.all(
+      machines.numbers.map(async (node) => (await request(node, line)).text()),
+    );
+    for (const text of others) assert.equal(text, first);
+    return JSON.parse(first) as Record<string, unknown>;
+  }
+
   function reader(name: string, isPersistent: boolean): StreamReader {
     return new StreamReader(name, stream, { stream: "events", isPersistent, onChange });
   }
@@ -157,6 +181,24 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     const readers = await Promise.all(machines.numbers.map((node) => subscribe(reader(`live-${node}`, false), node)));
     await publishEvents(machines.numbers, 25);
     for (const each of readers) await assertReadsAll(each);
+  });
+
+  test("a stream that is created through one node takes publishes on all, and all nodes report the same", async () => {
+    const all = await Promise.all(machines.numbers.map(connect));
+    await eventually(async () => assert.ok((await request(stateless, "PUT /streams/api", { filter: "api" })).ok));
+    assert.deepEqual(await Promise.all(all.map((each) => publish(each, "api", "x"))), [0, 0, 0, 0]);
+    assert.equal((await sameOnAllNodes("GET /streams/api"))["messages"], 4);
+    assert.equal((await sameOnAllNodes("GET /streams/api/messages?limit=3"))["next"], "3-4");
+    await Promise.all(all.map(({ client }) => client.subscribeAsync("$stream/api")));
+    await eventually(async () => assert.equal((await sameOnAllNodes("GET /streams/api/readers"))["total"], 4));
+    assert.ok((await request(2, "DELETE /streams/api?confirm=true")).ok);
+    assert.equal((await sameOnAllNodes("GET /streams/api"))["status"], 404);
+  });
+
+  test("concurrent requests to different nodes cannot exceed a tenant's quota together", async () => {
+    const settings = { filter: "#", maxBytes: 600 };
+    await Promise.all(machines.numbers.map((node) => request(node, `PUT /streams/s${node}?tenant=acme`, settings)));
+    assert.equal(((await sameOnAllNodes("GET /streams?tenant=acme"))["items"] as unknown[]).length, 1);
   });
 
   test("a message of 2 MB passes through the log and reaches a stateless node", async () => {
@@ -233,11 +275,13 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     const publisher = await connect(2);
     assert.equal(await publish(publisher, "own", ""), 0);
     const words = ["cluster", "leave", machines.site.machines[victim]?.node ?? ""];
-    const api = ["--key", apiKey.key, "--url", `http://${apiAddress}`];
+    const api = ["--key", apiKey.key, "--url", `http://${apiAddresses[1]}`];
     const { exitCode, errors } = await run(process.execPath, [main, ...words, ...api], { within: 120_000 }).finished;
     assert.equal(exitCode, 0, errors);
     await eventually(async () => assert.equal(await publish(publisher, "own", ""), noMatchingSubscribers));
     assert.equal(await publish(publisher, "events/2", "0"), 0);
+    await eventually(async () => assert.ok((await request(2, "PUT /streams/own", { filter: "own" })).ok));
+    assert.equal(await publish(publisher, "own", ""), 0);
   });
 
   test("no node logs an error about streams or queues, not even when it stops", async () => {

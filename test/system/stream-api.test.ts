@@ -53,7 +53,7 @@ scenario("the messages of a stream are read by position, filter and page, and vi
   assert.deepEqual(await fieldsOf(api, "/streams/s/messages?from=last:1", "topic", "payload"), ["c to c"]);
   assert.doesNotMatch(await (await api.request("/streams/s/messages", { role: "viewer" })).text(), /to a/);
   assert.equal((await api.request("/streams/s/messages?payloads=true", { role: "viewer" })).status, 403);
-  for (const query of ["from=yesterday", "from=offset:7", "until=x", "filter=a%23", "after=1"]) {
+  for (const query of ["from=yesterday", "from=offset:7", "until=x", "filter=a%23", "after=1", "after=7-9"]) {
     assert.equal(await statusOf(api, `GET /streams/s/messages?${query}`), 400, query);
   }
 });
@@ -140,6 +140,28 @@ scenario("a tenant manages only its own streams, within its quota", async () => 
   assert.equal((await request("GET /streams/secret?tenant=zeta")).status, 403);
 });
 
+scenario("a tenant cannot exceed its quota by lowering the limit of a full queue, or with wills", async () => {
+  const { auth, http } = await tenantFiles();
+  const tenants = { acme: { max_queued_bytes: 10_000 } };
+  await using admin = await startTestAdmin({ ...stored(), auth, listeners: { http }, tenants });
+  const { call } = admin.broker;
+  const define = async (name: string, max_bytes: number): Promise<boolean> =>
+    (await call("defineQueue", { tenant: "acme", name, settings: { filter: "job", max_bytes } })).ok;
+  assert.ok(await define("full", 10_000));
+  await admin.broker.publish({ tenant: "acme", topic: "job", payload: "x".repeat(9000), qos: 1 });
+  assert.deepEqual([await define("full", 1), await define("other", 9000)], [true, false]);
+  const will = { topic: "job", payload: "will", qos: 1 } as const;
+  await (await RawClient.connected(admin, 5, { ...loginOf("acme"), will })).cut();
+  while ((await admin.metric("akasa_messages_dropped_total", { reason: "queue_full" })) !== 1);
+});
+
+scenario("a limit that is not a number is rejected instead of converted", async () => {
+  await using api = await startTestApi(stored());
+  for (const maxMessages of [true, "", [1]]) {
+    assert.equal(await statusOf(api, "PUT /streams/s", { filter: "#", maxMessages }), 400, String(maxMessages));
+  }
+});
+
 scenario("metrics count stored messages once, and the readers and workers of all shards", async () => {
   const destinations = { streams: { s: { filter: "a" } }, queues: { q: { filter: "a" }, idle: { filter: "b" } } };
   await using api = await startTestApi({ ...stored(), shards: 2, ...destinations });
@@ -164,6 +186,7 @@ scenario("explanations cover the subscriptions to streams", async () => {
   assert.equal(await causeOf("receive", "a/1"), "stream");
   assert.equal(await causeOf("receive", "a/2"), "notSubscribed");
   assert.equal(await causeOf("subscribe", "$stream/s@never"), "badTopic");
+  assert.equal(await causeOf("subscribe", "$share/g/$stream/s"), "badTopic");
   assert.equal(await causeOf("publish", "$stream/s"), "badTopic");
 });
 
@@ -183,10 +206,10 @@ scenario("akasa streams and akasa queues manage and print, and delete messages o
   const [again, updated, refused, letters] = await Promise.all([...lines, "queues dead-letters q"].map(command));
   assert.equal(again, "akasa: a stream named s exists\n");
   assert.match(updated ?? "", /"filter":"#".*"maxBytes":null,"maxMessages":5/);
-  assert.match(refused ?? "", /its 1 messages; add --yes/);
+  assert.match(refused ?? "", /its 1 message; add --yes/);
   assert.match(letters ?? "", /\n0 .* 1 +rejected +a +x\\u001b\[2J\n$/);
   await publishAll(api, "b");
   assert.match(await tail, /^0 {2}\S+ {2}a {2}x\\u001b\[2J\n1 {2}\S+ {2}b {2}to b\n$/);
   const changes = await Promise.all(["queues dead-letters q --retry", "streams delete s --yes"].map(command));
-  assert.deepEqual(changes, ["1 dead letters requeued\n", "stream s deleted with 2 messages\n"]);
+  assert.deepEqual(changes, ["1 dead letter requeued\n", "stream s deleted with 2 messages\n"]);
 });

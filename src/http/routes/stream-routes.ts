@@ -114,6 +114,7 @@ function addDefinitionRoutes(api: FastifyInstance, broker: Broker, kind: Kind): 
     `/${kind}s/:name`,
     {
       config: { role: "admin", tenants: "scoped" },
+      preValidation: ({ body }, _reply, done) => done(coercionProblem(body)),
       schema: {
         summary: `Create a ${kind}, or replace its settings`,
         description:
@@ -250,6 +251,15 @@ function addQueueRoutes(api: FastifyInstance, broker: Broker): void {
       },
     });
   }
+}
+
+/** The validator would turn `true` into a limit of 1, which deletes messages, and an empty string into no limit. */
+function coercionProblem(body: unknown): Problem | undefined {
+  const entries = typeof body === "object" && body !== null ? Object.entries(body) : [];
+  const limit = entries.find(
+    ([name, value]) => /^(?:max|ack)/.test(name) && value !== null && typeof value !== "number",
+  );
+  return limit === undefined ? undefined : wrongField(`body.${limit[0].slice(0, 100)}`, "an integer");
 }
 
 interface NamedRequest<Query> {

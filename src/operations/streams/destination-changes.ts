@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { Semaphore } from "../../base/mod.ts";
 import {
   destinationFilterProblem,
@@ -11,9 +12,8 @@ import {
   streamKeys,
 } from "../../config/mod.ts";
 import { tenantOf } from "../../protocol/mod.ts";
-import { quotasOf } from "../../session/mod.ts";
 import type { DestinationDefinition } from "../../store/mod.ts";
-import type { Streams } from "../../streams/mod.ts";
+import type { KnownDestination, Streams } from "../../streams/mod.ts";
 import { checkedTenant } from "../tenants.ts";
 import { type DestinationLookup, type Found, invalid, OperationFailure } from "./destination-lookup.ts";
 import type { DefineArgs, DeleteArgs } from "./stream-reports.ts";
@@ -53,7 +53,7 @@ export class DestinationChanges {
   /** Returns the number of deleted messages, including dead letters. */
   delete(kind: "stream" | "queue", args: DeleteArgs): Promise<{ readonly messages: number }> {
     return this.#inOrder(async () => {
-      const found = await this.#lookup.find(kind, args, "all");
+      const found = await this.#lookup.find(kind, args);
       const { streams, known, id } = found;
       checkNotConfigured(streams, known.destination.definition);
       const { messages, next } = await this.#contentOf(found);
@@ -61,7 +61,8 @@ export class DestinationChanges {
       const notEmpty = (count: string): OperationFailure =>
         new OperationFailure("not_empty", `the ${kind} ${args.name} holds ${count}; confirm to delete it`);
       if (messages > 0 && !isConfirmed) throw notEmpty(messages === 1 ? "1 message" : `${messages} messages`);
-      await this.#lookup.commit(streams, { kind: "delete", id, ...(isConfirmed ? {} : { ifNext: next }) });
+      const command = { kind: "delete", id, ...(isConfirmed ? {} : { ifNext: next }) } as const;
+      await this.#lookup.commit(streams, command, { freesSpace: true });
       await this.#lookup.within(streams.destinations.refresh("own"));
       if (streams.destinations.all.has(id)) throw notEmpty("new messages");
       // A shard that misses this call loses nothing, and follows the store by itself.
@@ -108,22 +109,24 @@ export class DestinationChanges {
       );
     }
     await lookup.within(streams.destinations.refresh("all"));
-    const before = streams.destinations.find(kind, definition.name)?.destination.definition ?? null;
+    const before = streams.destinations.find(kind, definition.name);
     if (before !== null && args.mustBeNew === true) {
       throw new OperationFailure("exists", `a ${kind} named ${args.name} exists`);
     }
     checkNotConfigured(streams, definition);
-    const all = Array.from(streams.destinations.all.values(), ({ destination }) => destination.definition);
-    if (before === null && all.length >= destinationsMax) {
+    if (before === null && streams.destinations.all.size >= destinationsMax) {
       throw new OperationFailure("limit", `a broker can have at most ${destinationsMax} streams and queues`);
     }
-    const tenant = tenantOf(definition.name);
-    if (tenant !== undefined) {
-      const others = all.filter((other) => other !== before && tenantOf(other.name) === tenant);
-      const { queuedBytesMax } = quotasOf(lookup.context.dependencies.sessions.settings, tenant);
-      checkQuota(args.settings.max_bytes ?? null, before, others, queuedBytesMax);
+    const condition = checkQuota(streams, definition, args.settings);
+    // Lower limits are the way to free space in a store that is full.
+    await lookup.commit(streams, { kind: "define", definition, ...condition }, { freesSpace: before !== null });
+    if (condition.othersBytesMax !== undefined) {
+      await lookup.within(streams.destinations.refresh("own"));
+      const stored = streams.destinations.find(kind, definition.name)?.destination.definition;
+      if (!isDeepStrictEqual(stored, definition)) {
+        throw new OperationFailure("limit", "a concurrent change has used the rest of the tenant's max_queued_bytes");
+      }
     }
-    await lookup.commit(streams, { kind: "define", definition });
     if (await lookup.call("refreshDestinations", null)) return { created: before === null };
     const error = `the ${kind} is stored, but a shard may not be appending to it yet; repeat the request`;
     throw new OperationFailure("unavailable", error);
@@ -145,23 +148,39 @@ function checkNotConfigured(streams: Streams, definition: DestinationDefinition)
   throw new OperationFailure("configured", `the configuration${of} declares this ${kind}; change or remove it there`);
 }
 
-/** @param others the tenant's other streams and queues */
+/** Returns the condition with which the store repeats the check, because other nodes make changes too. */
 function checkQuota(
-  bytesMax: number | null,
-  before: DestinationDefinition | null,
-  others: readonly DestinationDefinition[],
-  quota: number,
-): void {
+  streams: Streams,
+  definition: DestinationDefinition,
+  settings: StreamConfig | QueueConfig,
+): { readonly othersBytesMax?: number } {
+  const tenant = tenantOf(definition.name);
+  if (tenant === undefined) return {};
+  const before = streams.destinations.find(definition.kind, definition.name);
+  const others = [...streams.destinations.all.values()].filter(
+    (other) => other !== before && tenantOf(other.destination.definition.name) === tenant,
+  );
   if (before === null && others.length >= tenantDestinationsMax) {
     throw new OperationFailure("limit", `a tenant can have at most ${tenantDestinationsMax} streams and queues`);
   }
-  if (quota === Infinity) return;
+  const quota = streams.quotaOf(definition.name);
+  if (quota === Infinity) return {};
+  const bytesMax = settings.max_bytes ?? null;
   if (bytesMax === null) throw invalid("max_bytes", "a limit, because the tenant has a max_queued_bytes quota");
-  const left = quota - others.reduce((sum, other) => sum + (other.bytesMax ?? Infinity), 0);
-  // A tenant whose quota was lowered can still reduce its limits.
-  if (bytesMax <= left || (before !== null && bytesMax <= (before.bytesMax ?? Infinity))) return;
+  const taken = others.reduce((sum, other) => sum + reservedBytes(other), 0);
+  if (taken + bytesMax <= quota) return { othersBytesMax: quota - bytesMax };
+  // A tenant whose quota was lowered can still reduce the limits of its active streams and queues.
+  if (before?.destination.declaredBy === null && bytesMax <= (before.destination.definition.bytesMax ?? Infinity)) {
+    return {};
+  }
   const error = `the tenant's streams and queues may hold ${quota} bytes together (max_queued_bytes)`;
-  throw new OperationFailure("limit", `${error}, of which ${Math.max(0, left)} are left`);
+  throw new OperationFailure("limit", `${error}, of which ${Math.max(0, quota - taken)} are left`);
+}
+
+/** The part of the quota that a destination takes. A queue keeps its messages when its limit is lowered. */
+function reservedBytes({ destination, status: { queue } }: KnownDestination): number {
+  const held = queue === null ? 0 : queue.bytes + queue.deadLetterBytes;
+  return Math.max(destination.definition.bytesMax ?? Infinity, held);
 }
 
 interface Key {

@@ -66,6 +66,9 @@ export interface LookupDependencies {
   readonly atTurnEnd: (step: () => boolean) => void;
 }
 
+/** Both include the commits of all nodes. Without a quorum, `available` falls back to this node's replica. */
+type Consistency = "all" | "available";
+
 /** An existing stream or queue. */
 export interface Found {
   readonly streams: Streams;
@@ -98,14 +101,23 @@ export class DestinationLookup {
   }
 
   /** Finds a stream or queue, with current counters. */
-  async find(kind: "stream" | "queue", { name, tenant }: DestinationArgs, consistency: "own" | "all"): Promise<Found> {
+  async find(
+    kind: "stream" | "queue",
+    { name, tenant }: DestinationArgs,
+    consistency: Consistency = "all",
+  ): Promise<Found> {
     const key = qualified(checkedTenant(tenant), name);
     // An invalid name could imitate the qualified name of another tenant's destination.
     const streams = destinationNameProblem(name) === null ? await this.loaded() : null;
-    if (streams !== null) await this.within(streams.destinations.refresh(consistency));
+    if (streams !== null) await this.refresh(streams, consistency);
     const known = streams?.destinations.find(kind, key) ?? null;
     if (streams === null || known === null) throw notFound(kind, name);
     return { streams, known, id: known.destination.id };
+  }
+
+  /** Loads the current definitions and counters. */
+  refresh({ destinations, access }: Streams, consistency: Consistency): Promise<void> {
+    return this.within(destinations.refresh(consistency === "available" && access.isCutOff ? "own" : "all"));
   }
 
   /** Waits for a read of a destination, which may have been deleted in the meantime. */
@@ -115,11 +127,13 @@ export class DestinationLookup {
     throw new OperationFailure("not_found", `the ${known.destination.definition.kind} has been deleted`);
   }
 
-  /** Resolves when the command is durable. */
-  async commit({ access }: Streams, command: StreamCommand): Promise<void> {
+  /** Resolves when the command is durable. A store at `max_store_bytes` still takes commands that free space. */
+  async commit(
+    { access }: Streams,
+    command: StreamCommand,
+    { freesSpace }: { readonly freesSpace: boolean },
+  ): Promise<void> {
     const { journal } = this.context.dependencies;
-    // A store that has reached max_store_bytes still takes the commands that free space.
-    const freesSpace = command.kind === "delete" || command.kind === "discard";
     if ((freesSpace ? journal.isCutOff : journal.refuses) || access.isStopped) {
       const reason = "the store is full or failing, or the cluster has no quorum";
       throw new OperationFailure("unavailable", `${reason}; nothing was changed`);

@@ -39,9 +39,9 @@ export class DestinationMessages {
 
   async ofStream(args: StreamMessagesArgs): Promise<StreamMessagePage> {
     const [limit, filter] = [checkedLimit(args.limit), checkedFilter(args, args.filter)];
-    const found = await this.#lookup.find("stream", args, "own");
+    const found = await this.#lookup.find("stream", args);
     const { access } = found.streams;
-    const { from, end } = readCursor(args.after) ?? (await this.#rangeOf(found, args, filter));
+    const { from, end } = readCursor(found, args.after) ?? (await this.#rangeOf(found, args, filter));
     const filterBytes = filter === null ? null : Buffer.from(filter);
     const items: StoredMessageReport[] = [];
     let [offset, skipped, bytes] = [from, 0, 0];
@@ -49,7 +49,7 @@ export class DestinationMessages {
     for (let reads = 0; reads < readsMax && hasRoom(); reads++) {
       const stored = await this.#lookup.read(found, access.read({ kind: "read", id: found.id, from: offset, filter }));
       const page = new SharedPage(stored, 1, access);
-      // The cursor may come from a node that is ahead of this node.
+      // A stateless node may read from a replica that lags.
       if (page.end <= offset) break;
       skipped += Math.min(page.lost, end - offset);
       for (offset = Math.min(page.start, end); offset < page.end && hasRoom(); offset++) {
@@ -99,9 +99,9 @@ export class DestinationMessages {
     args: RemoveQueueDeadLettersArgs,
   ): Promise<{ readonly messages: number; readonly next: string | null }> {
     const wanted = checkedOffsets(args.offsets);
-    const found = await this.#lookup.find("queue", args, "all");
+    const found = await this.#lookup.find("queue", args);
     const { streams, id } = found;
-    const { from: start, end } = readCursor(args.after) ?? { from: 0, end: found.known.status.next };
+    const { from: start, end } = readCursor(found, args.after) ?? { from: 0, end: found.known.status.next };
     const skipTo = (offset: number): number =>
       wanted === null ? offset : (wanted.find((each) => each >= offset) ?? end);
     let [from, messages] = [skipTo(start), 0];
@@ -111,8 +111,8 @@ export class DestinationMessages {
       const offsets = page.messages
         .map(({ offset }) => offset)
         .filter((offset) => offset < end && (wanted?.includes(offset) ?? true));
-      if (offsets.length > 0)
-        await this.#lookup.commit(streams, { kind: args.retry ? "retry" : "discard", id, offsets });
+      const command = { kind: args.retry ? "retry" : "discard", id, offsets } as const;
+      if (offsets.length > 0) await this.#lookup.commit(streams, command, { freesSpace: !args.retry });
       messages += offsets.length;
       from = page.isLast ? end : skipTo(page.to);
     }
@@ -151,8 +151,8 @@ export class DestinationMessages {
 
   async #openQueue(args: QueueMessagesArgs): Promise<Range & { readonly found: Found; readonly limit: number }> {
     const limit = checkedLimit(args.limit);
-    const found = await this.#lookup.find("queue", args, "own");
-    return { found, limit, ...(readCursor(args.after) ?? { from: 0, end: found.known.status.next }) };
+    const found = await this.#lookup.find("queue", args);
+    return { found, limit, ...(readCursor(found, args.after) ?? { from: 0, end: found.known.status.next }) };
   }
 }
 
@@ -181,10 +181,13 @@ function cursorOf({ from, end }: Range): string | null {
   return from < end ? `${from}-${end}` : null;
 }
 
-function readCursor(cursor: string | null = null): Range | null {
+function readCursor({ known }: Found, cursor: string | null = null): Range | null {
   if (cursor === null) return null;
   const [, from, end] = /^(\d{1,14})-(\d{1,14})$/.exec(cursor) ?? [];
-  if (from === undefined) throw invalid("after", "the `next` cursor of the previous page");
+  // A cursor beyond the end, as after the stream was deleted and created again, would never advance.
+  if (from === undefined || Number(end) > known.status.next) {
+    throw invalid("after", "the `next` cursor of the previous page");
+  }
   return { from: Number(from), end: Number(end) };
 }
 

@@ -50,14 +50,14 @@ export class DestinationReports {
   }
 
   async stream(args: DestinationArgs): Promise<{ readonly stream: StreamReport }> {
-    const { streams, known } = await this.#lookup.find("stream", args, "own");
+    const { streams, known } = await this.#lookup.find("stream", args, "available");
     const [stream] = (await this.#streamReports(streams, [known])).items;
     if (stream === undefined) throw notFound("stream", args.name);
     return { stream };
   }
 
   async queue(args: DestinationArgs): Promise<{ readonly queue: WorkQueueReport }> {
-    const { known } = await this.#lookup.find("queue", args, "own");
+    const { known } = await this.#lookup.find("queue", args, "available");
     const [queue] = (await this.#queueReports([known])).items;
     if (queue === undefined) throw notFound("queue", args.name);
     return { queue };
@@ -90,7 +90,7 @@ export class DestinationReports {
   async readers(args: ConsumersArgs): Promise<List<ReaderReport> & { readonly total: number }> {
     const lookup = this.#lookup;
     const limit = checkedLimit(args.limit);
-    const found = await lookup.find("stream", args, "own");
+    const found = await lookup.find("stream", args, "available");
     const { streams, id } = found;
     const stored = await lookup.within(streams.access.read({ kind: "cursorsOfStream", id, limit: pageItemsMax }));
     const cursors = stored.cursors.map(cursorKey);
@@ -115,7 +115,7 @@ export class DestinationReports {
 
   async workers(args: ConsumersArgs): Promise<List<WorkerReport> & { readonly total: number }> {
     const limit = checkedLimit(args.limit);
-    const { id } = await this.#lookup.find("queue", args, "own");
+    const { id } = await this.#lookup.find("queue", args, "available");
     const request = { id, tenant: args.tenant, limit, cursors: [] };
     const { parts, incomplete } = await this.#lookup.call("shardConsumers", request);
     const items = parts.flatMap(({ workers }) => workers).toSorted(busiestFirst);
@@ -158,7 +158,7 @@ export class DestinationReports {
   ): Promise<{ readonly streams: Streams | null; readonly selected: readonly KnownDestination[] }> {
     checkedTenant(tenant);
     const streams = await this.#lookup.loaded();
-    if (streams !== null) await this.#lookup.within(streams.destinations.refresh("own"));
+    if (streams !== null) await this.#lookup.refresh(streams, "available");
     const selected = [...(streams?.destinations.all.values() ?? [])]
       .filter(({ destination: { definition } }) => definition.kind === kind && isSelected(tenant, definition.name))
       .toSorted((one, other) => compare(one.destination.definition.name, other.destination.definition.name));

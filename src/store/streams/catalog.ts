@@ -1,3 +1,4 @@
+import { tenantOf } from "../../protocol/mod.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { Destination, DestinationDefinition, DestinationStatus } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters, StoredWorkQueue } from "./stored-queue.ts";
@@ -85,6 +86,19 @@ export class Catalog {
   nextOf(id: number): number | null {
     const data = this.#entries.get(id)?.data;
     return (data instanceof StoredStream ? data.tail : data)?.counters.next ?? null;
+  }
+
+  /** Returns the bytes that the other destinations of the same tenant reserve, including uncommitted changes. */
+  reservedByOthers(definition: DestinationDefinition): number {
+    let bytes = 0;
+    for (const { destination, data } of this.#entries.values()) {
+      const other = destination.definition;
+      if (isSame(other, definition) || tenantOf(other.name) !== tenantOf(definition.name)) continue;
+      // A queue keeps its messages when its limit is lowered.
+      const held = data instanceof StoredWorkQueue ? data.counters.bytes + data.counters.deadLetterBytes : 0;
+      bytes += Math.max(other.bytesMax ?? Infinity, held);
+    }
+    return bytes;
   }
 
   /** Returns a destination's messages in order to change them; null if the destination is gone. */

@@ -20,7 +20,13 @@ export interface Release {
  */
 export type StreamCommand =
   /** Creates or updates a destination. A new destination starts at `firstOffset` (default 0). */
-  | { readonly kind: "define"; readonly definition: DestinationDefinition; readonly firstOffset?: number }
+  | {
+      readonly kind: "define";
+      readonly definition: DestinationDefinition;
+      readonly firstOffset?: number;
+      /** The command has no effect if the tenant's other destinations reserve more bytes. */
+      readonly othersBytesMax?: number;
+    }
   /** Replaces the destinations that a node's configuration declares. */
   | { readonly kind: "declare"; readonly node: string; readonly definitions: readonly DestinationDefinition[] }
   /** With `ifNext`, has no effect unless that is still the destination's next offset. */

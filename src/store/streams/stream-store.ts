@@ -146,6 +146,7 @@ export class StreamStore {
     const catalog = this.#catalog;
     switch (command.kind) {
       case "define":
+        if (catalog.reservedByOthers(command.definition) > (command.othersBytesMax ?? Infinity)) return undefined;
         // An inactive destination now belongs to the API.
         return catalog.define(command.definition, (nodes) => (nodes?.length ? nodes : null), command.firstOffset);
       case "declare":
