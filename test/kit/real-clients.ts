@@ -20,8 +20,8 @@ export interface RealClient {
   signal(name: NodeJS.Signals): void;
   /** Resolves when the program does nothing any more, until it gets SIGCONT. */
   pause(): Promise<void>;
-  /** Gives the program text on its standard input and ends that input. */
-  parseFrames(text: string): void;
+  /** Writes text to the standard input of the program, and closes that input. */
+  endInput(text: string): void;
   /** Resolves when the program has ended. Rejects when that took too long: the program is killed then. */
   finished: Promise<Finished>;
   /** Asks the program to end, or ends it by another signal, and waits for it. */
@@ -115,7 +115,7 @@ export function run(program: string, argv: readonly string[], { within = 60_000 
     // Not child.kill: that counts as ended.
     signal: (name) => void (child.pid !== undefined && process.kill(child.pid, name)),
     pause: () => (child.pid === undefined ? Promise.resolve() : pauseProcess(child.pid)),
-    parseFrames: (input) => void child.stdin.end(input),
+    endInput: (input) => void child.stdin.end(input),
     line: (pattern) =>
       new Promise((resolve, reject) => {
         const check = (): void => {

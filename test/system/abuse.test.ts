@@ -57,7 +57,7 @@ scenario(
     assert.equal(statistics.limitsReached[Limit.connectTime], count);
     assert.ok(heldBytes() - before < 24 * megabyte);
     await othersAreServed(broker, client);
-    flood.parseFrames("");
+    flood.endInput("");
     await flood.finished;
   },
   { within: 180_000 },

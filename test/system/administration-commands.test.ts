@@ -17,7 +17,7 @@ function fileWith(text: string): string {
 /** Runs a command against the API, and returns its output, or the exit code and error of a failure. */
 async function command(api: TestApi, words: string, input = ""): Promise<string> {
   const running = akasa(...words.split(" "), "--url", api.admin.url, "--key", api.keys.admin);
-  running.parseFrames(input);
+  running.endInput(input);
   const { exitCode, output, errors } = await running.finished;
   return exitCode === 0 ? output : `${exitCode} ${errors}`;
 }

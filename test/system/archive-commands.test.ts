@@ -48,7 +48,7 @@ scenario(
       const lines = await akasa("export", data).finished;
       assert.equal(lines.exitCode, 0, lines.errors);
       const importing = akasa("import", copy);
-      importing.parseFrames(lines.output);
+      importing.endInput(lines.output);
       const brought = await importing.finished;
       assert.equal(brought.exitCode, 0, brought.errors);
       assert.match(brought.output, /2 sessions, 1 subscriptions, 2 queued and 1 retained messages/);

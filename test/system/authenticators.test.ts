@@ -130,7 +130,7 @@ scenario("a user of akasa insert-scram-user proves the password by either mechan
   const file = join(folder, "scram");
   for (const [mechanism, ...more] of [["SCRAM-SHA-256", "--create"], ["SCRAM-SHA-512"]] as const) {
     const command = akasa("insert-scram-user", "--path", file, "--username", "ann", "--mechanism", mechanism, ...more);
-    command.parseFrames("pa\u0308ss\n");
+    command.endInput("pa\u0308ss\n");
     const { exitCode, errors } = await command.finished;
     assert.equal(exitCode, 0, errors);
   }

@@ -42,7 +42,7 @@ scenario("akasa pub sends lines and files, and akasa sub ends with 27 when its t
   await akasa("pub", ...where, "-t", "ready", "-r", "-m", "ready").finished;
   await reader.line(/^ready$/);
   const lines = akasa("pub", ...where, "-t", "a", "-l");
-  lines.parseFrames("one\u2028and\r\ntwo");
+  lines.endInput("one\u2028and\r\ntwo");
   assert.equal((await lines.finished).exitCode, 0);
   const file = join(temporaryFolder("pub"), "message");
   writeFileSync(file, "three");

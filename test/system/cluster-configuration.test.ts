@@ -129,7 +129,7 @@ async function expectFlowOutput(machine: number, topic: string): Promise<void> {
 
 function akasa(words: readonly string[], input = ""): Promise<Finished> {
   const command = run(process.execPath, [main, ...words]);
-  command.parseFrames(input);
+  command.endInput(input);
   return command.finished;
 }
 

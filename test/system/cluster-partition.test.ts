@@ -41,9 +41,9 @@ test("a node that is cut off acknowledges nothing, sends lasting sessions away, 
     split.connect(2, false);
     await cluster.node(2).process.line(/cannot reach etcd to renew the lease/);
     await isTold(split, /"not_ready".*cannot reach etcd.* 503$/);
-    safe.parseFrames("lost\n");
+    safe.endInput("lost\n");
     await safe.line(/RC:131/);
-    loose.parseFrames("goes-on\n");
+    loose.endInput("goes-on\n");
     await passing.line(/goes-on/);
     await lasting.line(/DISCONNECT/);
     await lasting.stop();

@@ -20,7 +20,7 @@ for (const version of ["3.1", "3.1.1", "5"]) {
     await using reader = akasa("sub", ...where, ...filters, "-v", "-C", "3");
     await reader.line(/^greetings\/kept waited$/);
     await using writer = akasa("pub", ...where, "greetings/input", "-s");
-    writer.parseFrames("from standard input");
+    writer.endInput("from standard input");
     assert.equal((await writer.finished).exitCode, 0);
     const sent = await akasa("pub", ...where, "greetings/all", "-m", "hello").finished;
     assert.equal(sent.exitCode, 0, sent.errors);
@@ -65,7 +65,7 @@ scenario(
     const user = ["--path", users.path, "--username"];
     const insert = async (name: string, password: string): Promise<void> => {
       await using command = akasa("insert-password", ...user, name);
-      command.parseFrames(`${password}\n`);
+      command.endInput(`${password}\n`);
       const { exitCode, errors } = await command.finished;
       assert.equal(exitCode, 0, errors);
     };

@@ -49,7 +49,7 @@ scenario(
       assert.ok(told.delayedMessages > 0, "all of them were due before the kill");
       const exported = await akasa("export", data).finished;
       const importing = akasa("import", copy);
-      importing.parseFrames(exported.output);
+      importing.endInput(exported.output);
       const imported = await importing.finished;
       assert.match(imported.output, new RegExp(`, ${told.delayedMessages} delayed$`, "m"));
 

@@ -119,7 +119,7 @@ scenario("an import that finds no room says so, and leaves nothing behind", asyn
   ];
   const folder = join(disk.path, "data");
   const importing = akasa("import", folder);
-  importing.parseFrames(lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
+  importing.endInput(lines.map((line) => `${JSON.stringify(line)}\n`).join(""));
   const { exitCode, errors } = await importing.finished;
   assert.equal(exitCode, 1);
   assert.match(errors, /cannot be written \(the disk is full\)/);

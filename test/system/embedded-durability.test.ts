@@ -40,7 +40,7 @@ scenario("what hooks and the embedding program publish is safe when they are tol
     await away.disconnect();
     const publisher = await RawClient.connected(first.target, 5);
     await publisher.publishAcked("a", "by a client", { qos: 1 });
-    first.child.parseFrames("go\n");
+    first.child.endInput("go\n");
     await first.child.line(/^safe$/);
     first.child.signal("SIGKILL");
     await first.child.finished;

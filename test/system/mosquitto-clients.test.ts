@@ -148,7 +148,7 @@ for (const version of clientVersions) {
     const lines = Array.from({ length: 1000 }, (_, index) => `line ${index}`);
     await using reader = await subscribed(broker, version, "-t", "lines", "-q", "2", "-C", "1000");
     await using writer = mosquittoPub([...where(broker, version), "-t", "lines", "-q", "2", "-l"]);
-    writer.parseFrames(`${lines.join("\n")}\n`);
+    writer.endInput(`${lines.join("\n")}\n`);
     assert.equal((await writer.finished).exitCode, 0);
     assert.deepEqual(
       await messagesOf(reader),

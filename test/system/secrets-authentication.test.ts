@@ -55,7 +55,7 @@ scenario(
     const scram = join(folder, "scram");
     const who = ["--username", "ann", "--mechanism", "SCRAM-SHA-512"];
     const insert = akasa("insert-scram-user", "--create", "--path", scram, ...who);
-    insert.parseFrames("s3cret-password\n");
+    insert.endInput("s3cret-password\n");
     const inserted = await insert.finished;
     assert.equal(inserted.exitCode, 0, inserted.errors);
     const mosquitto = join(folder, "mosquitto");

@@ -39,7 +39,7 @@ scenario("a SCRAM user has its tenant with both mechanisms, and keeps it when th
   };
   await setPassword("SCRAM-SHA-512");
   const insert = akasa("insert-scram-user", "--path", file, "--username", "ann", "--tenant", "acme");
-  insert.parseFrames("old\n");
+  insert.endInput("old\n");
   assert.equal((await insert.finished).exitCode, 0);
   await setPassword("SCRAM-SHA-256");
   const tenants = Array.from(readScramFile(file).values(), (users) => users.get("ann")?.tenant);

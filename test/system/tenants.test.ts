@@ -175,7 +175,7 @@ scenario("akasa users add --tenant works through the API", async () => {
   await using broker = await given();
   const api = ["--tenant", "zeta", "--url", broker.admin.url, "--key", broker.key];
   const runs = [akasa("users", "add", "pump", "--generate", ...api), akasa("users", "add", "eve", ...api)];
-  runs[1]?.parseFrames("secret\n");
+  runs[1]?.endInput("secret\n");
   for (const { exitCode, errors } of await Promise.all(runs.map(({ finished }) => finished))) {
     assert.equal(exitCode, 0, errors);
   }
@@ -251,7 +251,7 @@ scenario(
       await first.stop();
     }
     const importing = akasa("import", copy);
-    importing.parseFrames((await akasa("export", data).finished).output);
+    importing.endInput((await akasa("export", data).finished).output);
     const imported = await importing.finished;
     assert.equal(imported.exitCode, 0, imported.errors);
     const second = await start(copy);

@@ -50,7 +50,7 @@ for (const version of ["1.2", "1.3"]) {
       authority.caFile,
       `-tls${version.replace(".", "_")}`,
     ]);
-    client.parseFrames("");
+    client.endInput("");
     const { output, errors } = await client.finished;
     assert.match(output + errors, /Verify return code: 0 \(ok\)|Verification: OK/);
     assert.match(output, new RegExp(`TLSv${version}`));
@@ -72,7 +72,7 @@ scenario("a listener that wants TLS 1.3 refuses older versions", async () => {
   const mqtts = { ...serverKeys(authority), tls_version_min: "TLSv1.3" } as const;
   await using running = await startRunningBroker({ listeners: { mqtts } });
   const client = run(openssl, ["s_client", "-connect", `127.0.0.1:${portOf(running, "mqtts")}`, "-tls1_2"]);
-  client.parseFrames("");
+  client.endInput("");
   const { output, errors } = await client.finished;
   assert.match(output + errors, /alert protocol version|Cipher is \(NONE\)/);
   assert.deepEqual(await refusals(running), ["tls"]);

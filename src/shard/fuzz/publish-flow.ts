@@ -111,7 +111,7 @@ export class PublishFlow implements AsyncDisposable {
     for (let number = 0; number < subscribers; number++) {
       const reader = await this.#connect(`reader ${number}`, version);
       const filters = [{ filter: topicOf(this.#flow, number), qos }];
-      parseFrames(reader.owner, packets.subscribe({ version, packetId: 1, filters }));
+      feed(reader.owner, packets.subscribe({ version, packetId: 1, filters }));
       this.#readers.push(reader);
     }
     for (let number = 0; number < publishers; number++) {
@@ -131,14 +131,14 @@ export class PublishFlow implements AsyncDisposable {
     const owner = this.#broker.shard.accept(sink, this.#listener) ?? assert.fail("refused");
     sink.owner = owner;
     const isStored = this.#flow.persistent === true && clientId.startsWith("reader");
-    parseFrames(owner, packets.connect({ version, clientId, keepAlive: 0, cleanStart: !isStored }));
+    feed(owner, packets.connect({ version, clientId, keepAlive: 0, cleanStart: !isStored }));
     await (isStored ? this.#broker.settled() : nextTurn());
     return { sink, owner };
   }
 
   /** Lets each publisher send, and each subscriber get and acknowledge. */
   turn(): void {
-    for (const [number, owner] of this.#writers.entries()) parseFrames(owner, this.#reads[number] as Buffer);
+    for (const [number, owner] of this.#writers.entries()) feed(owner, this.#reads[number] as Buffer);
     this.#broker.shard.turn.flush();
     this.#turns++;
     if (this.#flow.stream === true) {
@@ -190,6 +190,6 @@ function messagesOf({ qos, properties = false }: Flow, topic: string, count: num
   );
 }
 
-function parseFrames(owner: ChannelOwner, bytes: Buffer): void {
+function feed(owner: ChannelOwner, bytes: Buffer): void {
   owner.onBytes(bytes, 0, bytes.length);
 }
