@@ -16,7 +16,7 @@ export interface TopicReport {
 export interface TopicsArgs extends PageArgs, TenantArgs {
   /** A case-insensitive substring of the topic. */
   readonly text?: string;
-  /** Omits topics that have or had a retained message from a publisher on the same shard. */
+  /** Omits topics that have or had a retained message. */
   readonly skipsRetained?: boolean;
 }
 

@@ -99,7 +99,7 @@ export class Topic {
   isListed = true;
   /** True if a client has an alias for the topic, and so may keep it alive until it disconnects. */
   hasAlias = false;
-  /** True once a message had the retain flag. The topic explorer then does not list the topic after its deletion. */
+  /** True once a message from any shard had the retain flag. The topic explorer then omits the topic once deleted. */
   wasRetained = false;
   /** Whether any hook matches the topic, cached for the hook filter version in `hookedAt`. */
   isHooked = true;

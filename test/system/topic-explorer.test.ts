@@ -54,10 +54,8 @@ describe("the topic explorer's API", { timeout: 120_000 }, () => {
   it("lists empty levels, $ topics, and earlier topics unless they were deleted", async () => {
     const expanded = ["", "trail", "a", "a/", "$app", "odd", "earlier"];
     const { items } = (await api.json("/topics/tree", { method: "POST", body: { expanded } })) as Tree;
-    // With several shards, another shard's topic cache can still name the deleted topic.
-    const mayRemain = shardsUnderTest() > 1 ? "earlier/deleted" : null;
     assert.deepEqual(
-      items.filter(({ isTopic, topic }) => isTopic && topic !== mayRemain).map(({ topic }) => topic),
+      items.filter(({ isTopic }) => isTopic).map(({ topic }) => topic),
       ["/lead", "$app/x", "a//b", "earlier/not-retained", "odd/100% <b>&温", "trail/"],
     );
   });

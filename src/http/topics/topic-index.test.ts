@@ -86,6 +86,17 @@ it("returns all memory when retained topics are deleted", () => {
   fc.assert(property, options);
 });
 
+it("omits a retained topic that another shard has deleted, in either order of the shards' batches", () => {
+  const batches = [activity("a", "1", false), activity("a", "", false)];
+  for (const ordered of [batches, batches.toReversed()]) {
+    for (const others of [[], ["a/b"]]) {
+      const index = indexOf(["a", ...others]);
+      for (const batch of ordered) index.record(batch, 0, "usual");
+      assert.equal(index.root.topics, others.length);
+    }
+  }
+});
+
 it("omits new topics at the memory limit, and reports it", () => {
   const room = { levelBytes: 5000, historyBytes: 0 };
   const index = new TopicIndex(room, 1);

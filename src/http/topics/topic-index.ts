@@ -142,14 +142,15 @@ export class TopicIndex {
   /** @param elapsed milliseconds since the index began */
   record({ topic, messages, samples, isRetained }: TopicActivity, elapsed: number, kind: HistoryKind): void {
     const last = samples.at(-1) as TopicSample;
-    const isDeleted = last.retain && last.payloadBytes === 0 && isRetained === false;
-    const level = isDeleted ? this.find(topic) : this.add(topic);
+    // Another shard may have deleted the message, and that shard's batch may have arrived first.
+    const isGone = last.retain && isRetained === false;
+    const level = isGone ? this.find(topic) : this.add(topic);
     if (level === null) return;
     for (let each: Level | null = level; each !== null; each = each.parent) {
       each.count(messages, elapsed);
       each.lastAt = Math.max(each.lastAt, last.time);
     }
-    if (isDeleted) {
+    if (isGone && (last.payloadBytes === 0 || !level.isTopic)) {
       this.#remove(level);
       return;
     }

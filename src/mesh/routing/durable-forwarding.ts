@@ -267,6 +267,7 @@ export class DurableForwarding {
   #deliver({ what, terms, isRedirected }: ForwardedMessage, publication: Publication): void {
     const { dispatcher, router, interest } = this.#dependencies;
     const topic = router.topics.findName(publication.topic.name);
+    if (publication.retain) topic.wasRetained = true;
     publication.durable = true;
     if (what === ForwardedKind.handOn) {
       const { group: name, tries, progress } = readHandOn(terms);

@@ -143,6 +143,7 @@ export class MessageReader {
     frame.payloadEnd = reader.at;
     const { topic } = reader;
     assert(topic !== null, "a message that omits its topic follows another message");
+    if (frame.retain) topic.wasRetained = true;
     this.publication.fill(frame, topic, reader.publisherId, receivedAt);
     this.publication.publishedTopic = publishedTopic;
     this.publication.userName = reader.userName;
