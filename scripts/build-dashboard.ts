@@ -32,6 +32,19 @@ function publish(path: string, content: string | Uint8Array): void {
   renameSync(temporary, path);
 }
 
+/** A package's section of licenses.md, in Vite's format. */
+function licenseSectionOf(name: string): string {
+  const read = (file: string): string => readFileSync(join(root, "node_modules", name, file), "utf8");
+  const { version, license } = JSON.parse(read("package.json")) as { version: string; license: string };
+  return `\n## ${name} - ${version} (${license})\n\n${read("LICENSE")}`;
+}
+
+/** Returns `name@version` for each package that the last build bundled, according to the build's list of licenses. */
+export function dashboardPackages(): readonly string[] {
+  const headings = readFileSync(join(output, "licenses.md"), "utf8").matchAll(/^## (\S+) - (\d\S*)/gm);
+  return Array.from(headings, ([, name, version]) => `${name}@${version}`);
+}
+
 /** Returns the content of each output file by its relative path. */
 async function compile(): Promise<Map<string, string | Uint8Array>> {
   const { build } = await import("vite");
@@ -52,8 +65,7 @@ async function compile(): Promise<Map<string, string | Uint8Array>> {
   if (!("output" in result)) throw new Error("the dashboard build has no single output");
   const files = new Map(result.output.map((file) => [file.fileName, file.type === "chunk" ? file.code : file.source]));
   // Vite lists only the licenses of scripts.
-  const fontLicense = readFileSync(join(root, "node_modules/@fontsource-variable/inter/LICENSE"), "utf8");
-  files.set("licenses.md", `${String(files.get("licenses.md"))}\n## Inter (OFL-1.1)\n\n${fontLicense}`);
+  files.set("licenses.md", String(files.get("licenses.md")) + licenseSectionOf("@fontsource-variable/inter"));
   for (const [name, content] of files) {
     if (!/\.(?:js|css)$/.test(name)) continue;
     files.set(`${name}.gz`, gzipSync(content, { level: 9 }));

@@ -38,6 +38,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   ],
   // Too slow for the check before each commit: these tests start processes or whole transports.
   slow: [
+    "scripts/release/bill-of-materials.test.ts",
     "src/cli/{command,http-listener}.test.ts",
     "src/cli/commands/{start,clients}.test.ts",
     "src/flow/steps/{endless-module,module-steps}.test.ts",

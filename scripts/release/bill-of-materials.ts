@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { dashboardPackages } from "../build-dashboard.ts";
 import { packagesInside, readLock } from "./package-places.ts";
 import { run, sourceTime, version } from "./run.ts";
 
@@ -16,7 +17,10 @@ interface Bill {
   dependencies: { readonly ref: string; readonly dependsOn: readonly string[] }[];
 }
 
-/** Writes the software bill of materials (CycloneDX), with versions, licenses and checksums. */
+/**
+ * Writes the software bill of materials (CycloneDX), with versions, licenses and checksums.
+ * @throws Error if the dashboard has not been built
+ */
 export function writeBillOfMaterials(folder: string): void {
   const bill = JSON.parse(run("npm", ["sbom", "--sbom-format=cyclonedx", "--package-lock-only"])) as Bill;
   const inside = referencesInside();
@@ -38,11 +42,11 @@ export function writeBillOfMaterials(folder: string): void {
   writeFileSync(join(folder, `akasa-${version()}.cdx.json`), `${JSON.stringify(bill, null, 2)}\n`);
 }
 
-/** Returns `name@version` for Akasa, for the packages in its artifacts, and for the bundled Node.js. */
+/** Returns `name@version` for Akasa, the packages in its artifacts and its dashboard, and the bundled Node.js. */
 function referencesInside(): ReadonlySet<string> {
   const { packages } = readLock();
   const inside = ["node_modules/node", ...packagesInside()].map((place) => {
     return `${place.slice(place.lastIndexOf("node_modules/") + "node_modules/".length)}@${packages[place]?.version}`;
   });
-  return new Set([`akasa@${version()}`, ...inside]);
+  return new Set([`akasa@${version()}`, ...inside, ...dashboardPackages()]);
 }
