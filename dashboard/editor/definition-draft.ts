@@ -8,7 +8,7 @@ import { usePoll } from "../api/poll.ts";
 import type { Failure } from "../api/request.ts";
 import type { FormProblem, Values } from "../forms/schema.ts";
 import { useDebounced } from "../ui/debounce.ts";
-import { draftOf, dropDraft, keepDraft } from "./drafts.ts";
+import { draftOf, dropDraft, dropDraftTree, keepDraft } from "./drafts.ts";
 
 /** Unsaved content. While `values` is set, it replaces the values of `text`. */
 export interface Content {
@@ -65,6 +65,11 @@ export function definitionPath(collection: string, name: string): string {
   return `${collection}/${encodeURIComponent(name)}/definition`;
 }
 
+/** The path of a definition's draft. Drafts at the paths below it are discarded with the definition's draft. */
+export function draftPath(collection: DraftOptions["collection"], name: string | null): string {
+  return `${collection}/${encodeURIComponent(name ?? "")}`;
+}
+
 /** Reads the file of a flow or rule. */
 export async function readSaved(collection: DraftOptions["collection"], name: string): Promise<Saved> {
   const response = await readText(definitionPath(collection, name));
@@ -84,7 +89,7 @@ export function useSchemas(): {
 /** Keeps the content across navigation, previews it continuously, and converts it when the mode changes. */
 export function useDefinitionDraft<Result>(options: DraftOptions): DefinitionDraft<Result> {
   const { collection, name, saved, mode, extra } = options;
-  const key = `${collection}/${name ?? ""}`;
+  const key = draftPath(collection, name);
   const [state, setState] = useState(() => {
     const kept = draftOf(key);
     if (kept !== undefined) return { content: JSON.parse(kept.text) as Content, tag: kept.tag, isDirty: true };
@@ -137,6 +142,6 @@ export function useDefinitionDraft<Result>(options: DraftOptions): DefinitionDra
     },
     rebase: (to, { keepsEdits }) =>
       update({ content: keepsEdits ? content : { text: to.text }, tag: to.tag, isDirty: keepsEdits }),
-    discard: () => dropDraft(key),
+    discard: () => dropDraftTree(key),
   };
 }

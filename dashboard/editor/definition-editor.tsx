@@ -24,12 +24,14 @@ import {
   type DefinitionDraft,
   definitionPath,
   type DraftOptions,
+  draftPath,
   readSaved,
   type Saved,
   useDefinitionDraft,
   useSchemas,
 } from "./definition-draft.ts";
 import "./definition-editor.css";
+import { useDraftState } from "./drafts.ts";
 import { texts } from "./texts.ts";
 
 /** What the form of a definition receives. */
@@ -138,7 +140,7 @@ function LoadedEditor<Result extends Message>(props: LoadedProps<Result>) {
   const [labels, common] = [texts(), commonTexts()];
   const mode = queryParameter("edit") === "yaml" ? "yaml" : "form";
   const draft = useDefinitionDraft<Result>({ collection, name, saved, mode, extra });
-  const [newName, setNewName] = useState("");
+  const [newName, setNewName] = useDraftState(`${draftPath(collection, name)}/name`, "");
   const [rejection, setRejection] = useState<{ failure: Failure; errors: readonly FormProblem[] } | null>(null);
   const [conflict, setConflict] = useState<Saved | null>(null);
   const [isSaving, setSaving] = useState(false);

@@ -1,3 +1,5 @@
+import { useState } from "preact/hooks";
+
 /** Unsaved editor content. */
 interface Draft {
   readonly text: string;
@@ -5,7 +7,10 @@ interface Draft {
   readonly tag: string;
 }
 
-/** Drafts by API path. They survive navigation to another page or file. */
+/**
+ * Drafts by API path. They survive navigation to another page or file. They must stay in memory, and never go into
+ * browser storage, because they can contain secrets.
+ */
 const drafts = new Map<string, Draft>();
 
 export function draftOf(path: string): Draft | undefined {
@@ -19,6 +24,27 @@ export function keepDraft(path: string, draft: Draft): void {
 /** Discards a draft. */
 export function dropDraft(path: string): void {
   drafts.delete(path);
+}
+
+/** Like `useState`, for JSON input that is kept as a draft. With a path of null, nothing is kept. */
+export function useDraftState<Value>(path: string | null, initial: Value): readonly [Value, (value: Value) => void] {
+  const [value, setValue] = useState(() => {
+    const kept = path === null ? undefined : drafts.get(path);
+    return kept === undefined ? initial : (JSON.parse(kept.text) as Value);
+  });
+  const update = (next: Value): void => {
+    setValue(next);
+    if (path === null) return;
+    const text = JSON.stringify(next);
+    if (text === JSON.stringify(initial)) drafts.delete(path);
+    else drafts.set(path, { text, tag: "" });
+  };
+  return [value, update];
+}
+
+/** Discards a draft, and the drafts at the paths below it. */
+export function dropDraftTree(path: string): void {
+  for (const each of drafts.keys()) if (each === path || each.startsWith(`${path}/`)) drafts.delete(each);
 }
 
 /** Marks content as saved. Returns false if the user kept typing during the save; those edits remain a draft. */

@@ -6,6 +6,7 @@ import { usePoll } from "../../api/poll.ts";
 import { failureOf } from "../../api/request.ts";
 import { definitionPath, useSchemas } from "../../editor/definition-draft.ts";
 import { mayDiscard, MissingSetting, NameField } from "../../editor/definition-editor.tsx";
+import { dropDraft, useDraftState } from "../../editor/drafts.ts";
 import { SchemaForm } from "../../forms/schema-form.tsx";
 import { type FormProblem, type FormSchema, isValues, type Values, valuesOf } from "../../forms/schema.ts";
 import { Button } from "../../ui/button.tsx";
@@ -19,7 +20,7 @@ import { texts } from "./texts.ts";
 
 type Schemas = ApiSchemas["DefinitionSchemas"];
 
-/** The input of a connection form. It is never kept as a draft, because it contains secrets. */
+/** The input of a connection form. It contains secrets, so it must never go into browser storage. */
 interface Input {
   readonly name: string;
   readonly system: string;
@@ -53,22 +54,30 @@ const primaryKeys: Readonly<Record<string, readonly string[]>> = {
   file: ["directory"],
 };
 
-/** @param existing null for a new connection */
+/**
+ * @param existing null for a new connection
+ * @param draft the path at which the input is kept until it is saved; null if it is not kept
+ */
 export function useConnectionForm(
   existing: (ApiSchemas["Definition"] & { readonly name: string }) | null,
+  draft: string | null = null,
 ): ConnectionForm {
   const [first] = useState((): Input => {
     const isKnown = ([key, value]: [string, unknown]): boolean => Object.hasOwn(primaryKeys, key) && isValues(value);
     const [system = "postgresql", settings] = Object.entries(valuesOf(existing?.values)).find(isKnown) ?? [];
     return { name: existing?.name ?? "", system, settings: valuesOf(settings) };
   });
-  const [input, setInput] = useState(first);
+  const [input, setInput] = useDraftState(draft, first);
   const [outcome, setOutcome] = useState<ConnectionForm["outcome"]>(null);
   const { name, system, settings } = input;
   const values = { [system]: settings };
   const fail = (error: unknown): false => {
     setOutcome({ problem: failureOf(error).text, errors: error instanceof ApiError ? error.errors : [] });
     return false;
+  };
+  const succeed = (): true => {
+    if (draft !== null) dropDraft(draft);
+    return true;
   };
   return {
     input,
@@ -88,7 +97,7 @@ export function useConnectionForm(
       (existing === null
         ? call("connections", "POST", { name, values })
         : call(definitionPath("connections", name), "PUT", { values, tag: existing.tag })
-      ).then(() => true, fail),
+      ).then(succeed, fail),
   };
 }
 

@@ -1,6 +1,8 @@
 import { useEffect, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { draftPath } from "../../editor/definition-draft.ts";
 import { DefinitionEditor, type DefinitionFormProps } from "../../editor/definition-editor.tsx";
+import { useDraftState } from "../../editor/drafts.ts";
 import { SchemaForm } from "../../forms/schema-form.tsx";
 import { type FormSchema, isValues, type Values, valuesOf } from "../../forms/schema.ts";
 import { Badge } from "../../ui/badge.tsx";
@@ -48,8 +50,9 @@ const sinks: Readonly<Record<string, readonly [primary: readonly string[], templ
 /** The dialog in which a flow is created or changed. It can create the flow's connection too. */
 export function FlowEditor({ name, connections: saved, onClose }: FlowEditorProps) {
   const labels = texts();
-  const form = useConnectionForm(null);
-  const [isCreating, setCreating] = useState(false);
+  const path = draftPath("flows", name);
+  const form = useConnectionForm(null, `${path}/connection`);
+  const [isCreating, setCreating] = useDraftState(`${path}/is-creating`, false);
   /** A connection that was saved although the flow then was not. The list has it only after its next poll. */
   const [created, setCreated] = useState<Connection | null>(null);
   const connections = created === null || saved.some((one) => one.name === created.name) ? saved : [...saved, created];

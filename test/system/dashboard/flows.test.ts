@@ -228,6 +228,30 @@ scenario("an unsaved draft survives a visit to another flow and another page", a
   await (await editYaml(page, "one")).getByText("# mine").waitFor();
 });
 
+scenario("the draft of a new flow keeps its name and its new connection until it is discarded", async () => {
+  await using api = await startTestApi({ flows_dir: temporaryFolder("dashboard-new-draft") });
+  await using dashboard = await browser.open(`${api.admin.url}/#flows`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  const open = (): Promise<unknown> => page.evaluate('location.hash = "#/flows?edit=form"');
+  const field = (label: string): Locator => page.getByLabel(label, { exact: true });
+  const fields = { "Flow name": "readings", "Connection name": "plant", Host: "127.0.0.1", Password: "hunter2" };
+  await open();
+  await page.getByRole("radio", { name: "New connection" }).click();
+  for (const [label, text] of Object.entries(fields)) await field(label).fill(text);
+  await page.evaluate('location.hash = "#/rules"');
+  await page.getByText("No rules yet").waitFor();
+  assert.doesNotMatch(await page.evaluate<string>("JSON.stringify([localStorage, sessionStorage])"), /hunter2/);
+  await open();
+  for (const [label, text] of Object.entries(fields)) assert.equal(await field(label).inputValue(), text);
+  await confirmDialog(page, "Cancel");
+  await confirmDialog(page, "Discard");
+  await field("Flow name").waitFor({ state: "detached" });
+  await open();
+  await page.getByRole("radio", { name: "New connection" }).click();
+  for (const label of ["Flow name", "Password"]) assert.equal(await field(label).inputValue(), "");
+});
+
 scenario("the dashboard takes a file in the place of one that is too large to be shown", async () => {
   const flows_dir = temporaryFolder("dashboard-large-flow");
   const flow = `from: ["r"]\nto: { topic: "'out'" }\n`;
