@@ -1,6 +1,6 @@
 import { useEffect, useId, useState } from "preact/hooks";
-import { call } from "../api/client.ts";
-import type { Page } from "../api/client.ts";
+import { call, type Page } from "../api/client.ts";
+import { Field } from "./field.tsx";
 
 interface ClientInputOptions {
   readonly name: string;
@@ -28,21 +28,24 @@ export function ClientInput({ name, label, isRequired = false }: ClientInputOpti
     return () => clearTimeout(pause);
   }, [text]);
   return (
-    <label>
-      {label}
-      <input
-        name={name}
-        required={isRequired}
-        list={id}
-        autocomplete="off"
-        onFocus={({ currentTarget }) => setText(currentTarget.value)}
-        onInput={({ currentTarget }) => setText(currentTarget.value)}
-      />
+    <>
+      <Field label={label}>
+        <input
+          class="mono"
+          name={name}
+          required={isRequired}
+          list={id}
+          autocomplete="off"
+          spellcheck={false}
+          onFocus={({ currentTarget }) => setText(currentTarget.value)}
+          onInput={({ currentTarget }) => setText(currentTarget.value)}
+        />
+      </Field>
       <datalist id={id}>
         {found.map((clientId) => (
           <option key={clientId} value={clientId} />
         ))}
       </datalist>
-    </label>
+    </>
   );
 }

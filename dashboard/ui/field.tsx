@@ -74,3 +74,14 @@ export function SearchInput({ label, value, onInput }: SearchInputProps) {
     </span>
   );
 }
+
+/** The `qos` field of a form. It needs no visible label, because each option contains "QoS". */
+export function QosSelect() {
+  return (
+    <select name="qos" aria-label="QoS">
+      {[0, 1, 2].map((qos) => (
+        <option key={qos} value={qos}>{`QoS ${qos}`}</option>
+      ))}
+    </select>
+  );
+}

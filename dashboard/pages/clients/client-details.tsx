@@ -124,7 +124,7 @@ function Session({ client }: { client: Client }) {
       )}
       <section class="clients-section">
         <h3>{labels.diagnose}</h3>
-        <ExplainForm clientId={clientId} tenant={tenant} />
+        <ExplainForm clientId={clientId} tenant={tenant ?? null} />
       </section>
     </>
   );

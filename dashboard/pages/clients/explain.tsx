@@ -1,11 +1,13 @@
 import { useState } from "preact/hooks";
-import { call, inTenant, isLimitedToTenant } from "../../api/client.ts";
+import { call, inTenant, isLimitedToTenant, selectedTenant } from "../../api/client.ts";
 import { type Explanation, explanationText } from "../../api/explanations.ts";
 import { useRequest } from "../../api/request.ts";
+import { links } from "../../app/links.ts";
 import { Button } from "../../ui/button.tsx";
 import { Card } from "../../ui/card.tsx";
 import { ClientInput } from "../../ui/client-input.tsx";
-import { Field } from "../../ui/field.tsx";
+import { Code } from "../../ui/code.tsx";
+import { Field, QosSelect } from "../../ui/field.tsx";
 import { fieldsOf } from "../../ui/form.ts";
 import { Notice, Problem } from "../../ui/problem.tsx";
 import "./clients.css";
@@ -21,20 +23,24 @@ const questions = [...deliveryQuestions, "publish", "subscribe", "connect"] as c
 interface ExplainProps {
   /** The displayed client, if any. */
   readonly clientId?: string;
-  readonly tenant?: string | undefined;
+  /** Null for no tenant. The default is the selected tenant. */
+  readonly tenant?: string | null;
+  /** Fills in the topic. */
+  readonly topic?: string;
 }
 
 /** A card that explains a missing message or a denied request. */
 export function Explain(props: ExplainProps) {
+  const labels = texts();
   return (
-    <Card title={texts().whyNot}>
+    <Card title={labels.whyNot} description={labels.whyNotHelp}>
       <ExplainForm {...props} />
     </Card>
   );
 }
 
 /** The form of {@link Explain}, without the card. */
-export function ExplainForm({ clientId, tenant }: ExplainProps) {
+export function ExplainForm({ clientId, tenant = selectedTenant.value, topic }: ExplainProps) {
   const labels = texts();
   const [question, setQuestion] = useState<string>("receive");
   const action = question === "retained" ? "receive" : question;
@@ -42,8 +48,7 @@ export function ExplainForm({ clientId, tenant }: ExplainProps) {
   const explain = async (event: SubmitEvent): Promise<Explained> => {
     const { qos, publisherId = "", userName = "", ...fields } = fieldsOf(event);
     const asked = clientId ?? fields["clientId"] ?? "";
-    const path = clientId === undefined ? inTenant("explain", tenant) : inTenant("explain", tenant ?? null);
-    const explanation = await call<Explanation>(path, "POST", {
+    const explanation = await call<Explanation>(inTenant("explain", tenant), "POST", {
       ...fields,
       action,
       clientId: asked,
@@ -55,8 +60,8 @@ export function ExplainForm({ clientId, tenant }: ExplainProps) {
     return { ...explanation, asked, action };
   };
   return (
-    <form class="clients-explain" onSubmit={(event) => ask(explain(event))}>
-      <div class="row">
+    <form class="clients-explain" aria-label={labels.whyNot} onSubmit={(event) => ask(explain(event))}>
+      <div class="columns">
         <Field label={labels.question}>
           <select value={question} onChange={({ currentTarget }) => setQuestion(currentTarget.value)}>
             {(isLimitedToTenant() ? deliveryQuestions : questions).map((one) => (
@@ -73,19 +78,14 @@ export function ExplainForm({ clientId, tenant }: ExplainProps) {
           </Field>
         ) : (
           <Field key="topic" label={action === "subscribe" ? labels.filter : labels.topic}>
-            <input name="topic" class="mono" required />
-          </Field>
-        )}
-        {(question === "receive" || action === "publish") && (
-          <Field label="QoS">
-            <select name="qos">
-              <option>0</option>
-              <option>1</option>
-              <option>2</option>
-            </select>
+            <input name="topic" class="mono" required spellcheck={false} defaultValue={topic} />
           </Field>
         )}
         {question === "receive" && <ClientInput name="publisherId" label={labels.publisher} />}
+      </div>
+      <div class="toolbar">
+        {(question === "receive" || action === "publish") && <QosSelect />}
+        <span class="spacer" />
         <Button type="submit" variant="primary">
           {labels.explain}
         </Button>
@@ -94,7 +94,12 @@ export function ExplainForm({ clientId, tenant }: ExplainProps) {
       <div role="status">
         {answer?.action === "connect" && <ConnectAnswer answer={answer} />}
         {answer !== null && answer.action !== "connect" && (
-          <Notice tone={answer.allowed ? "success" : "danger"}>{`${answer.asked}: ${explanationText(answer)}`}</Notice>
+          <Notice tone={answer.allowed ? "success" : "danger"}>
+            <a href={links.client(answer.asked, tenant)}>
+              <Code>{answer.asked}</Code>
+            </a>
+            : {explanationText(answer)}
+          </Notice>
         )}
       </div>
     </form>

@@ -111,10 +111,11 @@ export const texts = defineTexts({
     payload: "Payload",
     binary: (size: string) => `Binary, ${size}`,
     whyNot: "Why did a message not arrive?",
+    whyNotHelp: "Checks the client's subscriptions, access rules, queue and recent drops.",
     diagnose: "Diagnose",
     question: "Question",
     questions: {
-      receive: "Why was the message not delivered?",
+      receive: "Why no delivery?",
       retained: "Why no retained message?",
       publish: "May the client publish?",
       subscribe: "May the client subscribe?",
@@ -234,6 +235,7 @@ export const texts = defineTexts({
     payload: "内容",
     binary: (size) => `二进制，${size}`,
     whyNot: "消息为什么没有送达？",
+    whyNotHelp: "检查该客户端的订阅、访问规则、队列和最近丢弃的消息。",
     diagnose: "诊断",
     question: "问题",
     questions: {

@@ -7,7 +7,8 @@ import { Field } from "../../ui/field.tsx";
 import { fieldsOf } from "../../ui/form.ts";
 import { PageHeader } from "../../ui/page-header.tsx";
 import { Notice } from "../../ui/problem.tsx";
-import { ExplainDelivery } from "./explain-delivery.tsx";
+import { Explain } from "../clients/explain.tsx";
+import "./messages.css";
 import { usePageTenant } from "./page-tenant.ts";
 import { PublishForm } from "./publish-form.tsx";
 import { texts } from "./texts.ts";
@@ -26,7 +27,7 @@ export function MessagesPage() {
       <PageHeader title={labels.messages} />
       <div class="messages-layout">
         <div class="stack">
-          <ExplainDelivery key={`${tenant}/${topic}`} tenant={tenant} topic={topic} />
+          <Explain key={`${tenant}/${topic}`} tenant={tenant} topic={topic} />
           {mayOperate() && (
             <Card title={labels.publishMessage}>
               <PublishForm tenant={tenant} />

@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import { call, inTenant } from "../../api/client.ts";
 import { type Failure, failureOf } from "../../api/request.ts";
 import { Button } from "../../ui/button.tsx";
-import { Checkbox, Field } from "../../ui/field.tsx";
+import { Checkbox, Field, QosSelect } from "../../ui/field.tsx";
 import { fieldsOf } from "../../ui/form.ts";
 import { Problem } from "../../ui/problem.tsx";
 import { toast } from "../../ui/toast.tsx";
@@ -77,11 +77,7 @@ export function PublishForm({ tenant, initial, onPublished }: PublishFormProps) 
       </details>
       <Problem text={problem} />
       <div class="toolbar">
-        <select name="qos" aria-label="QoS">
-          {[0, 1, 2].map((qos) => (
-            <option key={qos} value={qos}>{`QoS ${qos}`}</option>
-          ))}
-        </select>
+        <QosSelect />
         <Checkbox name="retain" label={labels.retain} />
         <span class="spacer" />
         <Button type="submit" variant="primary" icon={Send} isBusy={isBusy}>

@@ -27,6 +27,18 @@ scenario("the first page says why a message did not arrive, and each client's pa
   assert.deepEqual(await dashboard.faults(), []);
 });
 
+scenario("the Messages page explains whether a client may connect", async () => {
+  await using api = await startTestApi();
+  await using dashboard = await browser.open(`${api.admin.url}/#/messages`);
+  const { page } = dashboard;
+  await logIn(page, api.keys.viewer);
+  const form = page.getByRole("form", { name: "Why did a message not arrive?" });
+  await form.getByLabel("Question").selectOption("connect");
+  await form.getByLabel("Client", { exact: true }).fill("panel");
+  await form.getByRole("button", { name: "Explain" }).click();
+  await form.getByRole("status").getByText("A new connection is allowed").waitFor();
+});
+
 scenario("on a phone, only an operator can disconnect a client, and the details then give the reason", async () => {
   await using api = await startTestApi();
   await RawClient.connected(api.admin, 4, { clientId: "hall/1", cleanStart: false });
