@@ -9,6 +9,7 @@ import { version } from "./run.ts";
 
 it("the bill of materials lists the libraries of the broker and the dashboard, but no build tools", async () => {
   process.env["SOURCE_DATE_EPOCH"] = "1";
+  process.env["NODE_ENV"] = "production";
   const folder = temporaryFolder("bill-of-materials");
   await buildDashboard();
   writeBillOfMaterials(folder);

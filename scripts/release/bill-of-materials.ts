@@ -22,7 +22,9 @@ interface Bill {
  * @throws Error if the dashboard has not been built
  */
 export function writeBillOfMaterials(folder: string): void {
-  const bill = JSON.parse(run("npm", ["sbom", "--sbom-format=cyclonedx", "--package-lock-only"])) as Bill;
+  // Node.js and the dashboard's libraries are development dependencies, which npm omits if NODE_ENV is "production".
+  const args = ["sbom", "--sbom-format=cyclonedx", "--package-lock-only", "--include=dev"];
+  const bill = JSON.parse(run("npm", args)) as Bill;
   const inside = referencesInside();
   bill.components = bill.components.filter((component) => inside.has(component["bom-ref"]));
   // npm marks some packages as development-only. They are optional for npm users, and the other artifacts bundle them.
