@@ -11,7 +11,7 @@ import { commonTexts } from "../ui/texts.ts";
 import { perform } from "../ui/toast.tsx";
 import { Jump } from "./jump.tsx";
 import { NotFound, PageOutlet } from "./page-outlet.tsx";
-import { pageGroups, type PageEntry, pages } from "./pages.ts";
+import { pageAt, pageGroups, type PageEntry, pages } from "./pages.ts";
 import { LanguageButton, ThemeSwitch } from "./preference-buttons.tsx";
 import { hrefOf, route } from "./router.ts";
 import { TenantSelect } from "./tenant-select.tsx";
@@ -27,7 +27,7 @@ export function Layout({ account }: { account: Account }) {
   const [isMenuOpen, setMenuOpen] = useState(false);
   const available = pages.filter(({ tenants }) => account.tenant === undefined || tenants !== undefined);
   const listed = available.filter(({ isForAdmins }) => isForAdmins !== true || account.role === "admin");
-  const page = available.find(({ name }) => name === route.value.page);
+  const page = available.find((entry) => entry === pageAt(route.value.page));
   const shownPage = useRef(route.value.page);
   useEffect(() => {
     const close = (): void => setMenuOpen(false);
@@ -145,7 +145,7 @@ function Sidebar({ account, pages: listed, isOpen, onClose, onSkip }: SidebarPro
                 <a
                   key={name}
                   href={hrefOf([name])}
-                  aria-current={name === route.value.page ? "page" : undefined}
+                  aria-current={name === pageAt(route.value.page)?.name ? "page" : undefined}
                   onClick={onClose}
                 >
                   <Icon /> {title[language.value]}

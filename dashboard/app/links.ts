@@ -14,6 +14,10 @@ export const links = {
   events: (query?: Query) => hrefOf(["events"], query),
   /** `level` and `q` filter. */
   log: (query?: Query) => hrefOf(["events", "log"], query),
+  streams: () => hrefOf(["streams"]),
+  /** `tenant` is the stream's tenant. `from` and `filter` select its messages. */
+  stream: (name: string, query?: Query) => hrefOf(["streams", name], query),
+  queue: (name: string, query?: Query) => hrefOf(["queues", name], query),
   flows: (query?: Query) => hrefOf(["flows"], query),
   flow: (name: string, query?: Query) => hrefOf(["flows", name], query),
   rules: (query?: Query) => hrefOf(["rules"], query),

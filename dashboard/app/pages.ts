@@ -1,6 +1,7 @@
 import {
   Braces,
   Gauge,
+  History,
   KeyRound,
   LayoutDashboard,
   ListTree,
@@ -23,6 +24,8 @@ export const pageGroups = ["monitor", "process", "manage"] as const;
 export interface PageEntry {
   /** The first segment of the page's URLs. */
   readonly name: string;
+  /** Another first segment that leads to the page. */
+  readonly alias?: string;
   readonly title: Readonly<Record<Language, string>>;
   readonly icon: LucideIcon;
   readonly group: (typeof pageGroups)[number];
@@ -79,6 +82,15 @@ export const pages: readonly PageEntry[] = [
     load: async () => (await import("../pages/events/page.tsx")).EventsPage,
   },
   {
+    name: "streams",
+    alias: "queues",
+    title: { en: "Streams and queues", zh: "消息流与队列" },
+    icon: History,
+    group: "process",
+    tenants: "selectable",
+    load: async () => (await import("../pages/streams/page.tsx")).StreamsPage,
+  },
+  {
     name: "flows",
     title: { en: "Flows", zh: "数据流" },
     icon: Workflow,
@@ -130,3 +142,8 @@ export const pages: readonly PageEntry[] = [
     load: async () => (await import("../pages/settings/page.tsx")).SettingsPage,
   },
 ];
+
+/** Returns the page for the first segment of a URL. */
+export function pageAt(segment: string): PageEntry | undefined {
+  return pages.find(({ name, alias }) => name === segment || alias === segment);
+}

@@ -4,7 +4,7 @@ import type { ApiSchemas } from "../../src/http/api-types.ts";
 import { account, call, type Page, selectedTenant } from "../api/client.ts";
 import { usePoll } from "../api/poll.ts";
 import { Badge } from "../ui/badge.tsx";
-import { pages } from "./pages.ts";
+import { pageAt } from "./pages.ts";
 import { hrefWith, navigate, queryParameter, route, setQuery } from "./router.ts";
 import { texts } from "./texts.ts";
 
@@ -19,7 +19,7 @@ let lastSelection: string | null = null;
 export function followTenantInUrl(): void {
   effect(() => {
     const who = account.value;
-    const isSelectable = pages.find(({ name }) => name === route.value.page)?.tenants === "selectable";
+    const isSelectable = pageAt(route.value.page)?.tenants === "selectable";
     if (!who || who.tenant !== undefined) lastSelection = null;
     else if (isSelectable) lastSelection = queryParameter(parameter) || lastSelection;
     const itemTenant = queryParameter("tenant");

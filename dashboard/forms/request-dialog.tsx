@@ -35,12 +35,14 @@ interface RequestDialogProps {
 }
 
 interface BodySchema extends FormSchema {
+  readonly $ref?: string;
   readonly properties?: Readonly<
     Record<string, FormSchema & { readonly pattern?: string; readonly minLength?: number }>
   >;
 }
 
 interface ApiDocument {
+  readonly components: { readonly schemas: Readonly<Record<string, BodySchema>> };
   readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>;
 }
 
@@ -59,7 +61,8 @@ async function bodySchemaOf(operation: string): Promise<BodySchema> {
   const [method = "", path = ""] = operation.split(" ");
   apiDocument ??= await call<ApiDocument>("openapi.json");
   const { requestBody } = apiDocument.paths[`/api/v1${path}`]?.[method.toLowerCase()] ?? {};
-  return requestBody?.content["application/json"]?.schema ?? {};
+  const schema = requestBody?.content["application/json"]?.schema ?? {};
+  return apiDocument.components.schemas[schema.$ref?.split("/").at(-1) ?? ""] ?? schema;
 }
 
 /** Finds the errors for which the API's message would be cryptic. */

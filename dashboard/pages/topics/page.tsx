@@ -48,7 +48,7 @@ export function TopicsPage() {
 }
 
 function select(topic: string | null): void {
-  const changes = { plot: null, decode: null, level: topic === "" ? "empty" : null };
+  const changes = { plot: null, field: null, stream: null, decode: null, level: topic === "" ? "empty" : null };
   navigate(hrefWith(changes, topic === null || topic === "" ? [] : [topic]));
 }
 

@@ -1,4 +1,5 @@
 import { Send, Trash2 } from "lucide-preact";
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { call, isLimitedToTenant, mayOperate } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
@@ -21,6 +22,7 @@ import type { Message } from "./message-content.ts";
 import { PayloadPreview } from "./payload-preview.tsx";
 import { PayloadView } from "./payload-view.tsx";
 import { bytesOf, hexOf, textOf } from "./payload.ts";
+import { StreamPlot, streamsOf } from "./stream-plot.tsx";
 import { Subscribers } from "./subscribers.tsx";
 import { texts } from "./texts.ts";
 import { type TopicHistory, useTopicHistory } from "./topic-history.ts";
@@ -43,6 +45,15 @@ export function TopicPane({ topic, tenant, isPaused, onClose }: TopicPaneProps) 
   const mayChange = mayOperate() && !/^\$SYS(\/|$)/.test(topic);
   const below = level === null ? 0 : level.retained - Number(level.isRetained);
   const remove = (filter: string) => () => deleteRetained(filter, tenant).then(refresh);
+  const streams = usePoll(isName ? () => streamsOf(topic, tenant) : null, null);
+  // A level that only has subtopics has no history.
+  const isTopic = level?.isTopic ?? true;
+  const stored = isTopic && (
+    <>
+      <Problem text={problem === null ? streams.problem : null} />
+      <StreamPlot topic={topic} streams={streams.data ?? []} isPaused={isPaused} />
+    </>
+  );
   const title = (
     <>
       <Code>{topic === "" ? labels.emptyLevel : topic}</Code> <CopyButton text={topic} label={labels.copyTopic} />
@@ -82,8 +93,9 @@ export function TopicPane({ topic, tenant, isPaused, onClose }: TopicPaneProps) 
       {data === null && problem === null && <Loading />}
       {problem !== null && queryParameter("decode") !== "" && <FormatSelect />}
       {data !== null && <Totals history={data} />}
-      {data !== null && last !== undefined && <Messages history={data} last={last} />}
-      {data !== null && last === undefined && (level?.isTopic ?? true) && <Notice>{labels.noMessageYet}</Notice>}
+      {data !== null && last !== undefined && <Messages history={data} last={last} stored={stored} />}
+      {data !== null && last === undefined && isTopic && <Notice>{labels.noMessageYet}</Notice>}
+      {data !== null && last === undefined && stored}
       {isName && <Subscribers topic={topic} tenant={tenant} />}
     </DetailPane>
   );
@@ -105,7 +117,14 @@ function Totals({ history: { level } }: { history: TopicHistory }) {
 
 const historyRowsStep = 50;
 
-function Messages({ history: { messages, retained, level }, last }: { history: TopicHistory; last: Message }) {
+interface MessagesProps {
+  readonly history: TopicHistory;
+  readonly last: Message;
+  /** The history from a stream, which follows the current value. */
+  readonly stored: ComponentChildren;
+}
+
+function Messages({ history: { messages, retained, level }, last, stored }: MessagesProps) {
   const labels = texts();
   const [pinned, setPinned] = useState<{ message: Message; previous: Message | undefined } | null>(null);
   const [rowsMax, setRowsMax] = useState(historyRowsStep);
@@ -144,6 +163,7 @@ function Messages({ history: { messages, retained, level }, last }: { history: T
         )}
         {plotted !== "" && mayOperate() && <FieldPlot path={plotted} messages={messages} onClose={() => plot("")} />}
       </section>
+      {stored}
       <MessageFacts message={message} />
       {mayOperate() && (
         <section class="topics-section">

@@ -21,7 +21,7 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   await page.getByRole("button", { name: "Log in" }).click();
   await page.getByText("Tenant: acme").waitFor();
   const links = page.getByRole("navigation", { name: "Menu" }).getByRole("link");
-  assert.equal(await links.count(), 5);
+  assert.equal(await links.count(), 6);
   for (const link of await links.all()) await link.click();
   await goTo(page, "Clients");
   await page.getByRole("link", { name: "pump" }).click();

@@ -1,0 +1,77 @@
+import { ApiError, isLimitedToTenant, putIf } from "../../api/client.ts";
+import { type RequestField, RequestDialog } from "../../forms/request-dialog.tsx";
+import type { Values } from "../../forms/schema.ts";
+import { bytes, duration } from "../../ui/format.ts";
+import { Notice } from "../../ui/problem.tsx";
+import { commonTexts } from "../../ui/texts.ts";
+import { toast } from "../../ui/toast.tsx";
+import { type Destination, type Kind, pathOf } from "./listing.ts";
+import { texts } from "./texts.ts";
+
+/** A new stream starts with limits, because a stream without limits eventually fills the disk. */
+const suggestions: Readonly<Record<Kind, Values>> = {
+  stream: { maxAgeSeconds: 604_800, maxBytes: 1_000_000_000 },
+  queue: { maxAttempts: 5, ackTimeoutSeconds: 60, maxMessages: 1_000_000, maxBytes: 1_000_000_000, whenFull: "refuse" },
+};
+
+interface SettingsDialogProps {
+  readonly kind: Kind;
+  readonly tenant: string | undefined;
+  /** The stream or queue to edit. Without it, the dialog creates a stream or queue. */
+  readonly existing?: Destination;
+  readonly onSaved: () => void;
+  readonly onClose: () => void;
+}
+
+export function SettingsDialog({ kind, tenant, existing, onSaved, onClose }: SettingsDialogProps) {
+  const labels = texts();
+  const nameField = { title: labels.name, type: "string", isRequired: true, description: labels.nameHelp };
+  const fields = (values: Values) => ({ name: existing === undefined && nameField, ...settingFields(kind, values) });
+  const save = async ({ name: typed, ...settings }: Values): Promise<void> => {
+    const name = existing?.name ?? String(typed).trim();
+    const conditions = existing === undefined ? { "if-none-match": "*" } : {};
+    await putIf(pathOf({ kind, name, tenant }), settings, conditions).catch((error: unknown) => {
+      throw withFieldTitle(error, { name: nameField, ...settingFields(kind, {}) });
+    });
+    toast(labels.saved(name));
+    onSaved();
+    onClose();
+  };
+  const current = existing && Object.fromEntries(Object.entries(existing).filter(([, value]) => value !== null));
+  return (
+    <RequestDialog
+      title={existing === undefined ? labels[kind].create : labels.edit(existing.name)}
+      operation={`PUT /${kind}s/{name}`}
+      fields={fields}
+      initial={current ?? suggestions[kind]}
+      action={existing === undefined ? labels.create : commonTexts().save}
+      onSubmit={save}
+      onClose={onClose}
+    >
+      {tenant !== undefined && !isLimitedToTenant() && <Notice tone="neutral">{labels.ofTenant(tenant)}</Notice>}
+      <p class="quiet">{existing === undefined ? labels[kind].purpose : labels[kind].editHelp}</p>
+    </RequestDialog>
+  );
+}
+
+function settingFields(kind: Kind, values: Values): Record<string, RequestField> {
+  const labels = texts();
+  const placeholder = kind === "stream" ? labels.noLimit : labels.default;
+  const number = (key: keyof typeof labels.settings, format?: (value: number) => string) => {
+    const value = values[key];
+    const description = format !== undefined && typeof value === "number" && value > 0 ? `= ${format(value)}` : [];
+    return { [key]: { title: labels.settings[key], placeholder, description } };
+  };
+  const filter = { title: labels.filter, placeholder: kind === "stream" ? "plant/#" : "jobs/#" };
+  const limits = { ...number("maxBytes", bytes), ...number("maxMessages") };
+  if (kind === "stream") return { filter, ...number("maxAgeSeconds", duration), ...limits };
+  const whenFull = { title: labels.settings.whenFull, enumTitles: labels.whenFull, isRequired: true };
+  return { filter, ...number("maxAttempts"), ...number("ackTimeoutSeconds", duration), ...limits, whenFull };
+}
+
+/** Names an invalid field by its label instead of its key in the API. */
+function withFieldTitle(error: unknown, fields: Readonly<Record<string, RequestField>>): unknown {
+  if (!(error instanceof ApiError) || error.errors.length === 0) return error;
+  const detail = error.message.replaceAll(/\b(?:body|path)\.(\w+)/g, (path, key: string) => fields[key]?.title ?? path);
+  return new ApiError(error.status, { detail, type: `#${error.kind}` });
+}
