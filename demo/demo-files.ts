@@ -40,6 +40,8 @@ allow all        zigbee2mqtt/#  user=home
 allow all        tablets/#      user=home user=tablet
 allow subscribe  home/#         user=tablet
 allow all        #              user=demo
+allow subscribe  $stream/#      user=factory user=demo
+allow subscribe  $queue/#       user=factory user=demo
 `;
 
 const flow = `from: ["${scene.flow.filter}"]
@@ -85,6 +87,8 @@ export function writeDemoFiles(folder: string, { mqttPort, httpPort, settings, h
     data_dir: join(folder, "data"),
     flows_dir: join(folder, "flows"),
     rules_dir: join(folder, "rules"),
+    streams: { [scene.stream.name]: { filter: scene.stream.filter, max_age_seconds: 86_400, max_bytes: 5_000_000 } },
+    queues: { [scene.queue.name]: { filter: scene.queue.topic, max_attempts: 3, max_messages: 1000 } },
     ...settings,
   };
   return {

@@ -39,19 +39,12 @@ async function startSlowConsumer(simulation: Simulation): Promise<void> {
     properties: { receiveMaximum: 5 },
   });
   await consumer.subscribeAsync(topic, { qos: 1 });
-  // MQTT.js acknowledges a message, and reads the next packet, when this callback is called.
-  let acknowledge: (() => void) | undefined;
-  consumer.handleMessage = (_packet, done) => void (acknowledge = done);
+  simulation.slowDown(consumer, 1);
   const counter = await simulation.connect("line-1-counter", "factory", { from: "127.0.0.30" });
   let parts = 0;
   const payload = (): string => String(++parts);
   await Promise.all(Array.from({ length: backlog }, () => counter.publishAsync(topic, payload(), { qos: 1 })));
   await simulation.report(counter, { topic, seconds: 1, qos: 1, payload });
-  simulation.every(1, () => {
-    const waiting = acknowledge;
-    acknowledge = undefined;
-    waiting?.();
-  });
 }
 
 async function startWrongPassword(simulation: Simulation): Promise<void> {

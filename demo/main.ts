@@ -60,6 +60,7 @@ Things to find out:
   * Why can ${scene.wrongPassword.clientId} not connect?
   * Which client floods the broker, and which session has the longest queue?
   * Why does ${scene.conflict.clientId} keep reconnecting?
+  * Which stream reader falls behind, and which jobs of the queue ${scene.queue.name} failed?
 
 Ctrl-C stops the demo and deletes its files.
 `);

@@ -43,6 +43,15 @@ export const scene = {
   /** A running flow that writes to a file. */
   flow: { name: "machine-readings", connection: "archive", filter: "factory/+/+/reading" },
   rule: { name: "plausible-readings" },
+  /** A stream with a reader that keeps up, and a reader that falls behind. */
+  stream: {
+    name: "readings",
+    filter: "factory/+/+/reading",
+    readerId: "oven-monitor",
+    laggingReaderId: "quality-report",
+  },
+  /** A queue whose workers reject a few jobs. */
+  queue: { name: "labels", topic: "factory/shipping/label", workerIds: ["printer-1", "printer-2"], deadLetters: 3 },
 } as const;
 
 /** The users in the broker's password file. */

@@ -76,6 +76,18 @@ export class Simulation implements Disposable {
     this.#tasks.push({ ticks, offset: this.#tasks.length * 37, run });
   }
 
+  /** Makes a client process and acknowledge only one message in each period. */
+  slowDown(client: MqttClient, seconds: number): void {
+    // MQTT.js acknowledges a message, and reads the next packet, when this callback is called.
+    let acknowledge: (() => void) | undefined;
+    client.handleMessage = (_packet, done) => void (acknowledge = done);
+    this.every(seconds, () => {
+      const waiting = acknowledge;
+      acknowledge = undefined;
+      waiting?.();
+    });
+  }
+
   /**
    * Publishes a message now, and then periodically while the client is connected. Resolves when the broker has
    * acknowledged the first message.

@@ -13,6 +13,7 @@ import { startFaults } from "./faults.ts";
 import { startHome } from "./home.ts";
 import { type Scale, scene } from "./scene.ts";
 import { canListen, Simulation } from "./simulation.ts";
+import { startStreams } from "./streams.ts";
 
 /** Options of {@link startDemo}. */
 export interface DemoOptions {
@@ -68,7 +69,16 @@ export async function startDemo(options: DemoOptions = {}): Promise<Demo> {
     (await broker.call("flows", null)).some(({ state }) => state === "running"),
   );
   const simulation = resources.use(new Simulation({ port, passwords: files.passwords, seed }));
-  await Promise.all([startHome(simulation), startFactory(simulation, scale), startFaults(simulation, scale)]);
+  await Promise.all([
+    startHome(simulation),
+    startFactory(simulation, scale),
+    startFaults(simulation, scale),
+    startStreams(simulation),
+  ]);
+  await until("the dead letters", async () => {
+    const result = await broker.call("queue", { name: scene.queue.name });
+    return result.ok && result.queue.deadLetters === scene.queue.deadLetters;
+  });
   await until("the tablets to be offline", async () => {
     const { items } = await broker.call("clients", { state: "offline", search: "tablet-" });
     return items.length === scene.offline.sessions;

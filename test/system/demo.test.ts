@@ -35,6 +35,13 @@ describe("the demo's scene", () => {
     assert.equal(second?.clientId, scene.slowConsumer.clientId);
   });
 
+  it("has a stream with a lagging reader, and a queue with dead letters", async () => {
+    const { items } = await get<{ items: { clientId: string }[] }>(`streams/${scene.stream.name}/readers`);
+    assert.ok(items.some(({ clientId }) => clientId === scene.stream.laggingReaderId));
+    const { deadLetters, workers } = await get<Record<string, number>>(`queues/${scene.queue.name}`);
+    assert.deepEqual([deadLetters, workers], [scene.queue.deadLetters, scene.queue.workerIds.length]);
+  });
+
   it("has a client that publishes more than any other", async () => {
     const { clients } = await get<{ clients: { name: string }[] }>("top?seconds=1");
     assert.equal(clients[0]?.name, scene.flood.clientId);
