@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
+import { temporaryFolder } from "../kit/temporary-folder.ts";
 
 interface Dashboard {
   readonly panels: readonly { readonly title: string; readonly targets?: readonly { readonly expr: string }[] }[];
@@ -24,7 +25,12 @@ test('"All" in the Grafana dashboard selects only processes that export akasa_bu
 test("every metric and label that the Grafana dashboard asks for is in /metrics", async () => {
   const expressions = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
   assert.ok(expressions.length > 20);
-  await using admin = await startTestAdmin();
+  await using admin = await startTestAdmin({
+    durability: "local",
+    data_dir: temporaryFolder("grafana"),
+    streams: { s: { filter: "a" } },
+    queues: { q: { filter: "b" } },
+  });
   const families = await admin.scrape();
   for (const expression of expressions) {
     for (const [, name = ""] of expression.matchAll(/\b((?:akasa|process|nodejs)_\w+)\{/g)) {
