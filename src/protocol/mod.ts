@@ -48,6 +48,8 @@ export {
   isTopicFilter,
   isStoredTopicName,
   isTopicName,
+  type Address,
+  parseAddress,
   parseFilter,
   type TopicFilter,
   topicBytesMatch,

@@ -79,6 +79,24 @@ export function flowSubscriptionsOf(filter: TopicFilter): TopicFilter[] {
   return wantsEvents ? [`${eventRoutes}${filter.slice(eventTopics.length)}` as TopicFilter] : inAllTenants(filter);
 }
 
+/** The parts of a filter that may address a stream or queue. */
+export interface Address {
+  readonly kind: "stream" | "queue";
+  readonly name: string;
+  /** The text after `@`; null if there is none. */
+  readonly position: string | null;
+  /** The filter that narrows the messages; null if there is none. */
+  readonly filter: string | null;
+}
+
+/** Parses `$stream/NAME[@POSITION][/FILTER]` or `$queue/NAME[/FILTER]`. Returns null for any other text. */
+export function parseAddress(text: string): Address | null {
+  const match = /^\$(stream|queue)\/([^/@]+)(?:@([^/]*))?(?:\/(.*))?$/s.exec(text);
+  if (match === null) return null;
+  const [, kind, name = "", position = null, filter = null] = match;
+  return { kind: kind === "queue" ? "queue" : "stream", name, position, filter };
+}
+
 /** The prefix under which clients, such as Mosquitto bridges, publish their connection status. */
 const announcements = "$SYS/broker/connection/";
 

@@ -1,23 +1,5 @@
-// The filters that subscribe to a stream or queue: `$stream/NAME[@POSITION][/FILTER]` and `$queue/NAME[/FILTER]`.
+// The position in a filter of the form `$stream/NAME[@POSITION][/FILTER]`.
 import type { StreamPosition } from "../store/mod.ts";
-
-/** The parts of a filter that may address a stream or queue. */
-export interface Address {
-  readonly kind: "stream" | "queue";
-  readonly name: string;
-  /** The text after `@`; null if there is none. */
-  readonly position: string | null;
-  /** The filter that narrows the messages; null if there is none. */
-  readonly filter: string | null;
-}
-
-/** Returns null unless the text begins with `$stream/` or `$queue/`. */
-export function parseAddress(text: string): Address | null {
-  const match = /^\$(stream|queue)\/([^/@]+)(?:@([^/]*))?(?:\/(.*))?$/s.exec(text);
-  if (match === null) return null;
-  const [, kind, name = "", position = null, filter = null] = match;
-  return { kind: kind === "queue" ? "queue" : "stream", name, position, filter };
-}
 
 /** A position with `since` as wall clock milliseconds, or the reason why the text is not a position. */
 export type PositionResult =

@@ -1,8 +1,10 @@
 import type { Connection, PreparedFilter, StreamSubscriptions } from "../connection/mod.ts";
 import {
+  type Address,
   type FilterTarget,
   filterText,
   localName,
+  parseAddress,
   parseFilter,
   qualified,
   ReasonCode,
@@ -13,7 +15,7 @@ import {
 import type { Subscription } from "../router/mod.ts";
 import type { Session } from "../session/mod.ts";
 import type { StreamPosition } from "../store/mod.ts";
-import { type Address, parseAddress, parseOffsetProperty, parsePosition, type PositionResult } from "./address.ts";
+import { parseOffsetProperty, parsePosition, type PositionResult } from "./address.ts";
 import { ClientConsumers, type Consumer } from "./client-consumers.ts";
 import type { KnownDestination } from "./destinations.ts";
 import type { Streams } from "./streams.ts";

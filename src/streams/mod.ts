@@ -2,7 +2,7 @@
  * Streams and queues on a shard: appending, and delivery to readers and workers. The store keeps the data and assigns
  * the offsets. Loaded on demand.
  */
-export { type Address, parseAddress, parsePosition, type PositionResult } from "./address.ts";
+export { parsePosition, type PositionResult } from "./address.ts";
 export type { KnownDestination } from "./destinations.ts";
 export { type QueueDelivery, type QueueOutput, QueueWorker } from "./queue-worker.ts";
 export { StreamAccess } from "./stream-access.ts";

@@ -3,6 +3,7 @@ import { type ConnectionContext, forEachConnection } from "../connection/mod.ts"
 import { tenantOf, type TopicFilter } from "../protocol/mod.ts";
 import { quotasOf } from "../session/mod.ts";
 import type { DestinationDefinition, DestinationStatus, StreamPosition, StreamResponse } from "../store/mod.ts";
+import { parsePosition, type PositionResult } from "./address.ts";
 import { DestinationAppender } from "./appender.ts";
 import { ClientSubscriptions } from "./client-subscriptions.ts";
 import { Destinations, type KnownDestination } from "./destinations.ts";
@@ -136,6 +137,11 @@ export class Streams {
   observe(observer: () => void): Disposable {
     this.#observers.add(observer);
     return { [Symbol.dispose]: () => void this.#observers.delete(observer) };
+  }
+
+  /** Parses the position of a filter, relative to the current time. */
+  parsePosition(text: string): PositionResult {
+    return parsePosition(text, this.access.loop.wallTime());
   }
 
   /** Resolves a position whose `since` is wall clock time. Returns null if the stream is gone. */

@@ -1,8 +1,17 @@
 // The parts of explanations that concern `$stream` and `$queue` filters.
-import { localName, qualified, tenantOf, type TopicFilter, topicMatches, type TopicName } from "../../protocol/mod.ts";
+import {
+  type Address,
+  localName,
+  parseAddress,
+  qualified,
+  tenantOf,
+  type TopicFilter,
+  topicMatches,
+  type TopicName,
+} from "../../protocol/mod.ts";
 import type { Session } from "../../session/mod.ts";
 import type { Destination } from "../../store/mod.ts";
-import { type Address, parseAddress, parsePosition, type Streams } from "../../streams/mod.ts";
+import { parsePosition, type Streams } from "../../streams/mod.ts";
 import type { OperationShard } from "../operation.ts";
 
 /** A filter that names an existing stream or queue. */
