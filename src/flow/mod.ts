@@ -42,3 +42,4 @@ export { BatchWriter, readBatch } from "./batch.ts";
 export type { Row } from "./driver.ts";
 export { FlowSteps } from "./steps/flow-steps.ts";
 export { completeSettings, expressionsOf, openDriver, type SinkType } from "./sinks/mod.ts";
+export { topicFilterOf } from "./definition/stream-address.ts";

@@ -187,6 +187,7 @@ export interface ApiSchemas {
     readonly fileError: string;
     readonly node?: string;
     readonly orphanedMessages: number;
+    readonly streamLag?: number;
     readonly written: number;
     readonly filtered: number;
     readonly unparsable: number;

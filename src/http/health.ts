@@ -42,6 +42,8 @@ function warningsOf(flow: FlowStatus): string[] {
   if (state === "paused" && error !== "") warnings.push(`flow ${name}: paused by an error`);
   if (state === "retrying" && oldestSeconds > retrySecondsMax) warnings.push(`flow ${name}: cannot write; ${waits}`);
   if (state === "running" && oldestSeconds > delaySecondsMax) warnings.push(`flow ${name}: too slow; ${waits}`);
+  const lacksStream = state === "running" && error !== "" && flow.streamLag !== undefined;
+  if (lacksStream) warnings.push(`flow ${name}: cannot read from a stream`);
   const contents = `${queuedMessages} queued messages, ${deadLetters} dead letters`;
   if (state === "invalid") warnings.push(`flow ${name}: not running because of an invalid file; ${contents}`);
   else if (flow.fileError !== undefined) warnings.push(`flow ${name}: invalid file; the previous version is in use`);

@@ -157,6 +157,11 @@ export class LocalSession extends Session {
     if (this.refusesWhenFull) this.noteRoom();
   }
 
+  /** Like {@link deliver}, but never drops the message for lack of room. The caller limits the queue. */
+  deliverUnlimited(publication: Publication, subscription: Subscription): void {
+    this.#deliver(publication, subscription, noLimits, publication.retain);
+  }
+
   #deliver(publication: Publication, subscription: Subscription, limits: QueueLimits, retain: boolean): void {
     const { queueLimits } = this;
     this.durable?.reserve();

@@ -360,7 +360,8 @@ async function openFlows(
     commit: (work: () => void) => actions.commit(work),
     retainedSourceCheck: () => shard.context.retainedSourceCheck(),
   };
-  const dependencies = { directory, openClient, publish, sessions, storage, wallTimeOf, ...services };
+  const { streams } = actions;
+  const dependencies = { directory, openClient, publish, sessions, storage, wallTimeOf, streams, ...services };
   if (!isFirst && node !== null) return (await import("./cluster-flows.ts")).acceptFlows(shard, dependencies, node);
   let stop: StopFlows;
   // The queues in a former cluster node's data may belong to other shards.
@@ -372,6 +373,7 @@ async function openFlows(
     actions.flows = flows;
     stop = () => flows.stop();
   }
+  await actions.flows?.streamsOpened();
   // Commit the message numbers that the flows reserve. While the disk is full, flows get no messages.
   await settledUnlessFull(shard.journal);
   return stop;

@@ -24,7 +24,7 @@ export const flowSchema: KeySchema = section("A flow.", {
     items: { type: "string", description: "A topic filter." },
     expects: "a list of topic filters",
     default: [],
-    description: "Topic filters that select the flow's messages.",
+    description: "Topic filters that select the flow's messages. $stream/NAME[@POSITION][/FILTER] reads a stream.",
   },
   source: {
     ...section("An external source of messages, instead of `from`.", {

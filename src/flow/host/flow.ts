@@ -9,14 +9,17 @@ import {
 import type { BirthRecord } from "../../rules/mod.ts";
 import { DropReason, type LocalClient, type LocalClientOptions } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
+import type { Streams } from "../../streams/mod.ts";
 import { BatchWriter } from "../batch.ts";
 import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { streamAddressOf } from "../definition/stream-address.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
 import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
 import { RecentMessages } from "./recent-messages.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
 import { StoredBirths } from "./stored-births.ts";
+import { StreamSources } from "./stream-sources.ts";
 import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, type UnparsableSample } from "../steps/unparsable.ts";
@@ -53,7 +56,7 @@ export interface FlowStatus {
   readonly dead: number;
   /** Messages that expired before they could be written. */
   readonly expired: number;
-  /** Messages dropped because the queue or the dead-letter queue was full. */
+  /** Messages lost because the queue or the dead-letter queue was full, or because a stream deleted them unread. */
   readonly dropped: number;
   readonly errors: number;
   /** Messages and bytes that are queued or being written. */
@@ -72,6 +75,8 @@ export interface FlowStatus {
   readonly fileError?: string;
   /** Queued messages and dead letters that no flow will write until an operator moves them. Absent if none. */
   readonly orphanedMessages?: number;
+  /** Messages in the flow's streams that it has not read yet. Absent if `from` names no stream. */
+  readonly streamLag?: number;
 }
 
 /** Receives the outcome of each flow message while a trace is running. */
@@ -89,6 +94,8 @@ export interface FlowDependencies {
   readonly sendBirths?: (records: readonly BirthRecord[]) => void;
   /** True if this flow has ever stored Sparkplug births. */
   readonly hasBirths?: boolean;
+  /** Loads the streams. Absent, or resolves with null: the broker has no store. */
+  readonly streams?: (() => Promise<Streams | null>) | undefined;
   /** Makes the flow thread skip its backoff and retry immediately. */
   readonly tryNow: () => void;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable across redeliveries. */
@@ -127,6 +134,8 @@ export class Flow implements WaitingFlow {
   readonly #client: LocalClient;
   readonly #deadLetters: DeadLetters;
   readonly #births: StoredBirths | null;
+  /** Null if `from` cannot name a stream. */
+  readonly #sources: StreamSources | null;
   #isLoadingBirths = false;
   readonly #batch = new BatchWriter();
   readonly #recent: RecentMessages;
@@ -179,7 +188,25 @@ export class Flow implements WaitingFlow {
       receive: (publication, number) => this.#receive(publication, number),
     });
     this.#births = this.#openBirths();
-    this.#client.subscribe((definition.from as readonly TopicFilter[]).flatMap(flowSubscriptionsOf));
+    this.#sources = this.#subscribe();
+  }
+
+  #subscribe(): StreamSources | null {
+    const filters = this.definition.from as readonly TopicFilter[];
+    const client = this.#client;
+    if (filters.every((filter) => streamAddressOf(filter) === null)) {
+      client.subscribe(filters.flatMap(flowSubscriptionsOf));
+      return null;
+    }
+    const { streams = () => Promise.resolve(null), clock, logger } = this.#dependencies;
+    const isPaused = (): boolean => this.#isPaused;
+    const onGap = (): void => this.#births?.noteGap();
+    return new StreamSources({ flow: this.definition.name, filters, client, streams, isPaused, onGap, clock, logger });
+  }
+
+  /** Resolves when the flow has its start positions in its streams. Null if `from` names no stream. */
+  get streamsOpened(): Promise<void> | null {
+    return this.#sources?.opened ?? null;
   }
 
   #openBirths(): StoredBirths | null {
@@ -219,7 +246,7 @@ export class Flow implements WaitingFlow {
       ...this.#unparsable,
       dead: this.#dead,
       expired,
-      dropped,
+      dropped: dropped + (this.#sources?.lost ?? 0),
       errors: this.#errors,
       queuedMessages: session.queued + taken,
       queuedBytes: session.queuedBytes + this.#client.takenBytes,
@@ -228,6 +255,7 @@ export class Flow implements WaitingFlow {
       almostFull: this.#almostFull,
       deadLetters: this.#deadLetters.messages,
       deadLettersFull: this.#deadLetters.isFull,
+      ...(this.#sources === null ? {} : { streamLag: this.#sources.lag }),
     };
   }
 
@@ -255,6 +283,7 @@ export class Flow implements WaitingFlow {
     else if (result.isPartlyWritten === true) this.#pausePolicy.onPartlyWritten();
     if (dead.length > 0 && this.#pausePolicy.shouldPause) this.#pauseOnError(deadSummary, dead.at(-1));
     this.#advance();
+    this.#sources?.wake();
     if (this.#sent === 0) this.#onIdle();
   }
 
@@ -301,6 +330,7 @@ export class Flow implements WaitingFlow {
     this.#pausePolicy.reset();
     if (this.#update.state !== "running") this.#dependencies.tryNow();
     this.#advance();
+    this.#sources?.wake();
   }
 
   /** True if the flow's queue is full and would refuse this message. */
@@ -352,7 +382,7 @@ export class Flow implements WaitingFlow {
 
   get #error(): string {
     if (this.#pauseReason !== "") return this.#pauseReason;
-    return this.#update.state === "running" ? "" : this.#update.error;
+    return this.#update.state === "running" ? (this.#sources?.problem ?? "") : this.#update.error;
   }
 
   get #errorDetail(): string | undefined {
@@ -374,6 +404,7 @@ export class Flow implements WaitingFlow {
 
   /** Stops queuing new messages. */
   unsubscribe(): void {
+    this.#sources?.close();
     this.#client.subscribe([]);
   }
 
@@ -397,6 +428,7 @@ export class Flow implements WaitingFlow {
     this.#timer?.cancel();
     this.#deadLetters.close();
     this.#births?.close();
+    this.#sources?.close();
     this.#client.close();
   }
 
@@ -408,6 +440,7 @@ export class Flow implements WaitingFlow {
   #receive(publication: Publication, number: number): void {
     const { clock, wallTimeOf } = this.#dependencies;
     this.#recent.note(contentOf(publication));
+    this.#sources?.noteTopic(publication.topic.name);
     this.#batch.add(publication, number, wallTimeOf(publication.receivedAt));
     const { messages, bytes, milliseconds } = this.definition.batch;
     if (this.#batch.messages >= messages || this.#batch.bytes >= bytes) {
@@ -432,8 +465,15 @@ export class Flow implements WaitingFlow {
       }
       if (next === undefined) return;
       this.#sent++;
-      this.#dependencies.send(next);
+      if (this.#sources === null) this.#dependencies.send(next);
+      else void this.#sendWhenCommitted(this.#sources, next);
     }
+  }
+
+  async #sendWhenCommitted(sources: StreamSources, batch: Buffer<ArrayBuffer>): Promise<void> {
+    await sources.committed();
+    // The flow may have closed in the meantime.
+    if (this.#sent > 0) this.#dependencies.send(batch);
   }
 
   #trace(tap: FlowTap, { written, filtered, unparsable = 0, expired, dead }: BatchResult): void {

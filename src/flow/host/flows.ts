@@ -6,6 +6,7 @@ import { localName, type Properties, type Qos, tenantField } from "../../protoco
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
+import type { Streams } from "../../streams/mod.ts";
 import { BatchWriter, readBatch } from "../batch.ts";
 import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { hasQueue } from "../definition/has-queue.ts";
@@ -47,6 +48,10 @@ export interface FlowsDependencies {
   readonly sessions: ReadonlyMap<string, LocalSession>;
   /** Absent: bridges can only send. */
   readonly storage?: BridgeStorage;
+  /** Loads the streams. Absent, or resolves with null: the broker has no store. */
+  readonly streams?: () => Promise<Streams | null>;
+  /** Returns true while orphaned flows must keep their positions in streams. Default: never. */
+  readonly keepsPositions?: () => boolean;
   /** Absent: this shard runs all flows. */
   readonly share?: FlowShare;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable for a stored message. */
@@ -124,6 +129,9 @@ export type QueueChange =
 
 /** How long a request waits for its move to complete. */
 const moveWaitMilliseconds = 3000;
+
+/** How long a start or reload waits for flows to find their positions in streams. */
+const streamsWaitMilliseconds = 5000;
 
 /**
  * Runs the flows of a directory. The files are the single source of truth, and changes apply within a second. All flows
@@ -345,6 +353,17 @@ export class Flows {
     this.#checkFiles();
     for (const { number } of this.#flows.values()) this.#thread.post({ kind: "reload", flow: number });
     await this.#dependencies.share?.distributed();
+    await this.streamsOpened();
+  }
+
+  /** Resolves when the flows have their positions in their streams, or after a timeout if the store is failing. */
+  async streamsOpened(): Promise<void> {
+    const opening = Array.from(this.#flows.keys()).flatMap((name) => this.get(name)?.streamsOpened ?? []);
+    if (opening.length === 0) return;
+    const timeout = Promise.withResolvers<void>();
+    const timer = this.#dependencies.clock.after(streamsWaitMilliseconds, timeout.resolve);
+    await Promise.race([Promise.all(opening), timeout.promise]);
+    timer.cancel();
   }
 
   /** Path of a flow's file; null if there is no such flow. */
@@ -499,7 +518,8 @@ export class Flows {
     const number = ++this.#last;
     const record = this.#bridges.recordOf(definition);
     this.#thread.post({ kind: "open", flow: number, definition, directory: this.#directory ?? ".", states, ...record });
-    const { openClient, wallTimeOf, clock, logger } = this.#dependencies;
+    const { openClient, wallTimeOf, streams, clock, logger } = this.#dependencies;
+    const services = { openClient, wallTimeOf, streams, clock, logger };
     const send = (bytes: Uint8Array<ArrayBuffer>): void => {
       this.#thread.post({ kind: "batch", flow: number, bytes }, [bytes.buffer]);
     };
@@ -512,7 +532,7 @@ export class Flows {
     };
     const flow = isIncoming
       ? new IncomingFlow(definition, { send, control, clock, logger })
-      : new Flow(definition, { ...births, openClient, send, tryNow, wallTimeOf, tap: () => this.tap, clock, logger });
+      : new Flow(definition, { ...births, ...services, send, tryNow, tap: () => this.tap });
     this.#flows.set(name, { number, flow, text: JSON.stringify(definition), shadows: new Map() });
     const isSuspended = suspended?.text === JSON.stringify(definition);
     const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);

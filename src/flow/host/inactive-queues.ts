@@ -3,6 +3,7 @@
 import type { Logger } from "../../base/mod.ts";
 import { DropReason, type LocalClient, type LocalSession } from "../../session/mod.ts";
 import { queueDefaults } from "../definition/flow-keys.ts";
+import { mayHaveCursor } from "../definition/stream-address.ts";
 import { DeadLetters } from "./dead-letters.ts";
 import { type FlowState, type FlowStatus, isAlmostFull } from "./flow.ts";
 import { type MoveNames, moveOf, QueueMove, type QueueMoveDependencies } from "./queue-move.ts";
@@ -25,6 +26,8 @@ export interface InactiveQueuesDependencies extends QueueMoveDependencies {
   readonly ownerOf: (name: string) => QueueOwner;
   /** Called when a move has released the queues of both flows. */
   readonly onMoved: (names: MoveNames) => void;
+  /** Returns true while orphaned flows must keep their positions in streams. */
+  readonly keepsPositions?: () => boolean;
   readonly logger: Logger;
 }
 
@@ -210,13 +213,16 @@ export class InactiveQueues {
 
   /** Unsubscribes an orphaned queue, which would otherwise fill up and refuse publishers. */
   #orphan(name: string, inactive: Inactive, reason: string): void {
-    const { sessions, openClient, logger } = this.#dependencies;
+    const { sessions, openClient, keepsPositions, logger } = this.#dependencies;
     const session = sessions.get(`$flow/${name}`);
     inactive.almostFull = false;
-    const wasSubscribed = session !== undefined && (session.subscriptions.size > 0 || session.refusesWhenFull);
+    const cursors = Array.from(session?.subscriptions ?? [], ({ node }) => node.filter).filter(mayHaveCursor);
+    const kept = cursors.length > 0 && keepsPositions?.() === true ? cursors : [];
+    const wasSubscribed =
+      session !== undefined && (session.subscriptions.size > kept.length || session.refusesWhenFull);
     if (wasSubscribed) {
       const client = openClient({ clientId: session.clientId, queueLimits: session.queueLimits, ...noDelivery });
-      client.subscribe([]);
+      client.subscribe(kept);
       client.close();
     }
     if (inactive.isLogged) return;

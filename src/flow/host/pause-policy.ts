@@ -2,6 +2,7 @@
 // stops the flow for all devices, so bad messages from a few devices must not cause it.
 import type { Publication } from "../../store/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
+import { topicFilterOf } from "../definition/stream-address.ts";
 
 /** Consecutive dead letters that suggest a configuration error. */
 const suspiciousLetters = 100;
@@ -25,7 +26,7 @@ export class PausePolicy {
 
   constructor({ from, dead_letters: deadLetters }: Pick<FlowDefinition, "from" | "dead_letters">) {
     this.#pauseAfter = deadLetters.pause_after;
-    this.#hasOneTopic = from.length === 1 && !/[+#]/.test(from[0] ?? "");
+    this.#hasOneTopic = from.length === 1 && !/[+#]/.test(topicFilterOf(from[0] ?? ""));
   }
 
   get shouldPause(): boolean {

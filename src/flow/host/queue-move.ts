@@ -11,6 +11,7 @@ import { type Clock, nextTurn, pause } from "../../base/mod.ts";
 import type { TopicFilter } from "../../protocol/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
+import { mayHaveCursor } from "../definition/stream-address.ts";
 import { unwrap, wrap } from "../retry-envelope.ts";
 import { birthsPublisher } from "../steps/decode-step.ts";
 import { syntheticSubscription } from "./dead-letters.ts";
@@ -215,10 +216,15 @@ function append(from: LocalClient, to: LocalClient): number {
   return count;
 }
 
-/** Subscribes first, so that other shards never stop forwarding. */
+/** Subscribes first, so that other shards never stop forwarding. Positions in streams stay with their flow. */
 function handOverSubscriptions(from: LocalClient, to: LocalClient): void {
-  to.subscribe(Array.from(from.session.subscriptions, ({ node }): TopicFilter => node.filter));
-  from.subscribe([]);
+  const filters = filtersOf(from);
+  to.subscribe([...filtersOf(to), ...filters.filter((filter) => !mayHaveCursor(filter))]);
+  from.subscribe(filters.filter(mayHaveCursor));
+}
+
+function filtersOf({ session }: LocalClient): TopicFilter[] {
+  return Array.from(session.subscriptions, ({ node }) => node.filter);
 }
 
 /** The sink may already have the message without having confirmed it, so the message must keep its id. */

@@ -83,6 +83,11 @@ export class StoredBirths {
     for (const record of records) this.#append(this.#client.session, record);
   }
 
+  /** Invalidates all births from the end of the queue on, because the flow has missed messages. */
+  noteGap(): void {
+    if (this.#options.isUsed) this.#append(this.#options.queue, []);
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#options.queue.mustKeep = null;

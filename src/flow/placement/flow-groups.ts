@@ -5,6 +5,7 @@ import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { SecretSources } from "../../outbound/mod.ts";
 import { ownersOf } from "../host/bridge-owners.ts";
 import { hasQueue } from "../definition/has-queue.ts";
+import { topicFilterOf } from "../definition/stream-address.ts";
 import { birthsClientIdOf } from "../host/stored-births.ts";
 import { pauseClientIdOf } from "./stored-pauses.ts";
 
@@ -58,7 +59,7 @@ function outputPrefixes({ from, target, steps }: FlowDefinition): readonly strin
   const { text, prefix } = new Expressions({ names }).compile(String(target["topic"]));
   if (text.trim() !== "topic") return [prefix];
   const isReplaced = names.includes("topic") || steps.some(({ wasm, module }) => (wasm ?? module) !== undefined);
-  return isReplaced ? [""] : from.map(prefixOf);
+  return isReplaced ? [""] : [...from, ...from.map(topicFilterOf)].map(prefixOf);
 }
 
 /** The part of a filter before its first wildcard. `a/#` also matches `a`. */

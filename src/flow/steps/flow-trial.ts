@@ -17,6 +17,7 @@ import { type BirthRecord, type NamesOrigin, plainValue, unknownUserName } from 
 import { Publication } from "../../store/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { readFlowFile, thisBroker } from "../definition/flow-files.ts";
+import { streamAddressOf } from "../definition/stream-address.ts";
 import { FlowSteps } from "./flow-steps.ts";
 import { propertiesOf, type StepMessage, StepRow } from "./step-message.ts";
 import { problemIn } from "./unparsable.ts";
@@ -104,9 +105,13 @@ export class FlowTrial {
     [this.#stepOutputs, this.#log] = [[], []];
     const { from, source } = this.#definition;
     const filters = source?.topics ?? from;
+    const matches = (filter: string | null): boolean =>
+      filter === null || topicMatches(filter as TopicFilter, topic as TopicName);
     // An HTTP source has no filters, so all messages match.
-    if (filters.length > 0 && !filters.some((filter) => topicMatches(filter as TopicFilter, topic as TopicName))) {
-      return { steps: [{ name: "from", payloads: [] }], rows: [], problem: null, log: [] };
+    if (filters.length > 0 && !filters.some(matches)) {
+      const stream = from.map(streamAddressOf).find((one) => one?.kind === "stream" && matches(one.filter));
+      if (!stream) return { steps: [{ name: "from", payloads: [] }], rows: [], problem: null, log: [] };
+      this.#log.push(`from: assuming that the stream ${stream.name} has this message; its position is not checked`);
     }
     const publication = publicationOf(input);
     const slices = [await this.#steps.run([{ number: ++this.#count, publication }])];

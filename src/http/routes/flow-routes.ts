@@ -12,13 +12,16 @@ const Flow = Type.Object(
     connection: Type.String({ description: "Empty if the destination is this broker." }),
     state: oneOf(["running", "retrying", "paused", "invalid", "orphaned", "moving"]),
     error: Type.String({
-      description: "Why the flow cannot write; empty if it can. Viewers get a summary that cannot quote a payload.",
+      description: "Why the flow cannot write or read; empty if it can. Viewers get a summary without payloads.",
     }),
     fileError: Type.String({
       description: "The error in the flow's file or connection file; empty if none. An earlier version may be running.",
     }),
     node: Type.Optional(Type.String({ description: "The cluster node that has the flow. Absent without a cluster." })),
     orphanedMessages: Type.Integer({ description: "Queued messages and dead letters that no flow will write." }),
+    streamLag: Type.Optional(
+      Type.Integer({ description: "Messages in the flow's streams that it has not read. Absent without a stream." }),
+    ),
     written: Type.Integer({ description: "Messages written since startup. The other counters also start at startup." }),
     filtered: Type.Integer(),
     unparsable: Type.Integer({ description: "Messages that a where step could not evaluate. Not part of filtered." }),
@@ -34,7 +37,9 @@ const Flow = Type.Object(
     ),
     dead: Type.Integer({ description: "Messages rejected by a step or the sink." }),
     expired: Type.Integer({ description: "Messages that expired before they were written." }),
-    dropped: Type.Integer({ description: "Messages dropped because the queue or the dead-letter queue was full." }),
+    dropped: Type.Integer({
+      description: "Messages lost to a full queue or dead-letter queue, or deleted from a stream unread.",
+    }),
     errors: Type.Integer({ description: "Write attempts that failed and were retried." }),
     queuedMessages: Type.Integer(),
     queuedBytes: Type.Integer(),

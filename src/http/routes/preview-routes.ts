@@ -93,10 +93,11 @@ export function addPreviewRoutes(api: FastifyInstance, files: ConfiguredFiles): 
     async ({ body: { wait = true, ...body } }) => {
       const { name, text } = await draftOf(flowKind(files), body);
       const { values } = readYaml(text);
-      const { planFlow } = await flowLayer();
+      const { planFlow, topicFilterOf } = await flowLayer();
       const definition = orProblem(() => planFlow(policyOf(files).directory, name, text, body.connectionType));
+      const filters = filtersIn(values["from"]).map(topicFilterOf);
       // Sample even for an invalid draft, so that messages are available once it is fixed.
-      const messages = await samples.take(filtersIn(values["from"]), { wait: wait && typeof definition !== "string" });
+      const messages = await samples.take(filters, { wait: wait && typeof definition !== "string" });
       if (typeof definition === "string") return { ...outcomeOf(definition), text, values, results: [] };
       const { tried } =
         messages.length === 0

@@ -18,7 +18,8 @@ export const flowMetrics: readonly ReadMetric[] = [
     unit: "messages",
     help:
       "Messages processed by a flow, by result. unparsable: a where step could not evaluate it. " +
-      "dead: rejected by a step or the sink. dropped: the queue or the dead-letter queue was full.",
+      "dead: rejected by a step or the sink. " +
+      "dropped: the queue or the dead-letter queue was full, or a stream deleted the message before the flow read it.",
     labels: { flow: [], result: results },
     read: ({ flows }) =>
       flows.flatMap((flow) => results.map((result) => ({ labels: { flow: flow.name, result }, value: flow[result] }))),
@@ -72,6 +73,12 @@ export const flowMetrics: readonly ReadMetric[] = [
     "seconds",
     "Age of the oldest queued message. A high value means that the sink is unavailable or too slow.",
     (flow) => flow.oldestSeconds,
+  ),
+  flowGauge(
+    "akasa_flow_stream_lag_messages",
+    "messages",
+    "Messages in the flow's streams that it has not read yet.",
+    (flow) => flow.streamLag ?? 0,
   ),
   flowGauge(
     "akasa_flow_dead_letters",
