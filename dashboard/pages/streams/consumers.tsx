@@ -1,6 +1,6 @@
 // The readers of a stream, and the workers of a queue.
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
-import { call } from "../../api/client.ts";
+import { call, isLimitedToTenant } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { links } from "../../app/links.ts";
 import { Badge } from "../../ui/badge.tsx";
@@ -53,8 +53,10 @@ export function Workers({ queue }: { queue: Queue }) {
   return <Consumers item={queue} list="workers" columns={columns} />;
 }
 
+/** A flow reads under the client identifier `$flow/NAME`. */
 function clientLink(item: Destination, clientId: string) {
-  return <a href={links.client(clientId, tenantOf(item))}>{clientId}</a>;
+  const flow = isLimitedToTenant() ? undefined : /^\$flow\/(.+)$/.exec(clientId)?.[1];
+  return <a href={flow === undefined ? links.client(clientId, tenantOf(item)) : links.flow(flow)}>{clientId}</a>;
 }
 
 interface Consumer {

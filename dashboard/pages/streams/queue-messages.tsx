@@ -32,7 +32,8 @@ function usePages<List extends keyof Items>(queue: Queue, list: List, version: u
   const labels = texts();
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const after = cursors.at(-1);
-  const path = pathOf(queue, `/${list}?limit=${pageSize}${after === undefined ? "" : `&after=${after}`}`);
+  const query = new URLSearchParams({ limit: String(pageSize), ...(after === undefined ? {} : { after }) });
+  const path = pathOf(queue, `/${list}?${query}`);
   const { data, problem, refresh } = usePoll(() => call<Page<Items[List]>>(path), pollMilliseconds, [path]);
   const loaded = useRef(version);
   useEffect(() => {

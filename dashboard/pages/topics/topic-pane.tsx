@@ -47,8 +47,7 @@ export function TopicPane({ topic, tenant, isPaused, onClose }: TopicPaneProps) 
   const remove = (filter: string) => () => deleteRetained(filter, tenant).then(refresh);
   const streams = usePoll(isName ? () => streamsOf(topic, tenant) : null, null);
   // A level that only has subtopics has no history.
-  const isTopic = level?.isTopic ?? true;
-  const stored = isTopic && (
+  const stored = (level?.isTopic ?? true) && (
     <>
       <Problem text={problem === null ? streams.problem : null} />
       <StreamPlot topic={topic} streams={streams.data ?? []} isPaused={isPaused} />
@@ -93,9 +92,7 @@ export function TopicPane({ topic, tenant, isPaused, onClose }: TopicPaneProps) 
       {data === null && problem === null && <Loading />}
       {problem !== null && queryParameter("decode") !== "" && <FormatSelect />}
       {data !== null && <Totals history={data} />}
-      {data !== null && last !== undefined && <Messages history={data} last={last} stored={stored} />}
-      {data !== null && last === undefined && isTopic && <Notice>{labels.noMessageYet}</Notice>}
-      {data !== null && last === undefined && stored}
+      {data !== null && <Messages history={data} stored={stored} />}
       {isName && <Subscribers topic={topic} tenant={tenant} />}
     </DetailPane>
   );
@@ -119,15 +116,24 @@ const historyRowsStep = 50;
 
 interface MessagesProps {
   readonly history: TopicHistory;
-  readonly last: Message;
   /** The history from a stream, which follows the current value. */
   readonly stored: ComponentChildren;
 }
 
-function Messages({ history: { messages, retained, level }, last, stored }: MessagesProps) {
+function Messages({ history: { messages, retained, level }, stored }: MessagesProps) {
   const labels = texts();
   const [pinned, setPinned] = useState<{ message: Message; previous: Message | undefined } | null>(null);
   const [rowsMax, setRowsMax] = useState(historyRowsStep);
+  const last = messages.at(-1);
+  if (last === undefined) {
+    // `stored` is the second child in both cases, so that it keeps its state when the first message arrives.
+    return (
+      <>
+        {(level?.isTopic ?? true) && <Notice>{labels.noMessageYet}</Notice>}
+        {stored}
+      </>
+    );
+  }
   const pin = (wanted: Message): void => {
     const at = messages.indexOf(wanted);
     setPinned({ message: wanted, previous: at > 0 ? messages[at - 1] : undefined });

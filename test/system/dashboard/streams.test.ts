@@ -145,14 +145,15 @@ scenario("the topic explorer plots messages from before it was opened, and then 
   assert.deepEqual(await dashboard.faults(), []);
   assert.deepEqual(dashboard.errors, []);
 
-  // A stream so large that a search never ends.
-  const endless = { items: [], next: "1-9", nextOffset: 1, skipped: 0 };
-  await page.route("**/streams/s/messages?*", (route) => route.fulfill({ json: endless }));
+  // The first page of the next range has one message, whose size uses up the budget.
+  const first = (await api.json("/streams/s/messages?limit=1")) as { items: object[] };
+  const json = { ...first, items: [{ ...first.items[0], payloadBytes: 1e9 }] };
+  await page.route(/from=since%3A86400s/, (route) => route.fulfill({ json }));
   await page.getByRole("link", { name: "24 h" }).click();
   await page.getByText("The plot is partial").waitFor();
-  await page.unrouteAll();
+  await page.getByText("max 200 · 1 value").waitFor();
   await button(page, "Load more").click();
-  await page.getByText("last -5 · min -5 · max 900 · 3 values").waitFor();
+  await page.getByText("last -5 · min -5 · max 900 · 4 values").waitFor();
 });
 
 scenario("streams with the same name in different tenants stay apart", async () => {
