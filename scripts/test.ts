@@ -63,6 +63,7 @@ const fixedShardTests = [
   "otlp",
   "packed-examples",
   "start-cost",
+  "stream-archive",
   "tenant-sources",
   "tensorflow",
   "user-databases",

@@ -2,6 +2,8 @@
 import { Type } from "typebox";
 import { Compile } from "typebox/schema";
 import { AkasaError } from "../base/mod.ts";
+import { queueKeys, streamKeys } from "../config/mod.ts";
+import type { DeliveryFailure, QueueDefinition, QueueTotals, StreamDefinition } from "../store/mod.ts";
 import type { MessageLine } from "./message-line.ts";
 
 /** Version of the export format. */
@@ -81,6 +83,69 @@ export interface DelayedLine {
   readonly message: MessageLine;
 }
 
+/** What defines a stream or queue. `removed`: the configuration no longer has it, so it takes no messages. */
+export type DestinationSource = "configuration" | "api" | "removed";
+
+interface DestinationFields {
+  readonly filter: string;
+  readonly source: DestinationSource;
+  /** The offset that the next message gets. */
+  readonly nextOffset: number;
+}
+
+/** A stream. Its messages and cursors have their own lines. */
+export interface StreamLine extends Omit<StreamDefinition, "filter">, DestinationFields {}
+
+/** A queue. Its messages and dead letters have their own lines. */
+export interface QueueLine extends Omit<QueueDefinition, "filter">, DestinationFields {
+  readonly totals: QueueTotals;
+}
+
+export interface StreamMessageLine {
+  readonly kind: "stream-message";
+  readonly stream: string;
+  readonly offset: number;
+  /** Milliseconds since 1970. Never before the message's arrival or the previous message's timestamp. */
+  readonly timestamp: number;
+  readonly message: MessageLine;
+}
+
+/** The position of a session's subscription in a stream. */
+export interface CursorLine {
+  readonly kind: "cursor";
+  readonly stream: string;
+  readonly clientId: string;
+  /** The subscription's filter. */
+  readonly filter: string;
+  /** The client has acknowledged all messages before this offset. */
+  readonly offset: number;
+}
+
+export interface QueueMessageLine {
+  readonly kind: "queue-message";
+  readonly queue: string;
+  readonly offset: number;
+  /** Failed deliveries. A delivery that was in flight does not count, as after a restart. */
+  readonly attempts: number;
+  readonly message: MessageLine;
+}
+
+export interface DeadLetterLine extends Omit<QueueMessageLine, "kind"> {
+  readonly kind: "dead-letter";
+  readonly failure: DeliveryFailure;
+  /** Milliseconds since 1970. */
+  readonly failedAt: number;
+}
+
+/** A line about a stream or queue. The stream's or queue's own line comes first, and offsets ascend. */
+export type DestinationLine =
+  | StreamLine
+  | StreamMessageLine
+  | CursorLine
+  | QueueLine
+  | QueueMessageLine
+  | DeadLetterLine;
+
 /** The first line. */
 export interface HeadLine {
   readonly kind: "akasa-export";
@@ -102,6 +167,7 @@ export type ArchiveLine =
   | QueuedLine
   | RetainedLine
   | DelayedLine
+  | DestinationLine
   | EndLine;
 
 const exact = { additionalProperties: false } as const;
@@ -150,6 +216,34 @@ const place = Type.Object(
   exact,
 );
 
+/** Offsets and times are stored in six bytes. The limit leaves room for further messages. */
+const offset = Type.Integer({ minimum: 0, maximum: 2 ** 47 });
+const time = offset;
+
+const rangeOf = ({ minimum, maximum }: { readonly minimum: number; readonly maximum: number }): Type.TInteger =>
+  Type.Integer({ minimum, maximum });
+const orNull = (schema: Type.TSchema): Type.TSchema => Type.Union([schema, Type.Null()]);
+
+const destinationFields = {
+  kind: Type.String(),
+  name: Type.String(),
+  filter: Type.String(),
+  messagesMax: orNull(rangeOf(streamKeys.max_messages)),
+  bytesMax: orNull(rangeOf(streamKeys.max_bytes)),
+  source: Type.Enum(["configuration", "api", "removed"]),
+  nextOffset: offset,
+};
+
+const destinationMessage = Type.Object({ ...queuedMessage.properties, arrived: time }, exact);
+
+const queueMessageFields = {
+  kind: Type.String(),
+  queue: Type.String(),
+  offset,
+  attempts: rangeOf({ ...queueKeys.max_attempts, minimum: 0 }),
+  message: destinationMessage,
+};
+
 const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.Object> } = {
   "akasa-export": Type.Object({ kind: Type.String(), version: count }, exact),
   session: Type.Object(
@@ -186,6 +280,30 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
   ),
   retained: Type.Object({ kind: Type.String(), message }, exact),
   delayed: Type.Object({ kind: Type.String(), due: count, message }, exact),
+  stream: Type.Object({ ...destinationFields, ageSecondsMax: orNull(rangeOf(streamKeys.max_age_seconds)) }, exact),
+  "stream-message": Type.Object(
+    { kind: Type.String(), stream: Type.String(), offset, timestamp: time, message: destinationMessage },
+    exact,
+  ),
+  cursor: Type.Object(
+    { kind: Type.String(), stream: Type.String(), clientId, filter: Type.String({ minLength: 1 }), offset },
+    exact,
+  ),
+  queue: Type.Object(
+    {
+      ...destinationFields,
+      attemptsMax: rangeOf(queueKeys.max_attempts),
+      ackTimeoutSeconds: rangeOf(queueKeys.ack_timeout_seconds),
+      whenFull: Type.Enum([...queueKeys.when_full.enum]),
+      totals: Type.Object({ acknowledged: count, redelivered: count, expired: count }, exact),
+    },
+    exact,
+  ),
+  "queue-message": Type.Object(queueMessageFields, exact),
+  "dead-letter": Type.Object(
+    { ...queueMessageFields, failure: Type.Enum(["rejected", "timeout", "disconnected"]), failedAt: time },
+    exact,
+  ),
   end: Type.Object({ kind: Type.String() }, exact),
 };
 
@@ -236,8 +354,10 @@ export class LineParser {
     if (!Object.hasOwn(schemas, kind)) {
       throw badLine(number, `expected an object whose "kind" is one of ${Object.keys(schemas).join(", ")}`);
     }
-    if (!this.#checkOf(kind as ArchiveLine["kind"]).Check(value)) {
-      throw badLine(number, `invalid ${kind} line (see docs/guide/durability.md for the export format)`);
+    const check = this.#checkOf(kind as ArchiveLine["kind"]);
+    if (!check.Check(value)) {
+      const cause = causeOf(check.Errors(value)[1]);
+      throw badLine(number, `invalid ${kind} line: ${cause} (see docs/guide/durability.md for the export format)`);
     }
     return value as ArchiveLine;
   }
@@ -249,6 +369,14 @@ export class LineParser {
     this.#checks.set(kind, check);
     return check;
   }
+}
+
+/** Describes the first violation of a schema, without quoting a value. */
+function causeOf([first]: ReturnType<ReturnType<typeof Compile>["Errors"]>[1]): string {
+  if (first === undefined) return "it does not match the schema";
+  const field = first.instancePath.slice(1, 100).replaceAll("/", ".");
+  const problem = first.keyword === "boolean" ? "is not a known field" : first.message;
+  return `${field === "" ? "it" : JSON.stringify(field)} ${problem}`;
 }
 
 /** Returns the error for an invalid line of an export. */

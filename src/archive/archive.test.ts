@@ -116,6 +116,11 @@ describe("export and import", () => {
       queuedMessages: 4,
       retainedMessages: 1,
       delayedMessages: 2,
+      streams: 0,
+      streamMessages: 0,
+      queues: 0,
+      queueMessages: 0,
+      deadLetters: 0,
     });
     assert.deepEqual(sorted(await exported(folder.path("one"))), sorted(everything));
   });

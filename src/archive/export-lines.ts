@@ -2,12 +2,13 @@ import { TransformStream } from "node:stream/web";
 import { AkasaError } from "../base/mod.ts";
 import type { Publication, QueuedMessage, StoredDelayed, StoredMessage } from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, type QueueEntryLine, type SessionLine } from "./archive-line.ts";
+import { destinationLines } from "./export-destinations.ts";
 import { messageToLine } from "./message-line.ts";
 import { type FolderReports, type FolderVisitor, openUnread } from "./open-folder.ts";
 
 /** Callbacks of an export. */
 export interface ExportReports extends FolderReports {
-  /** Called with the number of queued messages that are missing or corrupt and therefore not exported. */
+  /** Called with the number of messages that are missing or corrupt and therefore not exported. */
   readonly onLost?: (messages: number) => void;
 }
 
@@ -18,8 +19,8 @@ export const headLine: string = textOf({ kind: "akasa-export", version: archiveV
 const linesPerChunk = 1000;
 
 /**
- * Streams the data directory of a stopped broker as JSON lines, without line endings. Only client ids and the queue
- * entries of shared message bodies are held in memory.
+ * Streams the data directory of a stopped broker as JSON lines, without line endings. Only client ids, cursors and
+ * the queue entries of shared message bodies are held in memory.
  * @throws AkasaError `file_missing`, `store_locked`, `store_damaged`, `store_too_new`; `usage` if a multi-shard broker
  * was killed with messages in flight between shards
  */
@@ -47,6 +48,11 @@ export async function* exportLines(path: string, reports: ExportReports = {}): A
     for await (const page of journal.queuedMessages({ isWanted: (session) => found.has(session), onLost })) {
       for (const message of page) yield textOf(queuedLine(message, found));
       onProgress(page.length);
+    }
+    const clientIdOf = (session: number): string | null => (found.has(session) ? found.clientId(session) : null);
+    for await (const lines of destinationLines(journal, { clientIdOf, onLost })) {
+      for (const line of lines) yield textOf(line);
+      onProgress(lines.length);
     }
     yield textOf({ kind: "end" });
   } finally {

@@ -4,11 +4,12 @@ import { AkasaError } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import type { EventLog, LocalJournal } from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, badLine, LineParser, type QueuedLine } from "./archive-line.ts";
+import { type DestinationCounts, DestinationImporter } from "./import-destinations.ts";
 import { messageFromLine } from "./message-line.ts";
 import { emptyFolder, makeFolder, type OnProgress } from "./open-folder.ts";
 
 /** Totals of an import. */
-export interface ImportedCounts {
+export interface ImportedCounts extends DestinationCounts {
   sessions: number;
   subscriptions: number;
   /** Queue entries: a message counts once per session. */
@@ -99,18 +100,26 @@ class LineImporter {
     queuedMessages: 0,
     retainedMessages: 0,
     delayedMessages: 0,
+    streams: 0,
+    streamMessages: 0,
+    queues: 0,
+    queueMessages: 0,
+    deadLetters: 0,
   };
   readonly #log: EventLog;
   readonly #sessions = new Map<string, number>();
+  readonly #destinations: DestinationImporter;
 
   constructor(log: EventLog) {
     this.#log = log;
+    this.#destinations = new DestinationImporter(log, this.counts, (clientId) => this.#of(clientId));
   }
 
   line(line: ArchiveLine): void {
     const log = this.#log;
     switch (line.kind) {
       case "end":
+        this.#destinations.finish();
         return;
       case "akasa-export":
         if (line.version !== archiveVersion) {
@@ -146,7 +155,10 @@ class LineImporter {
       case "delayed": {
         const key = { shardIndex: 0, number: ++this.counts.delayedMessages };
         log.delayed(key, line.due, messageFromLine(line.message));
+        return;
       }
+      default:
+        this.#destinations.line(line);
     }
   }
 

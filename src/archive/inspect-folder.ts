@@ -1,4 +1,5 @@
 import type { Publication, StoredDelayed, StoredQueue } from "../store/mod.ts";
+import { type DestinationSummaries, summarizeDestinations } from "./inspect-destinations.ts";
 import { type FolderReports, type FolderVisitor, openFolder } from "./open-folder.ts";
 
 /** One session of a data folder. */
@@ -19,7 +20,7 @@ export interface SessionSummary {
 }
 
 /** The contents of a data directory. */
-export interface FolderSummary {
+export interface FolderSummary extends DestinationSummaries {
   /** Sessions, sorted by size, largest first. */
   readonly sessions: readonly SessionSummary[];
   readonly retainedMessages: number;
@@ -31,20 +32,27 @@ export interface FolderSummary {
   readonly storeBytes: number;
 }
 
+/** Options of {@link inspectFolder}. */
+export interface InspectOptions extends FolderReports {
+  /** True to read and verify every message of the streams and queues. */
+  readonly verifies?: boolean;
+}
+
 /**
  * Summarizes the data directory of a stopped broker.
  * @throws AkasaError `file_missing`, `store_locked`, `store_damaged`, `store_too_new`
  */
-export async function inspectFolder(path: string, reports?: FolderReports): Promise<FolderSummary> {
+export async function inspectFolder(path: string, options: InspectOptions = {}): Promise<FolderSummary> {
   const totals = new FolderTotals();
-  const journal = await openFolder(path, totals, reports);
+  const journal = await openFolder(path, totals, options);
   const { storeBytes } = journal.statistics;
-  await journal.close();
+  await using _ = { [Symbol.asyncDispose]: () => journal.close() };
+  const destinations = await summarizeDestinations(journal, options);
   const sessions = [...totals.sessions.values()].toSorted(
     (one, other) => other.queuedBytes - one.queuedBytes || (one.clientId < other.clientId ? -1 : 1),
   );
   const { retainedMessages, retainedBytes, delayedMessages, delayedBytes } = totals;
-  return { sessions, retainedMessages, retainedBytes, delayedMessages, delayedBytes, storeBytes };
+  return { sessions, retainedMessages, retainedBytes, delayedMessages, delayedBytes, ...destinations, storeBytes };
 }
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };

@@ -1,6 +1,7 @@
 import { silentLogger, systemClock, unpredictableRandom } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { openJournal } from "./open-journal.ts";
+import { StreamsLoader } from "./open-streams.ts";
 import { restoreShard } from "./restore-shard.ts";
 import { settingsOf } from "./settings.ts";
 import { Shard } from "./shard.ts";
@@ -14,9 +15,13 @@ export async function settleStore(config: Config): Promise<void> {
   const services = { clock: systemClock, logger: silentLogger };
   const journal = await openJournal(config, services);
   const shard = new Shard(settingsOf(config, 1), { ...services, random: unpredictableRandom(), journal });
+  const streams = new StreamsLoader(shard, unpredictableRandom(), null);
   try {
+    // The restore may publish wills, which streams and queues must not miss.
+    await streams.open();
     await restoreShard(shard, journal, silentLogger);
   } finally {
+    streams.stop();
     await shard.stop(0);
   }
 }

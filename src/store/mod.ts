@@ -75,6 +75,7 @@ export type {
   DestinationStatus,
   QueueDefinition,
   QueueStatus,
+  QueueTotals,
   StreamCursor,
   StreamDefinition,
 } from "./streams/destination.ts";

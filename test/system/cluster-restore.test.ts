@@ -227,6 +227,8 @@ async function assertDeadLetter(site: Site): Promise<void> {
   await eventually(async () => assert.match(JSON.stringify(await site.api("/flows/orders/dead-letters")), /422/));
 }
 
+const destinations = { streams: { history: { filter: "news" } }, queues: { jobs: { filter: "news" } } };
+
 const devices = ["a", "b", "c", "d"];
 
 /** Stores one of each kind of data in the broker on machine 0. */
@@ -265,6 +267,13 @@ async function assertPopulated(site: Site, machines: readonly number[]): Promise
   await reader.client.subscribeAsync("state");
   assert.equal((await reader.next()).text, "retained");
   await reader.client.publishAsync("news", "new", { qos: 1 });
+  for (const filter of ["$stream/history@earliest", "$queue/jobs"]) {
+    await reader.client.subscribeAsync(filter, { qos: 1 });
+    const stored = (await reader.receive(3)).map(
+      ({ text, packet }) => `${String(packet.properties?.userProperties?.["akasa-offset"])} ${text}`,
+    );
+    assert.deepEqual(stored, ["0 two", "1 one", "2 new"]);
+  }
   for (const client of clients) {
     const received = (await client.receive(3)).map(({ text, packet }) => `${text} ${packet.qos}`);
     // MQTT.js may report a QoS 2 message after later messages.
@@ -276,7 +285,7 @@ async function assertPopulated(site: Site, machines: readonly number[]): Promise
 withEtcd("a single broker grows into a cluster, whose backup restores into another cluster", async () => {
   using webhook = new Webhook();
   await webhook.listen();
-  const settings = { flows_dir: webhook.flows, hooks: [{ module: "akasa:delayed-publish" }] };
+  const settings = { flows_dir: webhook.flows, hooks: [{ module: "akasa:delayed-publish" }], ...destinations };
   await using site = Object.assign(await Site.create(3), { settings, apiMachine: 0 });
   const source = join(site.folder, "single");
   const single = site.start(0, { cluster: undefined, durability: "local", data_dir: source, shards: 2 });

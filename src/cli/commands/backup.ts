@@ -9,7 +9,7 @@ import { Progress } from "../output/progress.ts";
 import { CommandError } from "../report-error.ts";
 
 const more = `
-Takes a consistent snapshot of sessions, queues, retained and delayed messages without interrupting clients. To restore:
+Takes a consistent snapshot of sessions, messages, streams and queues without interrupting clients. To restore:
   akasa import new-data < akasa.ndjson
   akasa cluster restore --config akasa.yaml akasa.ndjson
 `;

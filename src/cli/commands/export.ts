@@ -51,7 +51,7 @@ async function writeExport(folder: string): Promise<void> {
   process.stdout.write(text);
   if (lost === 0) return;
   progress[Symbol.dispose]();
-  const what = `${lost} queued messages are missing in the store or damaged`;
+  const what = `${lost} messages are missing in the store or damaged`;
   process.stderr.write(`akasa: ${folder}: ${what}; the export has everything else\n`);
 }
 

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { exportText, importLines } from "../../archive/mod.ts";
+import { exportText, type ImportedCounts, importLines } from "../../archive/mod.ts";
 import { Progress } from "../output/progress.ts";
 
 /** `akasa import` */
@@ -13,9 +13,18 @@ export function addImport(program: Command): void {
       using progress = new Progress("lines imported");
       const counts = await importLines(folder, exportText(process.stdin), progress.add);
       progress[Symbol.dispose]();
-      process.stdout.write(
-        `${folder}: ${counts.sessions} sessions, ${counts.subscriptions} subscriptions, ` +
-          `${counts.queuedMessages} queued and ${counts.retainedMessages} retained messages, ${counts.delayedMessages} delayed\n`,
-      );
+      process.stdout.write(`${folder}: ${describeCounts(counts)}\n`);
     });
+}
+
+/** Lists the totals of an import. Streams and queues are mentioned only if there are any. */
+export function describeCounts(counts: ImportedCounts): string {
+  const { streams, queues, deadLetters } = counts;
+  return [
+    `${counts.sessions} sessions, ${counts.subscriptions} subscriptions`,
+    `${counts.queuedMessages} queued and ${counts.retainedMessages} retained messages`,
+    `${counts.delayedMessages} delayed`,
+    ...(streams === 0 ? [] : [`${streams} streams with ${counts.streamMessages} messages`]),
+    ...(queues === 0 ? [] : [`${queues} queues with ${counts.queueMessages} messages and ${deadLetters} dead letters`]),
+  ].join(", ");
 }

@@ -2,11 +2,15 @@ import { type Command, InvalidArgumentError } from "commander";
 
 import { formatDuration, formatSize } from "../../base/mod.ts";
 import { inspectFolder, type FolderSummary, type SessionSummary } from "../../archive/mod.ts";
+import { localName, tenantOf } from "../../protocol/mod.ts";
+import { ExitCode } from "../exit-code.ts";
 import { Progress } from "../output/progress.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";
+import { CommandError } from "../report-error.ts";
 
 interface InspectOptions {
   readonly sessions: number;
+  readonly verify?: true;
   readonly json?: true;
 }
 
@@ -19,12 +23,23 @@ export function addInspect(program: Command): void {
     .description("Summarize the data directory of a stopped broker.")
     .argument("<data-dir>", "the data directory (data_dir in the configuration)")
     .option("--sessions <n>", "number of sessions to list, longest queues first", sessionCount, 20)
+    .option("--verify", "also verify every message of the streams and queues; fail if one is corrupt")
     .option("--json", "print everything as one JSON object")
     .action(async (folder: string, options: InspectOptions) => {
       using progress = new Progress("entries read");
-      const summary = await inspectFolder(folder, { onProgress: progress.add, onInterrupted: reportInterrupted });
+      const reports = { onProgress: progress.add, onInterrupted: reportInterrupted };
+      const summary = await inspectFolder(folder, { ...reports, verifies: options.verify === true });
       progress[Symbol.dispose]();
       process.stdout.write(options.json === true ? `${JSON.stringify(summary)}\n` : table(summary, options.sessions));
+      const corrupt = [...summary.streams, ...summary.queues].reduce(
+        (sum, each) => sum + (each.corruptMessages ?? 0),
+        0,
+      );
+      if (corrupt === 0) return;
+      throw new CommandError(
+        ExitCode.failure,
+        `${folder}: ${corrupt} messages of streams or queues are missing or corrupt`,
+      );
     });
 }
 
@@ -43,6 +58,14 @@ function table(summary: FolderSummary, sessionsMax: number): string {
     `queued     ${queued} messages, ${formatSize(queuedBytes)}`,
     `retained   ${summary.retainedMessages} messages, ${formatSize(summary.retainedBytes)}`,
     `delayed    ${summary.delayedMessages} messages, ${formatSize(summary.delayedBytes)}`,
+    ...summary.streams.map((stream) => {
+      const offsets = `first offset ${stream.firstOffset}, next offset ${stream.nextOffset}`;
+      return `stream     ${describeDestination(stream, `${offsets}, ${stream.cursors} stored readers`)}`;
+    }),
+    ...summary.queues.map((queue) => {
+      const deadLetters = `${queue.deadLetters} dead letters, ${formatSize(queue.deadLetterBytes)}`;
+      return `queue      ${describeDestination(queue, deadLetters)}`;
+    }),
   ];
   const shown = sessions.slice(0, sessionsMax);
   if (shown.length > 0) {
@@ -51,6 +74,17 @@ function table(summary: FolderSummary, sessionsMax: number): string {
     if (shown.length < sessions.length) lines.push(`and ${sessions.length - shown.length} more: --sessions N, --json`);
   }
   return `${lines.join("\n")}\n`;
+}
+
+function describeDestination(summary: FolderSummary["streams" | "queues"][number], details: string): string {
+  const { name, messages, bytes, source, corruptMessages } = summary;
+  const tenant = tenantOf(name);
+  return [
+    `${tenant === undefined ? "" : `${tenant}/`}${localName(name)}: ${messages} messages, ${formatSize(bytes)}`,
+    details,
+    ...(source === "removed" ? ["removed from the configuration"] : []),
+    ...(corruptMessages === null ? [] : [`${corruptMessages} corrupt messages`]),
+  ].join("; ");
 }
 
 function cells(session: SessionSummary): readonly string[] {

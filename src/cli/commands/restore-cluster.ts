@@ -11,6 +11,7 @@ import { reportInterrupted } from "../output/report-interrupted.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { linesOf } from "./export.ts";
+import { describeCounts } from "./import.ts";
 
 /** `akasa cluster restore`: creates a new cluster from a backup, an export or a data directory. */
 export async function restoreFrom(source: string, { config: file }: { readonly config: string }): Promise<void> {
@@ -27,8 +28,7 @@ export async function restoreFrom(source: string, { config: file }: { readonly c
   };
   const { node, result } = await restoreCluster({ ...config, cluster }, { clock: systemClock, logger, fill });
   process.stdout.write(
-    `Restored on ${safeText(node)}: ${result.sessions} sessions, ${result.subscriptions} subscriptions, ` +
-      `${result.queuedMessages} queued and ${result.retainedMessages} retained messages, ${result.delayedMessages} delayed.\n` +
+    `Restored on ${safeText(node)}: ${describeCounts(result)}.\n` +
       `The data directory is ${safeText(resolve(config.data_dir))}.\n` +
       "Start this node first, then the other nodes with empty data directories.\n" +
       "Users, access rules, API keys, rules and flows are files, and are not part of a backup. The new cluster uses each " +
@@ -66,5 +66,5 @@ async function* linesOfFolder(source: string, copy: string): AsyncGenerator<stri
     throw new AkasaError("store_locked", `${source}: a broker is using this data directory; stop it first`);
   }
   if (lost === 0) return;
-  process.stderr.write(`akasa: ${source}: ${lost} queued messages are missing or damaged, and are not restored\n`);
+  process.stderr.write(`akasa: ${source}: ${lost} messages are missing or damaged, and are not restored\n`);
 }

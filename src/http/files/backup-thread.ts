@@ -13,12 +13,14 @@ const { config, folder } = workerData as BackupTask;
 
 lowerThreadPriority();
 
+let lost = 0;
+const reports = { onLost: (messages: number): void => void (lost += messages) };
 const lines = linesOfCopy();
 
 /** Yields the export without its header line, which `backupOf` has already sent. */
 async function* linesOfCopy(): AsyncGenerator<string> {
   await copyDataFolder(config.data_dir, folder);
-  const found = exportLines(folder);
+  const found = exportLines(folder, reports);
   try {
     await found.next();
     yield* found;
@@ -28,7 +30,7 @@ async function* linesOfCopy(): AsyncGenerator<string> {
     if (!(error instanceof AkasaError) || error.code !== "usage") throw error;
   }
   await settleStore({ ...config, data_dir: folder, durability: "local", shards: 1, cluster: null });
-  const settled = exportLines(folder);
+  const settled = exportLines(folder, reports);
   await settled.next();
   yield* settled;
 }
@@ -47,7 +49,7 @@ parentPort?.on("message", () => {
   nextText().then(
     ({ text, isLast }) => {
       const bytes = new TextEncoder().encode(text);
-      parentPort?.postMessage({ kind: "part", bytes, isLast } satisfies BackupAnswer, [bytes.buffer]);
+      parentPort?.postMessage({ kind: "part", bytes, isLast, lost } satisfies BackupAnswer, [bytes.buffer]);
     },
     (error: unknown) => {
       const message = error instanceof Error ? error.message : String(error);

@@ -1,7 +1,7 @@
 import { mkdtemp, readdir, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { headLine } from "../../archive/mod.ts";
-import type { Clock } from "../../base/mod.ts";
+import type { Clock, Logger } from "../../base/mod.ts";
 import { TaskWorker } from "../../runtime/mod.ts";
 import type { Config } from "../../config/mod.ts";
 
@@ -13,9 +13,9 @@ export interface BackupTask {
   readonly folder: string;
 }
 
-/** The thread's response to a request for the next chunk. */
+/** The thread's response to a request for the next chunk. `lost` counts the unreadable messages so far. */
 export type BackupAnswer =
-  | { readonly kind: "part"; readonly bytes: Uint8Array; readonly isLast: boolean }
+  | { readonly kind: "part"; readonly bytes: Uint8Array; readonly isLast: boolean; readonly lost: number }
   | { readonly kind: "failed"; readonly message: string };
 
 const program = new URL(`./backup-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
@@ -32,7 +32,7 @@ const firstLine = new TextEncoder().encode(`${headLine}\n`);
  * Streams a point-in-time export of a running broker's store. A worker thread copies the data directory and reads the
  * copy, so the broker's threads only forward chunks. The copy is removed afterwards.
  */
-export async function* backupOf(config: Config, clock: Clock): AsyncGenerator<Uint8Array> {
+export async function* backupOf(config: Config, clock: Clock, logger: Logger): AsyncGenerator<Uint8Array> {
   const parent = await mkdtemp(join(config.data_dir, prefix));
   const workerData: BackupTask = { config, folder: join(parent, "copy") };
   const worker = new TaskWorker<"more", BackupAnswer>({ program, name: "backup", workerData });
@@ -45,6 +45,9 @@ export async function* backupOf(config: Config, clock: Clock): AsyncGenerator<Ui
       while (!(await endsWithin(answered, keepAliveMilliseconds, clock))) yield emptyLine;
       const answer = await answered;
       if (answer.kind === "failed") throw new Error(answer.message);
+      if (answer.isLast && answer.lost > 0) {
+        logger.error("backup omits messages that are missing or corrupt", { messages: answer.lost });
+      }
       yield answer.bytes;
       if (answer.isLast) return;
     }

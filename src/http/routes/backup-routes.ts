@@ -58,7 +58,7 @@ export function addBackupRoutes(
       const abort = (): void => {
         lines.destroy(new Error(`the client read less than 256 KiB in ${readTimeoutSeconds} s`));
       };
-      const lines = downloads.begin(reply, withReadTimeout(backupOf(config, files.clock), files.clock, abort));
+      const lines = downloads.begin(reply, withReadTimeout(backupOf(config, files.clock, logger), files.clock, abort));
       const caller = { user: request.owner?.name, address: request.clientAddress };
       logger.info("backup started", caller);
       lines.once("close", () => {

@@ -8,7 +8,7 @@ import { readEvent } from "../events/stored-event.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, StoreVisitor } from "../stored-message.ts";
 import { StoreTime } from "../store-time.ts";
-import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
+import type { ReadStreams, StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import type { JournalDatabase } from "./level-store.ts";
 import type { QueuedMessage, QueuesRequest } from "./read-all-queues.ts";
 import type { EntryVisitor, PageRead } from "./restore.ts";
@@ -29,6 +29,8 @@ export interface LocalJournalDependencies {
  * thread by group commit: one write batch at a time.
  */
 export class LocalJournal extends EventJournal {
+  /** Like `readStreams`, for commands: a disk error rejects with `store_damaged` instead of being retried. */
+  readonly readStreamsOnce: ReadStreams = (request) => this.#writer.readStreamsOnce(request as StreamRequest);
   readonly #writer: StoreWriter;
 
   constructor(store: JournalDatabase, limits: LocalJournalLimits, services: LocalJournalDependencies) {

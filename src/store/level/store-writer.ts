@@ -399,6 +399,11 @@ export class StoreWriter {
     return this.#readWithRetry(() => this.#streams.read(request));
   }
 
+  /** Like {@link readStreams}, but does not wait for a failing disk. @throws AkasaError `store_damaged` */
+  readStreamsOnce(request: StreamRequest): Promise<StreamResponse> {
+    return this.#store.guarded(() => this.#streams.read(request));
+  }
+
   /** Releases a result of {@link readQueue} for reuse. */
   recycle(values: PackedValues): void {
     this.#pages.giveBack(values);

@@ -114,12 +114,11 @@ export class Catalog {
   define(
     definition: DestinationDefinition,
     declaredBy: (before: Destination["declaredBy"]) => Destination["declaredBy"],
-    next = 0,
   ): void {
     const known = [...this.#entries.values()].find(({ destination }) => isSame(destination.definition, definition));
     const id = known?.destination.id ?? ++this.#head.lastId;
     const counters =
-      definition.kind === "queue" ? newQueueCounters(next) : { next, position: 0, lastTimestamp: 0, tailStart: next };
+      definition.kind === "queue" ? newQueueCounters() : { next: 0, position: 0, lastTimestamp: 0, tailStart: 0 };
     const destination = { id, definition, declaredBy: declaredBy(known?.destination.declaredBy ?? null) };
     const data = known?.data ?? this.#dataOf(id, counters);
     this.#entries.set(id, { destination, data, changedAt: 0 });

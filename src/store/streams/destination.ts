@@ -65,6 +65,9 @@ export interface QueueCounters {
   appendedBy: Record<number, readonly [messages: number, bytes: number]>;
 }
 
+/** The totals of a queue since it was created. */
+export type QueueTotals = Readonly<Pick<QueueCounters, "acknowledged" | "redelivered" | "expired">>;
+
 /** The committed state of a queue. */
 export interface QueueStatus extends Readonly<QueueCounters> {
   readonly inflight: number;

@@ -75,6 +75,8 @@ function keysOf(command: StreamCommand): Buffer[] {
       const offsets = [...command.acknowledged, ...command.expired, ...command.released.map(({ offset }) => offset)];
       return offsets.map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
     }
+    case "attempted":
+      return command.failure === null ? [] : [offsetKey(KeySpace.queueMessage, command.id, command.offset)];
     case "retry":
     case "discard":
       return command.offsets.map((offset) => offsetKey(KeySpace.deadLetter, command.id, offset));

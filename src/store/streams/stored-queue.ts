@@ -1,7 +1,7 @@
 import { MessageBit } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { Database } from "../level/open-database.ts";
-import type { QueueCounters, QueueDefinition, QueueStatus } from "./destination.ts";
+import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals } from "./destination.ts";
 import type { QueueBatch } from "./queue-batch.ts";
 import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
 import type { AvailableMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
@@ -32,10 +32,10 @@ export interface StoredQueueCounters extends QueueCounters {
 }
 
 /** Returns the counters of a new queue. */
-export function newQueueCounters(next: number): StoredQueueCounters {
+export function newQueueCounters(): StoredQueueCounters {
   const totals = { acknowledged: 0, redelivered: 0, expired: 0, returns: 0, retries: 0 };
   const sizes = { messages: 0, bytes: 0, deadLetters: 0, deadLetterBytes: 0 };
-  return { next, ...sizes, ...totals, mayExpire: false, claimedAt: {}, lastClaimant: 0, appendedBy: {} };
+  return { next: 0, ...sizes, ...totals, mayExpire: false, claimedAt: {}, lastClaimant: 0, appendedBy: {} };
 }
 
 /**
@@ -139,6 +139,20 @@ export class StoredWorkQueue {
     }
   }
 
+  /** Raises the next offset. */
+  advance(offset: number): void {
+    this.counters.next = Math.max(this.counters.next, offset);
+  }
+
+  setTotals({ acknowledged, redelivered, expired }: QueueTotals): void {
+    Object.assign(this.counters, { acknowledged, redelivered, expired });
+  }
+
+  setAttempts({ offset, attempts, failure, failedAt }: StreamCommand & { kind: "attempted" }, batch: QueueBatch): void {
+    if (failure === null) this.#setDelivery(offset, { attempts, holder: null, lastWorker: "", returnedAt: 0 }, batch);
+    else this.#bury({ offset, attempts, failure, failedAt }, batch);
+  }
+
   /** Makes the applied changes visible. */
   commit(): void {
     this.committed = this.#status();
@@ -164,7 +178,9 @@ export class StoredWorkQueue {
       lowest = Math.min(lowest, offset);
       const known = this.#deliveries.get(offset);
       if (!includesClaimed && isHeld(known, now)) return null;
-      return { offset, message: content(), lastWorker: known?.lastWorker ?? "", returnedAt: known?.returnedAt ?? 0 };
+      const { attempts = 0, holder = null, lastWorker = "", returnedAt = 0 } = known ?? {};
+      const failedAttempts = holder === null ? attempts : attempts - 1;
+      return { offset, message: content(), failedAttempts, lastWorker, returnedAt };
     });
     if (startsAtHead && retries === this.counters.retries) this.#head = Math.max(this.#head, lowest);
     return page;

@@ -1,4 +1,4 @@
-import type { DestinationDefinition, StreamCursor } from "./destination.ts";
+import type { DestinationDefinition, QueueTotals, StreamCursor } from "./destination.ts";
 
 /** Why the delivery of a queue message has failed. */
 export type DeliveryFailure = "rejected" | "timeout" | "disconnected";
@@ -19,11 +19,11 @@ export interface Release {
  * node's clock, so every replica reaches the same state. Times are store time in milliseconds.
  */
 export type StreamCommand =
-  /** Creates or updates a destination. A new destination starts at `firstOffset` (default 0). */
+  /** Creates or updates a destination. Only an import sets `declaredBy`; see `Destination`. */
   | {
       readonly kind: "define";
       readonly definition: DestinationDefinition;
-      readonly firstOffset?: number;
+      readonly declaredBy?: readonly string[];
       /** The command has no effect if the tenant's other destinations reserve more bytes. */
       readonly othersBytesMax?: number;
     }
@@ -55,4 +55,17 @@ export type StreamCommand =
   /** Releases the claims of the recording slot's previous shard, and the claims of all slots from `slotsEnd` on. */
   | { readonly kind: "restart"; readonly slotsEnd: number | null }
   /** Moves dead letters back into their queue, or deletes them. */
-  | { readonly kind: "retry" | "discard"; readonly id: number; readonly offsets: readonly number[] };
+  | { readonly kind: "retry" | "discard"; readonly id: number; readonly offsets: readonly number[] }
+  /** For an import: raises the offset of the next message, and in a stream the lower bound of its timestamp. */
+  | { readonly kind: "advance"; readonly id: number; readonly offset: number; readonly timestamp: number }
+  /** For an import: sets the totals of a queue. */
+  | { readonly kind: "totals"; readonly id: number; readonly totals: QueueTotals }
+  /** For an import: sets the failed attempts of a queue message. With a `failure`, it becomes a dead letter. */
+  | {
+      readonly kind: "attempted";
+      readonly id: number;
+      readonly offset: number;
+      readonly attempts: number;
+      readonly failure: DeliveryFailure | null;
+      readonly failedAt: number;
+    };

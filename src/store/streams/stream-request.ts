@@ -49,6 +49,8 @@ export interface AvailableMessage {
   readonly offset: number;
   /** See `readMessage`. Null if the message is corrupt. */
   readonly message: Uint8Array | null;
+  /** A delivery that is in flight does not count. */
+  readonly failedAttempts: number;
   /** The worker whose delivery failed last, and when; empty and 0 if there is none. */
   readonly lastWorker: string;
   readonly returnedAt: number;

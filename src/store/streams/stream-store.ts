@@ -148,7 +148,7 @@ export class StreamStore {
       case "define":
         if (catalog.reservedByOthers(command.definition) > (command.othersBytesMax ?? Infinity)) return undefined;
         // An inactive destination now belongs to the API.
-        return catalog.define(command.definition, (nodes) => (nodes?.length ? nodes : null), command.firstOffset);
+        return catalog.define(command.definition, (nodes) => command.declaredBy ?? (nodes?.length ? nodes : null));
       case "declare":
         return catalog.declare(command.node, command.definitions);
       case "delete":
@@ -167,6 +167,15 @@ export class StreamStore {
       case "retry":
       case "discard":
         return this.#changeQueue(command.id)?.resolve(command, batch);
+      case "advance": {
+        const data = catalog.change(command.id);
+        if (data instanceof StoredStream) return data.tail.advance(command.offset, command.timestamp, batch.changes);
+        return data?.advance(command.offset);
+      }
+      case "totals":
+        return this.#changeQueue(command.id)?.setTotals(command.totals);
+      case "attempted":
+        return this.#changeQueue(command.id)?.setAttempts(command, batch);
     }
   }
 

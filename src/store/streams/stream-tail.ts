@@ -78,6 +78,17 @@ export class StreamTail {
     if (this.#used >= blockBytes) this.#closeBlock(changes);
   }
 
+  /** Raises the next offset and the lower bound of the next timestamp. Skipped offsets lie between two blocks. */
+  advance(offset: number, timestamp: number, changes: KeyChanges): void {
+    const { counters } = this;
+    counters.lastTimestamp = Math.max(counters.lastTimestamp, timestamp);
+    if (offset <= counters.next) return;
+    if (counters.tailStart < counters.next) this.#closeBlock(changes);
+    counters.next = offset;
+    counters.tailStart = offset;
+    this.#storedTo = offset;
+  }
+
   /** Stores the records that the current commit has added to the open block. */
   flush(changes: KeyChanges): void {
     if (this.#storedBytes === this.#used) return;

@@ -1,0 +1,152 @@
+import { isTenantName } from "../base/mod.ts";
+import { destinationFilterProblem, destinationNameProblem, destinationsMax } from "../config/mod.ts";
+import { localName, tenantOf, type TopicFilter } from "../protocol/mod.ts";
+import type { DestinationDefinition, EventLog, StreamCommand } from "../store/mod.ts";
+import type {
+  CursorLine,
+  DeadLetterLine,
+  DestinationLine,
+  QueueLine,
+  QueueMessageLine,
+  StreamLine,
+  StreamMessageLine,
+} from "./archive-line.ts";
+import { messageFromLine } from "./message-line.ts";
+
+/** Totals of the imported streams and queues. */
+export interface DestinationCounts {
+  streams: number;
+  streamMessages: number;
+  queues: number;
+  queueMessages: number;
+  deadLetters: number;
+}
+
+/** A stream or queue, as the store has it after the lines so far. */
+interface Imported {
+  readonly id: number;
+  /** The next offset after the import. */
+  readonly end: number;
+  next: number;
+  timestamp: number;
+}
+
+/** An import does not know the new nodes. The first broker or node that starts replaces the empty name. */
+const declarations = { configuration: { declaredBy: [""] }, removed: { declaredBy: [] }, api: {} } as const;
+
+/** Records the lines of streams and queues as events of an empty store. Throws for an invalid line. */
+export class DestinationImporter {
+  readonly #log: EventLog;
+  readonly #counts: DestinationCounts;
+  readonly #sessionOf: (clientId: string) => number;
+  readonly #known = { stream: new Map<string, Imported>(), queue: new Map<string, Imported>() };
+
+  /** @param sessionOf returns the number of an imported session, or throws */
+  constructor(log: EventLog, counts: DestinationCounts, sessionOf: (clientId: string) => number) {
+    this.#log = log;
+    this.#counts = counts;
+    this.#sessionOf = sessionOf;
+  }
+
+  line(line: DestinationLine): void {
+    switch (line.kind) {
+      case "stream":
+      case "queue":
+        return this.#define(line);
+      case "stream-message":
+        return this.#streamMessage(line);
+      case "cursor":
+        return this.#cursor(line);
+      case "queue-message":
+      case "dead-letter":
+        return this.#queueMessage(line);
+    }
+  }
+
+  /** Call after the last line. */
+  finish(): void {
+    for (const { id, end } of [...this.#known.stream.values(), ...this.#known.queue.values()]) {
+      this.#record({ kind: "advance", id, offset: end, timestamp: 0 });
+    }
+  }
+
+  #define(line: StreamLine | QueueLine): void {
+    const { kind, name } = line;
+    const definition = definitionOf(line);
+    if (this.#known[kind].has(name)) throw new Error(`duplicate ${kind} "${name}"`);
+    // An empty store assigns identifiers from 1 on.
+    const id = this.#known.stream.size + this.#known.queue.size + 1;
+    if (id > destinationsMax) throw new Error(`expected at most ${destinationsMax} streams and queues`);
+    this.#known[kind].set(name, { id, end: line.nextOffset, next: 0, timestamp: 0 });
+    this.#record({ kind: "define", definition, ...declarations[line.source] });
+    if (line.kind === "queue") this.#record({ kind: "totals", id, totals: line.totals });
+    this.#counts[kind === "stream" ? "streams" : "queues"]++;
+  }
+
+  #streamMessage(line: StreamMessageLine): void {
+    const stream = this.#find("stream", line.stream);
+    if (line.timestamp < stream.timestamp) throw new Error("the timestamp is before the previous message's timestamp");
+    if (line.timestamp < line.message.arrived) throw new Error("the timestamp is before the message's arrival");
+    this.#append(stream, line, line.timestamp);
+    this.#counts.streamMessages++;
+  }
+
+  #queueMessage(line: QueueMessageLine | DeadLetterLine): void {
+    const queue = this.#find("queue", line.queue);
+    this.#append(queue, line, 0);
+    const attempted = { kind: "attempted", id: queue.id, offset: line.offset, attempts: line.attempts } as const;
+    if (line.kind === "dead-letter") this.#record({ ...attempted, failure: line.failure, failedAt: line.failedAt });
+    else if (line.attempts > 0) this.#record({ ...attempted, failure: null, failedAt: 0 });
+    this.#counts[line.kind === "dead-letter" ? "deadLetters" : "queueMessages"]++;
+  }
+
+  #append(
+    target: Imported,
+    { offset, message }: Pick<StreamMessageLine, "offset" | "message">,
+    timestamp: number,
+  ): void {
+    const { id, next, end } = target;
+    if (offset < next) throw new Error(`offset ${offset} is not above the previous message's offset, ${next - 1}`);
+    if (offset >= end) throw new Error(`offset ${offset} is not below nextOffset, ${end}`);
+    if (offset > next || timestamp > Math.max(target.timestamp, message.arrived)) {
+      this.#record({ kind: "advance", id, offset, timestamp });
+    }
+    this.#log.appended([id], messageFromLine(message));
+    target.next = offset + 1;
+    target.timestamp = timestamp;
+  }
+
+  #cursor({ stream, clientId, filter, offset }: CursorLine): void {
+    const { id, end } = this.#find("stream", stream);
+    if (offset > end) throw new Error(`offset ${offset} is above nextOffset, ${end}`);
+    this.#record({ kind: "cursor", cursor: { id, session: this.#sessionOf(clientId), filter, clientId, offset } });
+  }
+
+  #find(kind: "stream" | "queue", name: string): Imported {
+    const known = this.#known[kind].get(name);
+    if (known === undefined) throw new Error(`no preceding ${kind} line for ${JSON.stringify(name)}`);
+    return known;
+  }
+
+  #record(command: StreamCommand): void {
+    this.#log.streamCommand(command, "prompt");
+  }
+}
+
+/** Validates the name and the filter by the rules of the configuration. */
+function definitionOf(line: StreamLine | QueueLine): DestinationDefinition {
+  const { name, messagesMax, bytesMax } = line;
+  const tenant = tenantOf(name);
+  const ofName =
+    tenant === undefined || isTenantName(tenant) ? destinationNameProblem(localName(name)) : "its tenant is invalid";
+  if (ofName !== null) throw new Error(`invalid ${line.kind} name: ${ofName}`);
+  const ofFilter =
+    tenantOf(line.filter) === tenant
+      ? destinationFilterProblem(localName(line.filter))
+      : "expected the same tenant as in the name";
+  if (ofFilter !== null) throw new Error(`invalid ${line.kind} filter: ${ofFilter}`);
+  const common = { name, filter: line.filter as TopicFilter, messagesMax, bytesMax };
+  if (line.kind === "stream") return { kind: "stream", ...common, ageSecondsMax: line.ageSecondsMax };
+  const { attemptsMax, ackTimeoutSeconds, whenFull } = line;
+  return { kind: "queue", ...common, attemptsMax, ackTimeoutSeconds, whenFull };
+}
