@@ -64,6 +64,7 @@ const fixedShardTests = [
   "packed-examples",
   "start-cost",
   "stream-archive",
+  "stream-storage",
   "tenant-sources",
   "tensorflow",
   "user-databases",

@@ -22,6 +22,7 @@ import { numberBytes } from "./event-type.ts";
  *     destination                 identifier; 0 holds the catalog's counters
  *     cursor                      session, filter
  *     delivery | queueMessage     identifier, offset
+ *     delivery, of a stream       identifier, 0; holds the offset before which blocks were deleted
  *     deadLetter                  identifier, offset
  *     piece                       identifier, first offset
  *     blockIndex | block          identifier, offset after the block

@@ -1,5 +1,7 @@
 import { type BatchCounts, BatchTarget } from "../level/batch-target.ts";
 import { type JournalDatabase, LevelStore } from "../level/level-store.ts";
+import type { KeySpace } from "../events/store-keys.ts";
+import type { RepairedTable } from "../level/files/repair-tables.ts";
 import type { Database } from "../level/open-database.ts";
 
 class BreakableBatch extends BatchTarget {
@@ -52,6 +54,10 @@ export class BreakableStore implements JournalDatabase {
 
   compact(): Promise<void> {
     return this.#inner.compact();
+  }
+
+  repair(lastSpace: KeySpace): Promise<readonly RepairedTable[]> {
+    return this.#inner.repair(lastSpace);
   }
 
   guarded<T>(read: () => Promise<T>): Promise<T> {

@@ -50,6 +50,7 @@ export class SimulatedDisk {
       flush: () => Promise.resolve(this.#flush()),
       reopen: done,
       compact: done,
+      repair: () => Promise.resolve([]),
       close: done,
     };
   }

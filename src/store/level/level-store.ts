@@ -8,6 +8,7 @@ import { damagedStore } from "./damaged-store.ts";
 import { codeOf, prepareDataFolder, writeFormat } from "./data-folder.ts";
 import { DiskReserve, isOutOfSpace } from "./disk-reserve.ts";
 import { checkDatabase, type InterruptedWrite } from "./files/check-database.ts";
+import type { RepairedTable } from "./files/repair-tables.ts";
 import { migrate } from "./migrate.ts";
 import { type Database, openDatabase } from "./open-database.ts";
 import { type LogPosition, positionOf } from "./restore.ts";
@@ -28,6 +29,8 @@ export interface JournalDatabase {
   keepReserve?(): Promise<void>;
   /** Compacts the database to reclaim the space of deleted keys. Rejects on a disk error or if it is closed. */
   compact(): Promise<void>;
+  /** Discards the corrupt stream data in the tables that begin in or before a key space. Reads all these tables. */
+  repair(lastSpace: KeySpace): Promise<readonly RepairedTable[]>;
   /** Runs a read, and reports its errors as corruption with the data directory's path. */
   guarded<T>(read: () => Promise<T>): Promise<T>;
   close(): Promise<void>;
@@ -212,6 +215,10 @@ export class LevelStore implements JournalDatabase {
     await this.#database.compactRange(last, last);
     await this.#database.batch().del(first).del(last).write();
     await this.#database.compactRange(first, last);
+  }
+
+  async repair(lastSpace: KeySpace): Promise<readonly RepairedTable[]> {
+    return (await import("./files/repair-tables.ts")).repairTables(this.#folder, lastSpace);
   }
 
   async guarded<T>(read: () => Promise<T>): Promise<T> {

@@ -41,6 +41,13 @@ export async function openDatabase(
   }
 }
 
+/** Returns true for the error with which LevelDB reports a table that it cannot parse. */
+export function isTableError(error: unknown): boolean {
+  if (!isError(error) || !("code" in error)) return false;
+  // A corrupt table index can point beyond the end of its file.
+  return error.code === "LEVEL_CORRUPTION" || /\.ldb: Invalid argument/.test(error.message);
+}
+
 /** Matches errors for a lock held by another process, as opposed to a file system without lock support. */
 const heldLock = /temporarily unavailable|permission denied|already held|LockFile/i;
 

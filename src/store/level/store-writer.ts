@@ -12,7 +12,7 @@ import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts
 import type { KeyChanges } from "../streams/stream-values.ts";
 import { GarbageEstimate } from "./garbage-estimate.ts";
 import type { BatchCounts, BatchTarget } from "./batch-target.ts";
-import type { Database } from "./open-database.ts";
+import { type Database, isTableError } from "./open-database.ts";
 import { codeOf } from "./data-folder.ts";
 import { isOutOfSpace } from "./disk-reserve.ts";
 import { unsyncedMarker } from "./files/unsynced-tail.ts";
@@ -154,8 +154,14 @@ export class StoreWriter {
   readonly #streams: StreamHost;
   /** The stream writes of the current batch. A retry reuses them, so that its events are applied only once. */
   #streamChanges: KeyChanges | null = null;
-  /** The running write of the streams' maintenance. */
-  #maintaining: Promise<boolean> | null = null;
+  /** Resolves when the running writes of the streams' maintenance have ended. */
+  #maintaining: Promise<void> | null = null;
+  /** True from a failed write of the streams' maintenance until the database is reopened. */
+  #hasMaintenanceFailed = false;
+  /** The running reopen that no commit has asked for. */
+  #recovering: Promise<void> | null = null;
+  /** True from {@link write} until that batch is written. */
+  #isWriting = false;
   /** Approximate size of the closed blocks of streams. */
   #blockBytes = 0;
   #flush: "now" | "later" = "now";
@@ -211,7 +217,19 @@ export class StoreWriter {
     });
     this.#streams = new StreamHost({
       database: () => this.#store.database,
-      maintain: (write) => (this.#maintaining = this.#maintain(write)),
+      maintain: (write) => {
+        // Retention must continue without commits, which stop when the store is over its size limit.
+        void this.#reopenIfTorn();
+        const result = this.#maintain(write);
+        this.#maintaining = Promise.all([this.#maintaining, result]).then(nothing);
+        return result;
+      },
+      repairTables: async (lastSpace) => {
+        const tables = await this.#store.repair(lastSpace);
+        if (tables.some(({ isEmptied }) => isEmptied)) this.#isTorn = true;
+        return tables.map(({ file }) => file);
+      },
+      onQueueDeleted: (entries) => this.#garbage.deleted(entries),
       time: this.time,
       pace: this.#pace,
       logger: this.#logger,
@@ -243,13 +261,16 @@ export class StoreWriter {
    */
   async restore(visitor: EntryVisitor = noEntries, onPage: PageRead = () => {}): Promise<Restored> {
     await this.resumeTime();
+    // An iterator also reads the first entries after its range, and the scan cannot be repeated.
+    const firstOfStreams = { gte: spaceStart(KeySpace.piece), limit: 1 };
+    await this.#store.guarded(() => this.#readRepairing(() => this.#store.database.keys(firstOfStreams).all()));
     const reporting = this.#withProgressLog(onPage);
     const tracking = this.#tracking(visitor);
     const found = await this.#store.guarded(() => scan(this.#store.database, tracking, this.#counts.bodies, reporting));
     await this.#deleteUnheld(found);
     this.#counts.forwardedMessages.last = found.lastForwarded;
     this.#leavesLog = found.position !== null;
-    await this.#store.guarded(() => this.#streams.restore());
+    await this.#store.guarded(() => this.#readRepairing(() => this.#streams.restore()));
     this.#garbage.found(found.entries + (this.#streams.store?.queueEntries ?? 0));
     this.#sweeper.add([...found.orphans]);
     if (found.missingBodies > 0) {
@@ -378,6 +399,7 @@ export class StoreWriter {
    *   Otherwise the batch is fsynced if one of its segments needs it.
    */
   write(segments: readonly TurnEvents[], replicaFlush?: "now" | "later"): void {
+    this.#isWriting = true;
     this.#isReplica = replicaFlush !== undefined;
     this.#flush = replicaFlush ?? (segments.every(({ fsync }) => fsync === false) ? "later" : "now");
     for (const stretch of segments) {
@@ -401,7 +423,7 @@ export class StoreWriter {
 
   /** Like {@link readStreams}, but does not wait for a failing disk. @throws AkasaError `store_damaged` */
   readStreamsOnce(request: StreamRequest): Promise<StreamResponse> {
-    return this.#store.guarded(() => this.#streams.read(request));
+    return this.#store.guarded(() => this.#readRepairing(() => this.#streams.read(request)));
   }
 
   /** Releases a result of {@link readQueue} for reuse. */
@@ -412,7 +434,7 @@ export class StoreWriter {
   async #readWithRetry<T>(read: () => Promise<T>): Promise<T> {
     for (let isLogged = false; ; isLogged = true) {
       try {
-        return await read();
+        return await this.#readRepairing(read);
       } catch (error) {
         if (this.#closing || (error instanceof AkasaError && !this.#failing)) throw error;
         // A failing store has already been logged.
@@ -422,6 +444,18 @@ export class StoreWriter {
         }
         await this.#waitForRecovery();
       }
+    }
+  }
+
+  /** Repeats a read after a repair if LevelDB could not parse a table. */
+  async #readRepairing<T>(read: () => Promise<T>): Promise<T> {
+    try {
+      return await read();
+    } catch (error) {
+      if (!isTableError(error)) throw error;
+      await this.#streams.repair(KeySpace.block);
+      await this.#reopenIfTorn();
+      return read();
     }
   }
 
@@ -452,6 +486,7 @@ export class StoreWriter {
     this.#streams.close();
     await this.#sweeper.close();
     await this.#maintaining;
+    await this.#streams.repaired();
     await this.#compacting;
     await this.#timeWrite;
     await this.#reopening;
@@ -472,13 +507,35 @@ export class StoreWriter {
     try {
       await write(this.#store.database);
       return true;
-    } catch {
-      // The next commit reports the full or failing disk.
+    } catch (error) {
       this.#isTorn = true;
+      this.#hasMaintenanceFailed = true;
+      if (!this.#failing) this.#logger.warn("stream maintenance write failed; retrying", { error: codeOf(error) });
+      if (isTableError(error)) void this.#streams.repair(KeySpace.block);
       return false;
     } finally {
       this.#measuresToSkip = 0;
     }
+  }
+
+  /** Reopens the database if that is needed and no commit is about to do it. */
+  async #reopenIfTorn(): Promise<void> {
+    if (!this.#isTorn || this.#isWriting) return;
+    this.#recovering ??= this.#reopenWhenIdle()
+      .catch(() => {
+        // The next commit reports the full or failing disk.
+      })
+      .finally(() => (this.#recovering = null));
+    await this.#recovering;
+  }
+
+  /** After a failed fsync, the database rejects all writes until it is reopened. */
+  async #reopenWhenIdle(): Promise<void> {
+    await this.#sweeper.settled();
+    await this.#compacting;
+    await this.#maintaining;
+    await this.#streams.repaired();
+    await this.#reopen();
   }
 
   async #attemptWhenWritable(segments: readonly TurnEvents[]): Promise<void> {
@@ -498,7 +555,11 @@ export class StoreWriter {
     coalescing?.finish();
     const hasStreams = target.streamEvents === "own" || (target.streamEvents !== null && this.#streams.store !== null);
     (target.hasExpired || hasStreams ? this.#writeAfterReads(segments, target, hasStreams) : this.#write(target)).then(
-      () => this.#done(segments, target),
+      () => {
+        // Recovery would not find this batch behind the torn record of a concurrent write.
+        if (this.#hasMaintenanceFailed) this.#failed(segments, target, new Error("stream maintenance has failed"));
+        else this.#done(segments, target);
+      },
       (error: unknown) => this.#failed(segments, target, error),
     );
   }
@@ -533,6 +594,7 @@ export class StoreWriter {
   }
 
   #done(segments: readonly TurnEvents[], target: BatchTarget): void {
+    this.#isWriting = false;
     this.#leavesLog = false;
     if (this.#streamChanges !== null) this.#streams.store?.commit();
     this.#streamChanges = null;
@@ -568,17 +630,16 @@ export class StoreWriter {
       this.listener.state();
     }
     this.listener.failing();
+    // A compaction that meets a corrupt table fails all later writes.
+    if (isTableError(error)) void this.#streams.repair(KeySpace.block);
     this.#pace.after(retryMilliseconds, () => void this.#retry(segments, target));
   }
 
   async #retry(segments: readonly TurnEvents[], failed: BatchTarget | null): Promise<void> {
     if (this.#closing) return;
     try {
-      // After a failed fsync, the database rejects all writes until it is reopened.
-      await this.#sweeper.settled();
-      await this.#compacting;
-      await this.#maintaining;
-      await this.#reopen();
+      await this.#recovering;
+      await this.#reopenWhenIdle();
     } catch (error) {
       this.#failed(segments, failed, error);
       return;
@@ -601,6 +662,7 @@ export class StoreWriter {
     await reopening;
     this.#reopening = null;
     this.#isTorn = false;
+    this.#hasMaintenanceFailed = false;
   }
 
   /** Writes the time record, so that the next run can interpret stored timestamps even after a crash. */

@@ -61,9 +61,9 @@ export class Catalog {
       if ("isDeleted" in value) continue;
       const { counters, changedAt, ...destination } = value;
       const data = this.#dataOf(id, counters);
-      await (data instanceof StoredStream ? data.tail : data).load(database);
-      this.#entries.set(id, { destination, data, changedAt });
       configure(data, destination);
+      await data.load(database);
+      this.#entries.set(id, { destination, data, changedAt });
     }
     this.commit();
   }
@@ -139,10 +139,13 @@ export class Catalog {
     for (const definition of definitions) this.define(definition, (before) => [...others(before), node].toSorted());
   }
 
-  delete(id: number): void {
-    if (this.change(id) === null) return;
+  /** Returns the messages of the deleted destination; null if it was gone. */
+  delete(id: number): CatalogEntry["data"] | null {
+    const data = this.change(id);
+    if (data === null) return null;
     this.#entries.delete(id);
     this.#head.definedAt = this.#head.version;
+    return data;
   }
 
   /** Adds the changed definitions and counters to a commit. */

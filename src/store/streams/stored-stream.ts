@@ -1,5 +1,6 @@
 import { type TopicFilter, topicBytesMatch } from "../../protocol/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
+import { type Database, isTableError } from "../level/open-database.ts";
 import type { StreamDefinition } from "./destination.ts";
 import {
   type Block,
@@ -17,7 +18,17 @@ import {
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import type { StreamExtent, StreamPage, StreamPosition } from "./stream-request.ts";
 import { type StreamCounters, type StreamEnd, StreamTail } from "./stream-tail.ts";
-import { offsetKey, offsetOf, rangeOf, readContent } from "./stream-values.ts";
+import {
+  contentOf,
+  hasOffset,
+  jsonValue,
+  type KeyChanges,
+  offsetKey,
+  offsetOf,
+  rangeOf,
+  readJson,
+  trimmedKey,
+} from "./stream-values.ts";
 
 /** The limits of a stream. */
 export type Retention = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
@@ -41,11 +52,15 @@ export class StoredStream {
   retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
   /** The name for log messages. */
   name = "";
+  /** Retention has deleted the messages before this offset, or an import lacked them. Any later gap is a loss. */
+  trimmedTo = 0;
   readonly #dependencies: StreamStoreDependencies;
   /** The first record that was retained at the last check. The timestamp is -Infinity if there was no such record. */
   #first: RecordPlace = { offset: 0, timestamp: -Infinity, position: 0 };
   /** The ends of the corrupt blocks found so far. */
   readonly #damaged = new Set<number>();
+  /** The ends of the gaps in the index that remained after a repair. */
+  readonly #knownGaps = new Set<number>();
 
   constructor(id: number, counters: StreamCounters, dependencies: StreamStoreDependencies) {
     this.id = id;
@@ -53,12 +68,29 @@ export class StoredStream {
     this.#dependencies = dependencies;
   }
 
+  /** Reads the open block. */
+  async load(database: Database): Promise<void> {
+    const key = trimmedKey(this.id);
+    const stored = await database.get(key);
+    if (stored !== undefined) this.trimmedTo = (readJson(key, stored) as { readonly offset: number }).offset;
+    const { tailStart, next } = this.tail.counters;
+    if (!(await this.tail.load(database))) this.#reportDamage(tailStart, next);
+  }
+
+  /** See {@link StreamTail.advance}. */
+  advance(offset: number, timestamp: number, changes: KeyChanges): void {
+    this.tail.advance(offset, timestamp, changes);
+    if (this.tail.counters.position > 0) return;
+    this.trimmedTo = this.tail.counters.next;
+    changes.push([trimmedKey(this.id), jsonValue({ offset: this.trimmedTo })]);
+  }
+
   /** Returns the first retained record, or the place of the next record if the stream is empty. */
   async first(): Promise<RecordPlace> {
     const end = this.tail.committed;
     const isRetained = this.#retentionTest(end);
     if (this.#first.timestamp > -Infinity && isRetained(this.#first)) return this.#first;
-    const found = await this.#search(end, isRetained);
+    const found = await this.#withLeadingGap(end, await this.#search(end, isRetained));
     // Another search may have finished in the meantime.
     if (found.offset >= this.#first.offset) this.#first = found;
     return this.#first;
@@ -108,24 +140,61 @@ export class StoredStream {
 
   /** Returns up to `limit` index entries of the blocks that end after an offset. Corrupt entries are left out. */
   async summariesFrom(offset: number, limit: number): Promise<BlockSummary[]> {
+    const { tailStart } = this.tail.committed;
+    const summaries = await this.#readIndex(offset, limit);
+    const gapEnd = firstGapEnd(summaries, Math.max(offset, this.trimmedTo), summaries.length < limit ? tailStart : 0);
+    if (gapEnd === null || this.#knownGaps.has(gapEnd)) return summaries;
+    // One corrupt key can end an iteration early, which would hide all later blocks.
+    await this.#dependencies.repair(KeySpace.blockIndex);
+    this.#knownGaps.add(gapEnd);
+    return this.#readIndex(offset, limit);
+  }
+
+  async #readIndex(offset: number, limit: number): Promise<BlockSummary[]> {
     const range = { ...rangeOf(KeySpace.blockIndex, this.id, offset + 1), limit, fillCache: false };
-    const entries = await this.#dependencies.database().iterator(range).all();
+    const entries = (await this.#dependencies.database().iterator(range).all()).filter(hasOffset);
     const summaries = entries.flatMap(([key, stored]) => readSummary(key, stored) ?? []);
     const last = entries.at(-1)?.[0];
     if (last === undefined || summaries.length > 0) return summaries;
-    return this.summariesFrom(offsetOf(last), limit);
+    return this.#readIndex(Math.max(offset + 1, offsetOf(last)), limit);
   }
 
   /** Returns a block, or null if it is corrupt or retention has deleted it. */
   async block({ start, end, position, size }: BlockSummary): Promise<Block | null> {
-    const records = await readContent(this.#dependencies.database(), offsetKey(KeySpace.block, this.id, end));
-    if (records?.length === size) return { start, position, records };
-    if (end > this.#first.offset && !this.#damaged.has(end)) {
-      this.#damaged.add(end);
-      const fields = { stream: this.name, firstOffset: start, messages: end - start };
-      this.#dependencies.logger.error("stream block is missing or corrupt; readers skip its messages", fields);
+    const key = offsetKey(KeySpace.block, this.id, end);
+    try {
+      const stored = await this.#dependencies.database().get(key, { fillCache: false });
+      const records = stored === undefined ? null : contentOf(key, stored);
+      if (records?.length === size) return { start, position, records };
+    } catch (error) {
+      if (!isTableError(error)) throw error;
+      // A compaction would fail on this table, and with it all writes.
+      void this.#dependencies.repair(KeySpace.block);
     }
+    this.#reportDamage(start, end);
     return null;
+  }
+
+  /** Reads up to `limit` blocks and logs the damage. Returns the offset at which to continue; null at the end. */
+  async verify(from: number, limit: number): Promise<number | null> {
+    let offset = Math.max(from, (await this.first()).offset);
+    const { tailStart } = this.tail.committed;
+    const summaries = await this.summariesFrom(offset, limit);
+    for (const summary of summaries) {
+      this.#reportDamage(offset, summary.start);
+      await this.block(summary);
+      offset = summary.end;
+    }
+    if (summaries.length === 0) this.#reportDamage(offset, tailStart);
+    return summaries.length === 0 || offset >= tailStart ? null : offset;
+  }
+
+  /** Logs a range of unreadable messages once, unless retention has deleted it. */
+  #reportDamage(start: number, end: number): void {
+    if (end <= Math.max(start, this.#first.offset) || this.#damaged.has(end)) return;
+    this.#damaged.add(end);
+    const fields = { stream: this.name, firstOffset: start, messages: end - start };
+    this.#dependencies.logger.error("stream block is missing or corrupt; readers skip its messages", fields);
   }
 
   #retentionTest(end: StreamEnd): RecordTest {
@@ -135,6 +204,20 @@ export class StoredStream {
     const timestampMin = this.#dependencies.time.now() - (ageSecondsMax ?? Infinity) * 1000;
     return ({ offset, position, timestamp }) =>
       offset >= offsetMin && position >= positionMin && timestamp >= timestampMin;
+  }
+
+  /** Extends a stream's start over missing blocks that may be within its limits, so that readers see the loss. */
+  async #withLeadingGap(end: StreamEnd, found: RecordPlace): Promise<RecordPlace> {
+    const offset = Math.max(this.trimmedTo, this.#first.offset, end.next - (this.retention.messagesMax ?? Infinity));
+    const gap = {
+      offset,
+      timestamp: found.offset < end.next ? found.timestamp : end.lastTimestamp,
+      position: found.position,
+    };
+    if (offset >= found.offset || !this.#retentionTest(end)(gap)) return found;
+    const [oldest] = await this.summariesFrom(offset, 1);
+    const isMissing = Math.min(oldest?.start ?? Infinity, end.tailStart) === found.offset;
+    return isMissing && this.trimmedTo <= offset ? gap : found;
   }
 
   /** Finds the first record that passes the test, by a binary search over the index. */
@@ -149,7 +232,9 @@ export class StoredStream {
     }
     for (let summary = found; summary !== null && summary.end <= end.tailStart;) {
       const block = await this.block(summary);
-      const place = block === null ? null : findRecord(block, test);
+      // A reader that starts in a corrupt block must see the gap.
+      const start = { offset: summary.start, timestamp: summary.lastTimestamp, position: summary.position };
+      const place = block === null ? (test(start) ? start : null) : findRecord(block, test);
       if (place !== null) return place;
       summary = (await this.summariesFrom(summary.end, 1))[0] ?? null;
     }
@@ -169,13 +254,21 @@ export class StoredStream {
     const mayMatch = blockTest(filter);
     const all = await this.summariesFrom(start, filter === null ? 3 : summariesPerRead);
     const summaries = all.filter((summary) => summary.end <= end.tailStart);
-    if (summaries.length === 0) return { blocks: [], to: end.tailStart, missing: end.tailStart - start };
+    // Before the first search, blocks that retention deleted in an earlier run cannot be told from missing blocks.
+    if ((summaries[0]?.start ?? end.tailStart) > start) await this.first();
+    if (summaries.length === 0) {
+      this.#reportDamage(start, end.tailStart);
+      return { blocks: [], to: end.tailStart, missing: end.tailStart - start };
+    }
     const blocks: Block[] = [];
     let [to, missing, bytes] = [start, 0, 0];
     for (const summary of summaries) {
       const follows = summary.start <= to;
       if (blocks.length > 0 && (!follows || !mayMatch(summary) || bytes >= pageBytes)) break;
-      if (!follows) missing += summary.start - to;
+      if (!follows) {
+        missing += summary.start - to;
+        this.#reportDamage(to, summary.start);
+      }
       const block = mayMatch(summary) ? await this.block(summary) : undefined;
       if (block === null && blocks.length > 0) break;
       if (block === null) missing += summary.end - Math.max(to, summary.start);
@@ -211,6 +304,16 @@ export class StoredStream {
     }
     return 0;
   }
+}
+
+/** Returns the end of the first range between two offsets that the summaries do not cover; null if there is none. */
+function firstGapEnd(summaries: readonly BlockSummary[], from: number, to: number): number | null {
+  let covered = from;
+  for (const { start, end } of summaries) {
+    if (start > covered) return start;
+    covered = Math.max(covered, end);
+  }
+  return covered < to ? to : null;
 }
 
 /** An upper bound of the place of a block's last record. */

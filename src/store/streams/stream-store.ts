@@ -69,6 +69,7 @@ export class StreamStore {
    * Otherwise the caller must retry the writes until they succeed, and then call {@link commit}.
    */
   async apply(segments: readonly TurnEvents[]): Promise<KeyChanges> {
+    if (this.#maintenance.isBehind) await this.#maintenance.catchUp();
     const commands = segments.flatMap(({ events }) => commandsIn(events));
     const batch = await QueueBatch.read(this.#dependencies.database(), commands);
     let nextCommand = 0;
@@ -137,8 +138,12 @@ export class StreamStore {
     const messageAt = appendedLayout.ids + event.readUInt16BE(appendedLayout.count) * 4;
     for (let at = appendedLayout.ids; at < messageAt; at += 4) {
       const data = this.#catalog.change(event.readUInt32BE(at));
-      if (data instanceof StoredStream) data.tail.append(event, messageAt, event.length, batch.changes);
-      else data?.append(event.subarray(messageAt), slot, batch);
+      if (data instanceof StoredStream) {
+        data.tail.append(event, messageAt, event.length, batch.changes);
+        this.#maintenance.appended(data, event.length - messageAt);
+      } else {
+        data?.append(event.subarray(messageAt), slot, batch);
+      }
     }
   }
 
@@ -153,8 +158,7 @@ export class StreamStore {
         return catalog.declare(command.node, command.definitions);
       case "delete":
         if (command.ifNext !== undefined && command.ifNext !== catalog.nextOf(command.id)) return undefined;
-        for (const cursor of this.#cursors.ofStream(command.id)) this.#cursors.delete(cursor, batch.changes);
-        return catalog.delete(command.id);
+        return this.#delete(command.id, batch);
       case "cursor":
         if (catalog.has(command.cursor.id)) this.#cursors.set(command.cursor, batch.changes);
         return undefined;
@@ -169,7 +173,7 @@ export class StreamStore {
         return this.#changeQueue(command.id)?.resolve(command, batch);
       case "advance": {
         const data = catalog.change(command.id);
-        if (data instanceof StoredStream) return data.tail.advance(command.offset, command.timestamp, batch.changes);
+        if (data instanceof StoredStream) return data.advance(command.offset, command.timestamp, batch.changes);
         return data?.advance(command.offset);
       }
       case "totals":
@@ -177,6 +181,13 @@ export class StreamStore {
       case "attempted":
         return this.#changeQueue(command.id)?.setAttempts(command, batch);
     }
+  }
+
+  #delete(id: number, batch: QueueBatch): void {
+    for (const cursor of this.#cursors.ofStream(id)) this.#cursors.delete(cursor, batch.changes);
+    const data = this.#catalog.delete(id);
+    if (!(data instanceof StoredWorkQueue)) return;
+    this.#dependencies.onQueueDeleted(data.counters.messages + data.counters.deadLetters);
   }
 
   #changeQueue(id: number): StoredWorkQueue | null {

@@ -1,10 +1,17 @@
-import { damaged } from "../events/damaged.ts";
 import { messageLayout } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { Database } from "../level/open-database.ts";
-import { openValue } from "../level/sealed-value.ts";
 import { type Block, recordHead, summarize } from "./stream-block.ts";
-import { type KeyChanges, offsetKey, offsetOf, rangeOf, taggedValue, valueTag } from "./stream-values.ts";
+import {
+  contentOf,
+  hasOffset,
+  type KeyChanges,
+  offsetKey,
+  offsetOf,
+  rangeOf,
+  taggedValue,
+  valueTag,
+} from "./stream-values.ts";
 
 /** A block is closed by the record with which it reaches this size. */
 export const blockBytes: number = 32 * 1024;
@@ -48,18 +55,21 @@ export class StreamTail {
     this.committed = this.#end();
   }
 
-  /** Reads the pieces of the open block. @throws AkasaError `store_damaged` */
-  async load(database: Database): Promise<void> {
+  /** Reads the pieces of the open block. Returns false if a piece is missing or corrupt, which discards the block. */
+  async load(database: Database): Promise<boolean> {
     const { next, tailStart } = this.counters;
     const pieces = await database.iterator(rangeOf(KeySpace.piece, this.#id, tailStart)).all();
-    this.#pieces = pieces.map(([key]) => offsetOf(key));
-    this.#value = taggedValue(...pieces.map(([key, stored]) => openValue(key, stored).subarray(1)));
+    this.#pieces = pieces.filter(hasOffset).map(([key]) => offsetOf(key));
+    const value = taggedValue(...pieces.flatMap(([key, stored]) => contentOf(key, stored) ?? []));
+    let offset = tailStart;
+    for (let at = 1; at < value.length; at += recordHead + value.readUInt32BE(at)) offset++;
+    const isIntact = offset === next;
+    if (isIntact) this.#value = value;
+    else this.counters.tailStart = next;
     this.#used = this.#value.length;
     this.#storedBytes = this.#used;
-    let offset = tailStart;
-    for (let at = 1; at < this.#used; at += recordHead + this.#value.readUInt32BE(at)) offset++;
-    if (offset !== next) throw damaged("the newest messages of a stream are missing");
     this.commit();
+    return isIntact;
   }
 
   /** Appends the message in `source[start..end)`. */

@@ -1,8 +1,6 @@
 // Keys and values of streams and queues. `KeySpace` lists the layouts of the keys.
-import { isError } from "../../base/mod.ts";
 import { numberBytes } from "../events/event-type.ts";
-import type { KeySpace } from "../events/store-keys.ts";
-import type { Database } from "../level/open-database.ts";
+import { KeySpace } from "../events/store-keys.ts";
 import { openIfIntact, openValue } from "../level/sealed-value.ts";
 
 /** The first byte of every value. It is not an event type, so a value that lost its checksum bit is invalid. */
@@ -36,6 +34,19 @@ export function offsetOf(key: Buffer): number {
   return key.readUIntBE(5, numberBytes);
 }
 
+/** Returns false for an entry whose key is too corrupt for {@link offsetOf}. */
+export function hasOffset([key]: readonly [Buffer, Buffer]): boolean {
+  return key.length === 5 + numberBytes;
+}
+
+/**
+ * Returns the key of the offset before which a stream's messages were removed on purpose. A stream has no deliveries,
+ * and their key space is verified at startup.
+ */
+export function trimmedKey(id: number): Buffer {
+  return offsetKey(KeySpace.delivery, id, 0);
+}
+
 /** Returns the range of a destination's keys in one space, from an offset on. */
 export function rangeOf(space: KeySpace, id: number, from = 0): { readonly gte: Buffer; readonly lt: Buffer } {
   return { gte: offsetKey(space, id, from), lt: idKey(space, id + 1) };
@@ -65,17 +76,6 @@ export function readJson(key: Buffer, stored: Buffer): unknown {
 export function contentOf(key: Buffer, stored: Buffer): Buffer | null {
   const value = openIfIntact(key, stored);
   return value?.[0] === valueTag ? value.subarray(1) : null;
-}
-
-/** Returns the verified value of a key without its tag; null if it is missing or corrupt. */
-export async function readContent(database: Database, key: Buffer): Promise<Buffer | null> {
-  try {
-    const stored = await database.get(key, { fillCache: false });
-    return stored === undefined ? null : contentOf(key, stored);
-  } catch (error) {
-    if (isError(error) && "code" in error && error.code === "LEVEL_CORRUPTION") return null;
-    throw error;
-  }
 }
 
 /** The writes of one commit, in order. A null value deletes its key. */

@@ -1,5 +1,5 @@
 import { readdir, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { KeySpace } from "../../events/store-keys.ts";
 import { damagedStore } from "../damaged-store.ts";
 import {
@@ -44,14 +44,14 @@ export async function checkDatabase(folder: string): Promise<readonly Interrupte
     const records = await readIfThere(file);
     if (records !== null) checkLogScan(file, records, readLog(records), interrupted);
   }
-  // Tables with nothing but stream blocks are verified when they are read, so that their size does not delay the start.
-  const isChecked = (table: number): boolean =>
-    manifest.tables.has(table) && (manifest.firstSpaces.get(table) ?? 0) < KeySpace.blockIndex;
+  const firstSpaceOf = (table: number): number => manifest.firstSpaces.get(table) ?? 0;
+  // The messages of streams are verified when they are read, so that their size does not delay the start.
+  const isChecked = (table: number): boolean => manifest.tables.has(table) && firstSpaceOf(table) < KeySpace.piece;
   const paths = files.filter((file) => isChecked(tableNumber(file))).map((file) => join(folder, file));
   const tables = new ReadAhead(paths, readIfThere);
   for (let table = await tables.next(); table !== null; table = await tables.next()) {
     const { path: file, content } = table;
-    if (content !== null) checkFile(file, () => checkTable(content));
+    if (content !== null) checkFile(file, () => checkTable(content, firstSpaceOf(tableNumber(basename(file)))));
   }
   await checkLogExists(folder, files, { path, bytes, manifest });
   return interrupted;

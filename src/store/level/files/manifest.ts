@@ -9,10 +9,21 @@ export interface Manifest {
   readonly tables: ReadonlySet<number>;
   /** The first byte of each table's smallest key, by table number. */
   readonly firstSpaces: ReadonlyMap<number, number>;
+  /** The size of each table in bytes, by table number. */
+  readonly sizes: ReadonlyMap<number, number>;
   /** Logs from this number on have not been converted to tables; 0 if there was no log. */
   readonly log: number;
   /** Number of the previous log if it is still live, otherwise 0. */
   readonly logBefore: number;
+}
+
+/** A {@link Manifest} while it is being read. */
+interface Files {
+  readonly tables: Set<number>;
+  readonly firstSpaces: Map<number, number>;
+  readonly sizes: Map<number, number>;
+  log: number;
+  logBefore: number;
 }
 
 /** Field tags of a manifest record. */
@@ -32,7 +43,7 @@ const Field = {
  * @throws AkasaError `store_damaged`
  */
 export function readManifest(bytes: Buffer): Manifest {
-  const files = { tables: new Set<number>(), firstSpaces: new Map<number, number>(), log: 0, logBefore: 0 };
+  const files: Files = { tables: new Set(), firstSpaces: new Map(), sizes: new Map(), log: 0, logBefore: 0 };
   let pieces: Buffer[] = [];
   const reading = readLog(bytes, (piece, endsRecord) => {
     pieces.push(piece);
@@ -43,10 +54,7 @@ export function readManifest(bytes: Buffer): Manifest {
   return { reading, ...files };
 }
 
-function readChanges(
-  cursor: ByteCursor,
-  files: { readonly tables: Set<number>; readonly firstSpaces: Map<number, number>; log: number; logBefore: number },
-): void {
+function readChanges(cursor: ByteCursor, files: Files): void {
   const skipText = (): unknown => cursor.take(cursor.number());
   while (!cursor.done) {
     const field = cursor.number();
@@ -77,7 +85,7 @@ function readChanges(
         cursor.number();
         const table = cursor.number();
         files.tables.add(table);
-        cursor.number();
+        files.sizes.set(table, cursor.number());
         files.firstSpaces.set(table, cursor.take(cursor.number())[0] ?? 0);
         skipText();
         break;

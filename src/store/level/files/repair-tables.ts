@@ -1,0 +1,90 @@
+// LevelDB cannot skip a table block that it fails to parse: each iterator that passes the block fails, and a compaction
+// that reads it fails all later writes. Streams tolerate missing messages, so such a block is replaced in place with an
+// empty block. All other data is left as it is.
+import { open, readdir } from "node:fs/promises";
+import { join } from "node:path";
+import { AkasaError } from "../../../base/mod.ts";
+import { KeySpace } from "../../events/store-keys.ts";
+import { maskedCrc32c } from "./crc32c.ts";
+import { findManifest, readIfThere, tableNumber } from "./live-files.ts";
+import { type Block, blocksOf, footerBytes, isIntact, magic, trailerBytes } from "./table-blocks.ts";
+
+/** The smallest block has only its number of restart points, which is zero. */
+const emptyBlockBytes = 4;
+
+/** Bytes to write at a position of a file. */
+type Patch = readonly [position: number, bytes: Buffer];
+
+/** A table whose corrupt stream data has been discarded. */
+export interface RepairedTable {
+  readonly file: string;
+  /** True if the whole table was discarded. An open database may still have the table's old index in memory. */
+  readonly isEmptied: boolean;
+}
+
+/**
+ * Discards the corrupt stream data in a database, which may be open. Never rejects: a table that cannot be repaired
+ * keeps failing the reads that need it.
+ * @param lastSpace tables that begin after this key space are not read
+ */
+export async function repairTables(folder: string, lastSpace: KeySpace): Promise<readonly RepairedTable[]> {
+  const manifest = (await findManifest(folder).catch(() => null))?.manifest;
+  const repaired: RepairedTable[] = [];
+  for (const name of await readdir(folder).catch(() => [])) {
+    const table = tableNumber(name);
+    const firstSpace = manifest?.firstSpaces.get(table) ?? 0;
+    if (manifest?.tables.has(table) !== true || firstSpace > lastSpace) continue;
+    const result = await repairTable(join(folder, name), firstSpace, manifest.sizes.get(table) ?? 0).catch(() => null);
+    if (result !== null) repaired.push(result);
+  }
+  return repaired;
+}
+
+async function repairTable(file: string, firstSpace: number, size: number): Promise<RepairedTable | null> {
+  const bytes = (await readIfThere(file))?.subarray(0, size);
+  if (bytes === undefined) return null;
+  const corrupt = corruptBlocksOf(bytes, firstSpace);
+  if (corrupt === null ? firstSpace < KeySpace.piece : corrupt.length === 0) return null;
+  await using handle = await open(file, "r+");
+  for (const [at, patch] of corrupt?.map(emptyBlock) ?? emptyTable(size))
+    await handle.write(patch, 0, patch.length, at);
+  await handle.datasync();
+  return { file, isEmptied: corrupt === null };
+}
+
+/** Returns the corrupt blocks that have only stream data; null if no block can be found, for lack of an index. */
+function corruptBlocksOf(bytes: Buffer, firstSpace: number): Block[] | null {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  try {
+    return [...blocksOf(bytes, firstSpace)].filter((block) => block.isOfStreams && !isIntact(view, block));
+  } catch (error) {
+    if (error instanceof AkasaError) return null;
+    throw error;
+  }
+}
+
+/** Zeros are an uncompressed block without entries. */
+function emptyBlock({ start, end }: Block): Patch {
+  const size = end - start;
+  const block = Buffer.alloc(size + trailerBytes);
+  block.writeUInt32LE(maskedCrc32c(new DataView(block.buffer, block.byteOffset, block.length), 0, size + 1), size + 1);
+  return [start, block];
+}
+
+/** The manifest has the size of each table, so an empty metaindex fills the file. */
+function emptyTable(size: number): Patch[] {
+  const indexAt = size - footerBytes - trailerBytes - emptyBlockBytes;
+  const metaindex = { start: 0, end: indexAt - trailerBytes };
+  const footer = Buffer.alloc(footerBytes);
+  footer.set([0, metaindex.end, indexAt, emptyBlockBytes].flatMap(varintOf));
+  footer.writeBigUInt64LE(magic, footerBytes - 8);
+  return [
+    emptyBlock(metaindex),
+    emptyBlock({ start: indexAt, end: indexAt + emptyBlockBytes }),
+    [size - footerBytes, footer],
+  ];
+}
+
+function varintOf(value: number): number[] {
+  return value < 128 ? [value] : [(value % 128) + 128, ...varintOf(Math.floor(value / 128))];
+}
