@@ -229,6 +229,7 @@ scenario("retention frees the space of a corrupt table, and the store stays writ
   await publish(running, "log", [randomBytes(500_000), Buffer.from("old")]);
   await eventually(() => assert.ok(sizeOf(join(folder, "db")) < megabyte));
   assert.match(await errorsOf(running), /store table has corrupt stream data/);
+  assert.ok(sizeOf(join(folder, "corrupt")) > 0, "the original table is saved");
   await publish(running, "log", [Buffer.from("new")]);
   assert.equal(String((await (await subscribe(running, "$stream/log@earliest")).receive()).payload), "new");
 });

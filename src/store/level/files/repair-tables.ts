@@ -1,8 +1,9 @@
 // LevelDB cannot skip a table block that it fails to parse: each iterator that passes the block fails, and a compaction
 // that reads it fails all later writes. Streams tolerate missing messages, so such a block is replaced in place with an
-// empty block. All other data is left as it is.
-import { open, readdir } from "node:fs/promises";
-import { join } from "node:path";
+// empty block. All other data is left as it is, and the original file is saved first.
+import { mkdir, open, readdir, writeFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { crc32 } from "node:zlib";
 import { AkasaError } from "../../../base/mod.ts";
 import { KeySpace } from "../../events/store-keys.ts";
 import { maskedCrc32c } from "./crc32c.ts";
@@ -45,11 +46,20 @@ async function repairTable(file: string, firstSpace: number, size: number): Prom
   if (bytes === undefined) return null;
   const corrupt = corruptBlocksOf(bytes, firstSpace);
   if (corrupt === null ? firstSpace < KeySpace.piece : corrupt.length === 0) return null;
+  await saveOriginal(file, bytes);
   await using handle = await open(file, "r+");
   for (const [at, patch] of corrupt?.map(emptyBlock) ?? emptyTable(size))
     await handle.write(patch, 0, patch.length, at);
   await handle.datasync();
   return { file, isEmptied: corrupt === null };
+}
+
+/** Copies a table to the data directory's `corrupt` folder, from which an operator can still recover its messages. */
+async function saveOriginal(file: string, bytes: Buffer): Promise<void> {
+  const folder = join(dirname(dirname(file)), "corrupt");
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  // A table can be repaired more than once.
+  await writeFile(join(folder, `${crc32(bytes).toString(16)}-${basename(file)}`), bytes, { flush: true });
 }
 
 /** Returns the corrupt blocks that have only stream data; null if no block can be found, for lack of an index. */
