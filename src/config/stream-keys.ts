@@ -101,8 +101,8 @@ export function destinationNameProblem(name: string): string | null {
 
 /** Returns why a text cannot be the filter of a stream or queue, or null. */
 export function destinationFilterProblem(filter: string): string | null {
-  if (!isTopicFilter(filter) || Buffer.byteLength(filter) > 1024)
-    return "expected a topic filter of at most 1024 bytes";
+  if (Buffer.byteLength(filter) > 1024) return "expected a topic filter of at most 1024 bytes";
+  if (!isTopicFilter(filter)) return "expected a topic filter, in which + and # are whole levels and # is the last";
   const isReserved = /^\$(?:share|stream|queue)\//.test(filter) || isQualified(filter) || isEventRoute(filter);
   return isReserved ? "expected a filter of the topics that clients publish to, such as jobs/#" : null;
 }

@@ -75,6 +75,7 @@ export type {
   DestinationStatus,
   QueueDefinition,
   QueueStatus,
+  SlotWorkers,
   QueueTotals,
   StreamCursor,
   StreamDefinition,

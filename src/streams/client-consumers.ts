@@ -34,17 +34,42 @@ const blamelessCodes: ReadonlySet<ReasonCode | null> = new Set([
 export class ClientConsumers implements Consumers {
   readonly connection: Connection;
   readonly session: Session;
+  /** In the order in which they get free packet identifiers: the consumer that was served last comes last. */
   readonly all: Map<Subscription, Consumer> = new Map();
   /** By packet identifier. A message that has timed out stays here, because its identifier stays reserved. */
   readonly #sent = new Map<number, Sent>();
+  /** The consumers that had no room, because it was reserved for a worker. */
+  readonly #yielded = new Set<Consumer>();
 
   constructor(connection: Connection, session: Session) {
     this.connection = connection;
     this.session = session;
   }
 
-  sent(packetId: number, sent: Sent): void {
+  sent(subscription: Subscription, packetId: number, sent: Sent): void {
     this.#sent.set(packetId, sent);
+    if (this.all.size > 1 && this.all.delete(subscription)) this.all.set(subscription, sent.consumer);
+  }
+
+  /**
+   * Returns how many QoS 1 messages a consumer can send. A worker gets its message only after a claim, so the consumers
+   * behind it leave it a packet identifier. Otherwise a replay would delay all jobs until it ends.
+   */
+  roomOf(consumer: Consumer): number {
+    let room = this.session.directRoom;
+    if (room === 0 || this.all.size === 1) return room;
+    for (const ahead of this.all.values()) {
+      if (ahead === consumer) break;
+      if (ahead.worker?.expectsMessage === true && ahead.output.isWindowed && ahead.output.isActive()) room--;
+    }
+    if (room <= 0) this.#yielded.add(consumer);
+    return Math.max(0, room);
+  }
+
+  /** Wakes the consumers that have left their room to a worker. */
+  wakeYielded(): void {
+    for (const { reader, worker } of this.#yielded) (reader ?? worker)?.wake();
+    this.#yielded.clear();
   }
 
   start(): void {
@@ -72,6 +97,7 @@ export class ClientConsumers implements Consumers {
     consumer.output.isStarted = false;
     consumer.reader?.close();
     consumer.worker?.retire();
+    this.wakeYielded();
   }
 
   leave({ reasonCode }: ConnectionEnd): void {

@@ -20,6 +20,7 @@ import { ClientConsumers, type Consumer } from "./client-consumers.ts";
 import type { KnownDestination } from "./destinations.ts";
 import type { Streams } from "./streams.ts";
 import { SubscriptionOutput } from "./subscription-output.ts";
+import { SubscriptionRight } from "./subscription-right.ts";
 
 /** A filter that addresses an existing destination. */
 interface Resolved {
@@ -105,7 +106,8 @@ export class ClientSubscriptions implements StreamSubscriptions {
     if (address === null) return null;
     const known = this.#streams.destinations.find(address.kind, qualified(namespace?.tenant, address.name));
     if (known === null) return null;
-    const filter = address.filter === null ? null : qualified(namespace?.tenant, mountPoint + address.filter);
+    const narrowing = address.filter ?? (mountPoint.endsWith("/") ? "#" : null);
+    const filter = narrowing === null ? null : qualified(namespace?.tenant, mountPoint + narrowing);
     return { address, known, filter: filter as TopicFilter | null };
   }
 
@@ -162,13 +164,17 @@ export class ClientSubscriptions implements StreamSubscriptions {
     if (consumers.all.has(subscription)) return;
     const { access } = this.#streams;
     const { id, definition } = resolved.known.destination;
-    const output = new SubscriptionOutput({
+    const target = this.withoutPosition(connection, { filter: localName(subscription.node.filter), shareName: null });
+    const output: SubscriptionOutput = new SubscriptionOutput({
       connection,
       session,
       subscription,
       filter: definition.kind === "queue" ? resolved.filter : null,
+      right: new SubscriptionRight(connection, target),
+      room: () => consumers.roomOf(consumer),
+      onRoundEnd: () => consumers.wakeYielded(),
       wallOf: (monotonic) => access.log.time.wallOf(monotonic),
-      onSent: (packetId, offset, claim) => consumers.sent(packetId, { consumer, offset, claim }),
+      onSent: (packetId, offset, claim) => consumers.sent(subscription, packetId, { consumer, offset, claim }),
     });
     const consumer: Consumer = { id, output, reader: null, worker: null };
     consumers.all.set(subscription, consumer);

@@ -1,18 +1,16 @@
 import type { Timer } from "../base/mod.ts";
 import { dropMessage, DropReason, type DropReports } from "../session/mod.ts";
-import type { AvailableMessage, Publication, QueuePage, Release } from "../store/mod.ts";
+import type { AvailableMessage, Publication, QueueDefinition, QueuePage, Release } from "../store/mod.ts";
 import type { KnownDestination } from "./destinations.ts";
+import { QueueRivals } from "./queue-rivals.ts";
 import { type QueueOutput, QueueWorker } from "./queue-worker.ts";
 import type { StreamAccess } from "./stream-access.ts";
 
 /** Maximum messages per search. */
 const pageMessages = 256;
 
-/** How long a failed message is kept from the worker that failed, if this shard has no other worker for it. */
+/** How long a failed message is kept from the worker that failed, if there is no other worker for it. */
 const backoffMilliseconds = 250;
-
-/** A slot competes for a queue for this long after its last claim. */
-const rivalMilliseconds = 30_000;
 
 /** The head start that the slot with the last claim gives its rivals, so that they take turns at a low rate. */
 const yieldMilliseconds = 5;
@@ -29,21 +27,37 @@ export interface PumpDependencies extends DropReports {
   readonly newKey: () => string;
 }
 
+/** The outcomes of one turn. */
+interface Settled {
+  readonly acknowledged: number[];
+  readonly expired: number[];
+  readonly released: Release[];
+  /** Acknowledged after their timeout. */
+  readonly late: number[];
+}
+
 interface Candidate extends AvailableMessage {
   readonly publication: Publication;
   /** The workers that may have the message now. */
   readonly workers: readonly QueueWorker[];
+  readonly isSuspect: boolean;
 }
 
 /**
  * Moves messages from one queue to this shard's workers. Each round searches for available messages that the workers
  * may receive, claims them, and sends those that the store has granted. Other shards may have been faster.
+ *
+ * A message is a *suspect* if its worker has disconnected and it has only one attempt left. A worker holds one suspect
+ * at a time. Otherwise a job that crashes its workers would turn all jobs that are sent with it into dead letters.
  */
 export class QueuePump {
   readonly workers: Set<QueueWorker> = new Set();
   readonly #queue: KnownDestination;
   readonly #dependencies: PumpDependencies;
   readonly #access: StreamAccess;
+  readonly #rivals: QueueRivals;
+  /** The workers for which the running claim was made. */
+  readonly #claimants = new Set<QueueWorker>();
   #counter = 0;
   #isRunning = false;
   #isSweeping = false;
@@ -54,8 +68,8 @@ export class QueuePump {
   /** True if no worker could have any message of the last search, although it was not at the end. */
   #foundNothing = false;
   /** The counters up to which the workers' cursors have been rewound. */
-  #seen = { returns: 0, retries: 0 };
-  #settled: { acknowledged: number[]; expired: number[]; released: Release[] } | null = null;
+  #seen = { returns: 0, retries: 0, rivals: 0 };
+  #settled: Settled | null = null;
   /** The offsets whose corrupt copies have been logged. */
   readonly #corrupt = new Set<number>();
   #timer: Timer | null = null;
@@ -65,12 +79,14 @@ export class QueuePump {
     this.#queue = queue;
     this.#dependencies = dependencies;
     this.#access = dependencies.access;
+    this.#rivals = new QueueRivals(queue, dependencies.access);
   }
 
   /** Adds a worker. It starts with its first `wake`. */
   open(clientId: string, output: QueueOutput): QueueWorker {
     const worker = new QueueWorker(this, { clientId, key: this.#dependencies.newKey() }, output);
     this.workers.add(worker);
+    this.#announceLater();
     return worker;
   }
 
@@ -78,13 +94,27 @@ export class QueuePump {
     this.workers.delete(worker);
     // At shutdown, the journal closes before the turn ends.
     this.#recordSettled();
-    this.changed();
+    this.#announceLater();
+    this.searchReturned();
+  }
+
+  /** See {@link QueueWorker.expectsMessage}. */
+  isServing(worker: QueueWorker): boolean {
+    const { next, queue } = this.#queue.status;
+    if (!this.#isRunning || queue === null || queue.messages === 0) return false;
+    return this.#claimants.has(worker) || (!worker.isStalled && worker.cursor < next);
   }
 
   /** Searches again, because the queue has changed. */
   changed(): void {
     for (const worker of this.workers) worker.isStalled = false;
     this.wake();
+  }
+
+  /** Searches the returned messages again, because some were kept from some workers. */
+  searchReturned(): void {
+    this.#seen.returns = -1;
+    this.changed();
   }
 
   /** Searches from the start, for claims that have lapsed and for messages that the access rules now allow. */
@@ -106,6 +136,12 @@ export class QueuePump {
 
   acknowledge(offset: number): void {
     this.#toSettle().acknowledged.push(offset);
+  }
+
+  /** Acknowledges a message that was returned to the queue, and may have become a dead letter since. */
+  acknowledgeLate(offset: number): void {
+    this.acknowledge(offset);
+    this.#toSettle().late.push(offset);
   }
 
   release(release: Release): void {
@@ -136,11 +172,27 @@ export class QueuePump {
 
   async #run(): Promise<void> {
     try {
-      for (let lead = this.#nextLead(); lead !== null; lead = this.#nextLead()) await this.#round(lead);
+      for (let lead = this.#nextLead(); lead !== null; lead = this.#nextLead()) {
+        await this.#round(lead);
+        this.#endRound();
+      }
     } catch (error) {
       this.#access.retryLater(error, () => this.rescan());
     }
     this.#isRunning = false;
+    this.#endRound();
+  }
+
+  #endRound(): void {
+    this.#claimants.clear();
+    for (const { output } of this.workers) output.onRoundEnd?.();
+  }
+
+  #announceLater(): void {
+    this.#dependencies.atTurnEnd(() => {
+      this.#rivals.announce(this.workers);
+      return true;
+    });
   }
 
   /** Returns the worker at whose cursor the next search starts; null if no worker can get a message. */
@@ -148,8 +200,10 @@ export class QueuePump {
     const { next, queue } = this.#queue.status;
     if (queue === null || this.#access.isStopped) return null;
     const { returns, retries, lowestReturned } = queue;
-    const rewindTo = retries === this.#seen.retries ? (returns === this.#seen.returns ? next : lowestReturned) : 0;
-    this.#seen = { returns, retries };
+    const rivals = this.#rivals.workers;
+    const isUnchanged = returns === this.#seen.returns && rivals === this.#seen.rivals;
+    const rewindTo = retries === this.#seen.retries ? (isUnchanged ? next : lowestReturned) : 0;
+    this.#seen = { returns, retries, rivals };
     let lead: QueueWorker | null = null;
     for (const worker of this.workers) {
       if (rewindTo < next) worker.cursor = Math.min(worker.cursor, rewindTo);
@@ -162,7 +216,7 @@ export class QueuePump {
   async #round(lead: QueueWorker): Promise<void> {
     const access = this.#access;
     const { id } = this.#queue.destination;
-    const rivals = this.#rivals();
+    const rivals = this.#rivals.slots;
     if (rivals > 0 && this.#isDrained && this.#queue.status.queue?.lastClaimant === access.slot) {
       await new Promise<void>((resolve) => void access.loop.after(yieldMilliseconds, resolve));
     }
@@ -176,11 +230,8 @@ export class QueuePump {
     this.#isDrained = page.isLast;
     const candidates = this.#examine(page, from, wakes);
     this.#foundNothing = candidates.length === 0 && !page.isLast;
-    const share = page.isLast ? Math.ceil(candidates.length / (rivals + 1)) : candidates.length;
-    const count = Math.min(
-      share,
-      this.#assign(candidates, () => {}),
-    );
+    const assigned = this.#assign(candidates, (_, worker) => void (worker !== null && this.#claimants.add(worker)));
+    const count = page.isLast ? Math.min(assigned, this.#shareOf(candidates.length)) : assigned;
     if (count === 0) return undefined;
     const claim = ++this.#counter;
     const offsets = candidates.slice(0, access.log.shardIndex === null ? count : undefined).map(({ offset }) => offset);
@@ -198,11 +249,15 @@ export class QueuePump {
     return this.#access.read({ kind: "available", id: this.#queue.destination.id, from, limit });
   }
 
-  /** Returns the number of other slots that have workers. */
-  #rivals(): number {
-    const since = this.#access.now() - rivalMilliseconds;
-    const claims = Object.entries(this.#queue.status.queue?.claimedAt ?? {});
-    return claims.filter(([slot, at]) => Number(slot) !== this.#access.slot && at > since).length;
+  /** Returns how many of the waiting messages to claim now, so that the workers of all slots get a similar load. */
+  #shareOf(waiting: number): number {
+    const rivals = this.#rivals.workers;
+    if (rivals === 0) return waiting;
+    const held = [...this.workers].reduce((sum, worker) => sum + worker.held.size, 0);
+    const all = waiting + (this.#queue.status.queue?.inflight ?? 0);
+    const share = Math.ceil((all * this.workers.size) / (this.workers.size + rivals)) - held;
+    // The other workers may have no room, so the minimum must still empty the queue in a few rounds.
+    return Math.max(share, Math.ceil(waiting / 8));
   }
 
   /** Returns the messages that a worker with room may have, and advances the cursors over the other messages. */
@@ -211,18 +266,25 @@ export class QueuePump {
     /** The workers that the page covers, and that have not seen a message for them yet. */
     const advancing = new Set(ready.filter(({ cursor }) => cursor >= from && cursor <= page.to));
     const candidates: Candidate[] = [];
+    let suspectsLeft = ready.filter(({ suspect }) => suspect === null).length;
     for (const message of page.messages) {
       const publication = this.#decode(message);
       if (publication === null) continue;
+      const isSuspect = message.wasAbandoned && message.failedAttempts + 1 >= (this.#settings?.attemptsMax ?? 0);
       const workers = ready.filter((worker) => {
-        const admits = !worker.refused.has(message.offset) && worker.output.admits(publication);
+        const isExcluded =
+          (isSuspect && worker.suspect !== null) ||
+          worker.refused.has(message.offset) ||
+          this.#mustWait(worker, message, publication);
+        const admits = !isExcluded && worker.output.admits(publication);
         if (admits !== false && advancing.delete(worker)) {
           worker.isStalled = worker.cursor >= message.offset && wakes === this.#wakes;
           worker.cursor = message.offset;
         }
-        return admits === true && !this.#mustWait(worker, message, publication);
+        return admits === true;
       });
-      if (workers.length > 0) candidates.push({ ...message, publication, workers });
+      if (workers.length === 0 || (isSuspect && suspectsLeft-- <= 0)) continue;
+      candidates.push({ ...message, publication, workers, isSuspect });
     }
     for (const worker of advancing) {
       worker.cursor = page.to;
@@ -234,9 +296,9 @@ export class QueuePump {
   /** Returns true while a message is kept from the worker that failed it, so that another worker can take it. */
   #mustWait(worker: QueueWorker, { offset, lastWorker, returnedAt }: AvailableMessage, message: Publication): boolean {
     if (lastWorker !== worker.key) return false;
-    const hasOthers = [...this.workers].some(
-      (other) => other !== worker && !other.refused.has(offset) && other.output.admits(message) === true,
-    );
+    const takes = (other: QueueWorker): boolean =>
+      other !== worker && !other.refused.has(offset) && other.output.admits(message) === true;
+    const hasOthers = this.#rivals.want(message.topic.name) || [...this.workers].some(takes);
     const left = returnedAt + (hasOthers ? this.#timeoutMilliseconds : backoffMilliseconds) - this.#access.now();
     if (left > 0) this.#wakeAt(this.#access.loop.now() + left);
     return left > 0;
@@ -266,10 +328,12 @@ export class QueuePump {
   #assign(candidates: readonly Candidate[], give: (candidate: Candidate, worker: QueueWorker | null) => void): number {
     const states = new Map<QueueWorker, { room: number; load: number }>();
     for (const worker of this.workers) states.set(worker, { room: worker.output.room(), load: worker.held.size });
+    const withSuspect = new Set([...this.workers].filter(({ suspect }) => suspect !== null));
     let assigned = 0;
     for (const candidate of candidates) {
       let [best, bestLoad]: [QueueWorker | null, number] = [null, Infinity];
       for (const worker of candidate.workers) {
+        if (candidate.isSuspect && withSuspect.has(worker)) continue;
         const { room = 0, load = 0 } = states.get(worker) ?? {};
         if (room === 0 || load > bestLoad || (load === bestLoad && worker.servedAt >= (best?.servedAt ?? 0))) continue;
         [best, bestLoad] = [worker, load];
@@ -277,6 +341,7 @@ export class QueuePump {
       give(candidate, best);
       if (best === null) continue;
       states.set(best, { room: (states.get(best)?.room ?? 1) - 1, load: bestLoad + 1 });
+      if (candidate.isSuspect) withSuspect.add(best);
       assigned++;
     }
     return assigned;
@@ -288,23 +353,30 @@ export class QueuePump {
     loop.wake();
     const due = loop.now() + this.#timeoutMilliseconds;
     const granted = candidates.filter(({ offset }) => attempts.has(offset));
-    this.#assign(granted, ({ offset, publication }, worker) => {
+    this.#assign(granted, ({ offset, publication, isSuspect }, worker) => {
       // During the claim, the worker may have left or lost its rights, or its output may have filled up.
       const isReady = worker !== null && worker.output.room() > 0 && worker.output.admits(publication) === true;
       if (!isReady) return this.release({ offset, claim, failure: null, worker: "" });
       worker.servedAt = ++this.#counter;
       const result = worker.output.send({ offset, claim, attempt: attempts.get(offset) ?? 1, publication });
       if (result === "done") return this.acknowledge(offset);
-      if (result === "sent" && this.workers.has(worker)) return void worker.held.set(offset, { claim, due });
+      if (result === "sent" && this.workers.has(worker)) {
+        if (isSuspect) worker.suspect = offset;
+        return void worker.held.set(offset, { claim, due });
+      }
       worker.refused.add(offset);
       return this.release({ offset, claim, failure: null, worker: "" });
     });
     this.#wakeAt(due);
   }
 
-  get #timeoutMilliseconds(): number {
+  get #settings(): QueueDefinition | null {
     const { definition } = this.#queue.destination;
-    return definition.kind === "queue" ? definition.ackTimeoutSeconds * 1000 : 0;
+    return definition.kind === "queue" ? definition : null;
+  }
+
+  get #timeoutMilliseconds(): number {
+    return (this.#settings?.ackTimeoutSeconds ?? 0) * 1000;
   }
 
   #wakeAt(due: number): void {
@@ -325,21 +397,24 @@ export class QueuePump {
         else this.#wakeAt(due);
       }
     }
-    this.changed();
+    this.searchReturned();
   }
 
-  #toSettle(): { acknowledged: number[]; expired: number[]; released: Release[] } {
+  #toSettle(): Settled {
     if (this.#settled !== null) return this.#settled;
     this.#dependencies.atTurnEnd(() => {
       this.#recordSettled();
       return true;
     });
-    return (this.#settled = { acknowledged: [], expired: [], released: [] });
+    return (this.#settled = { acknowledged: [], expired: [], released: [], late: [] });
   }
 
   #recordSettled(): void {
     if (this.#settled === null) return;
-    this.#access.record({ kind: "settle", id: this.#queue.destination.id, now: this.#access.now(), ...this.#settled });
+    const { id } = this.#queue.destination;
+    const { late, ...settled } = this.#settled;
+    this.#access.record({ kind: "settle", id, now: this.#access.now(), ...settled });
+    if (late.length > 0) this.#access.record({ kind: "discard", id, offsets: late });
     this.#settled = null;
   }
 }

@@ -1,3 +1,4 @@
+import type { TopicFilter } from "../protocol/mod.ts";
 import type { DeliveryFailure, Publication } from "../store/mod.ts";
 import type { QueuePump } from "./queue-pump.ts";
 
@@ -13,6 +14,8 @@ export interface QueueDelivery {
 
 /** Where a worker's messages go. */
 export interface QueueOutput {
+  /** Narrows the messages; null for all. */
+  readonly filter: TopicFilter | null;
   /** Returns how many messages can be sent now. After 0, the output calls {@link QueueWorker.wake} later. */
   room(): number;
   /** Returns whether the worker may have the message. After null, the output calls {@link QueueWorker.wake} later. */
@@ -23,6 +26,8 @@ export interface QueueOutput {
    * * `refused`: this worker cannot take the message, which stays in the queue.
    */
   send(delivery: QueueDelivery): "sent" | "done" | "refused";
+  /** Called when {@link QueueWorker.expectsMessage} may have become false. */
+  onRoundEnd?(): void;
 }
 
 /** A consumer of a queue. */
@@ -34,6 +39,8 @@ export class QueueWorker {
   readonly output: QueueOutput;
   /** The messages in flight by offset, oldest first. `due` is their timeout in monotonic milliseconds. */
   readonly held: Map<number, { readonly claim: number; readonly due: number }> = new Map();
+  /** The offset of the suspect in flight; null if there is none. See {@link QueuePump}. */
+  suspect: number | null = null;
   /** Offsets that the output has refused. */
   readonly refused: Set<number> = new Set();
   /** No message before this offset is available to the worker. */
@@ -53,6 +60,11 @@ export class QueueWorker {
     this.output = output;
   }
 
+  /** True while the queue searches or claims a message for this worker. */
+  get expectsMessage(): boolean {
+    return this.#pump.isServing(this);
+  }
+
   /** Continues, because the output has room. */
   wake(): void {
     this.isStalled = false;
@@ -64,8 +76,13 @@ export class QueueWorker {
     const isHeld = this.held.get(offset)?.claim === claim;
     // An acknowledgement that arrives after the timeout still counts.
     if (isHeld || failure === null) this.held.delete(offset);
-    if (failure === null) this.#pump.acknowledge(offset);
+    if (failure === null && isHeld) this.#pump.acknowledge(offset);
+    else if (failure === null) this.#pump.acknowledgeLate(offset);
     else if (isHeld) this.#pump.release({ offset, claim, failure, worker: this.key });
+    if (this.suspect === offset && !this.held.has(offset)) {
+      this.suspect = null;
+      this.#pump.searchReturned();
+    }
     if (this.#isRetired && this.held.size === 0) this.#pump.remove(this);
   }
 

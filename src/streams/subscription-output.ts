@@ -7,6 +7,7 @@ import { annotated } from "./annotated.ts";
 import type { QueueDelivery, QueueOutput } from "./queue-worker.ts";
 import type { StreamMessage } from "./stream-pages.ts";
 import type { Offer, StreamOutput } from "./stream-reader.ts";
+import type { SubscriptionRight } from "./subscription-right.ts";
 
 /** Messages per round for a QoS 0 subscription, which has no Receive Maximum. */
 const qos0Room = 32;
@@ -18,6 +19,11 @@ export interface OutputOptions {
   readonly subscription: Subscription;
   /** Narrows the messages of a queue; null for all. */
   readonly filter: TopicFilter | null;
+  readonly right: SubscriptionRight;
+  /** Returns how many QoS 1 messages the client can take. */
+  readonly room: () => number;
+  /** See {@link QueueOutput.onRoundEnd}. */
+  readonly onRoundEnd: () => void;
   /** Converts the monotonic clock to wall clock milliseconds. */
   readonly wallOf: (monotonic: number) => number;
   /** Called for each message that awaits a PUBACK. `claim` is 0 for a stream. */
@@ -34,14 +40,33 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
     this.#options = options;
   }
 
+  get filter(): TopicFilter | null {
+    return this.#options.filter;
+  }
+
+  /** True if the messages count towards the client's Receive Maximum. */
+  get isWindowed(): boolean {
+    return this.#options.subscription.qos > 0;
+  }
+
+  /** Returns true if the subscription may get messages. */
+  isActive(): boolean {
+    const { connection, session, right } = this.#options;
+    return this.isStarted && connection.phase === "open" && session.writer === connection && right.isAllowed();
+  }
+
+  onRoundEnd(): void {
+    this.#options.onRoundEnd();
+  }
+
   isReady(): boolean {
     return this.room() > 0;
   }
 
   room(): number {
-    const { connection, session, subscription } = this.#options;
-    if (!this.isStarted || connection.phase !== "open" || session.writer !== connection) return 0;
-    if (!connection.congested) return subscription.qos === 0 ? qos0Room : session.directRoom;
+    const { connection, room } = this.#options;
+    if (!this.isActive()) return 0;
+    if (!connection.congested) return this.isWindowed ? room() : qos0Room;
     // If the socket takes all output at the end of this turn, there will be no drain event.
     if (connection.overfull && connection.channel.outBytes > 0) connection.pumpLater();
     return 0;

@@ -12,6 +12,7 @@ import {
   subscribed,
   userProperty,
 } from "../kit/streams-under-test.ts";
+import { eventually } from "./cluster-processes.ts";
 
 const queues = { jobs: { filter: "jobs/#" } };
 
@@ -78,11 +79,85 @@ describe("a queue", () => {
     await submit(broker, ["job"]);
     const first = await worker(broker);
     const { packetId } = await take(first);
-    // With two shards, successive clients alternate, so the second worker is on the shard of the first.
-    await RawClient.connected(broker, 5);
     const second = await worker(broker);
     first.send(packets.puback(packetId, { reasonCode: 0x80 }));
     assert.equal((await take(second)).job, "job#2");
+  });
+
+  it("keeps rejected jobs for a busy worker, and gives new jobs to the worker that rejected them", async () => {
+    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 2 } } })();
+    const publisher = await submit(broker, ["slow"]);
+    const busy = await worker(broker);
+    const slow = await take(busy);
+    const rejecting = await worker(broker, 300);
+    await publishAll(
+      publisher,
+      numbers(0, 300).map((text) => ["jobs/a", text]),
+    );
+    for (const text of numbers(0, 300)) {
+      const { job, packetId } = await take(rejecting);
+      assert.equal(job, `${text}#1`);
+      rejecting.send(packets.puback(packetId, { reasonCode: 0x80 }));
+    }
+    await rejecting.expectNothing();
+    await publisher.publishAcked("jobs/a", "new");
+    assert.equal((await take(rejecting)).job, "new#1");
+    busy.send(packets.puback(slow.packetId));
+    assert.equal((await take(busy)).job, "0#2");
+  });
+
+  it("redelivers to the same worker if the other workers have not subscribed to the topic", async () => {
+    await using broker = await durableBrokers({ queues })();
+    await worker(broker, 1, "$queue/jobs/jobs/other");
+    const client = await worker(broker);
+    await submit(broker, ["job"]);
+    client.send(packets.puback((await take(client)).packetId, { reasonCode: 0x80 }));
+    assert.equal((await take(client)).job, "job#2");
+  });
+
+  it("does not make dead letters of the jobs that wait behind a job that crashes its worker", async () => {
+    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 2 } } })();
+    const publisher = await submit(broker, ["poison", "a", "b"]);
+    const crashing = await worker(broker, 3);
+    for (const job of ["poison#1", "a#1", "b#1"]) assert.equal((await take(crashing)).job, job);
+    await crashing.cut();
+    const second = await worker(broker, 3);
+    assert.equal((await take(second)).job, "poison#2");
+    await publisher.publishAcked("jobs/a", "new");
+    assert.equal((await take(second)).job, "new#1");
+    await second.cut();
+    assert.deepEqual((await payloads(await worker(broker, 3), 3)).toSorted(), ["a", "b", "new"]);
+  });
+
+  it("deletes a dead letter that is acknowledged after its last timeout", async () => {
+    await using broker = await durableBrokers({
+      queues: { jobs: { filter: "jobs/#", max_attempts: 2, ack_timeout_seconds: 1, max_messages: 2 } },
+    })();
+    const publisher = await submit(broker, ["job"]);
+    const client = await worker(broker, 10);
+    const { packetId } = await take(client);
+    assert.equal((await take(client)).job, "job#2");
+    // The first timeout of a later job follows the last timeout of this job.
+    await publisher.publishAcked("jobs/a", "later");
+    for (const job of ["later#1", "later#2"]) assert.equal((await take(client)).job, job);
+    assert.equal((await publisher.publishAcked("jobs/a", "next")).reasonCode, 0x97);
+    client.send(packets.puback(packetId));
+    await eventually(async () => assert.equal((await publisher.publishAcked("jobs/a", "next")).reasonCode, 0));
+  });
+
+  it("takes turns with the streams and queues on the same connection", async () => {
+    const streams = { one: { filter: "one" }, two: { filter: "two" } };
+    await using broker = await durableBrokers({ streams, queues: { ...queues, mail: { filter: "mail" } } })();
+    const topics = ["jobs/a", "mail", "one", "two"];
+    for (const topic of topics) await submit(broker, numbers(0, 40), topic);
+    const client = await worker(broker, 1, "$stream/one@earliest");
+    const first = await client.next("publish");
+    for (const filter of ["$stream/two@earliest", "$queue/jobs", "$queue/mail"])
+      await client.subscribe(filter, { qos: 1 });
+    client.send(packets.puback(first.packetId));
+    const received: string[] = [];
+    while (received.length < 159) received.push((await client.receive()).topic);
+    assert.deepEqual([...new Set(received.slice(0, 39))].toSorted(), topics);
   });
 
   it("redelivers after the timeout as a new PUBLISH, and keeps the old packet identifier reserved", async () => {

@@ -4,6 +4,7 @@ import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { type ConfigOverrides, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
 import { akasa } from "./akasa-process.ts";
+import { eventually } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
 
 type Item = Readonly<Record<string, unknown>>;
@@ -68,7 +69,7 @@ scenario("the readers of a stream are listed with their lag, also while they are
   assert.equal(await readers(), "r $stream/s true 1");
   await reader.disconnect();
   await publishAll(api, "b");
-  while ((await readers()) !== "r $stream/s false 2");
+  await eventually(async () => assert.equal(await readers(), "r $stream/s false 2"));
   assert.equal((await api.json("/streams/s/readers"))["total"], 1);
 });
 
@@ -92,10 +93,12 @@ scenario("dead letters are listed, retried and deleted by offset", async () => {
   await publishAll(api, "a", "b", "c");
   const failing = await RawClient.connected(api.admin, 5, { clientId: "w" });
   await failing.subscribe("$queue/q", { qos: 1 });
-  while (String(await fieldsOf(api, "/queues/q/workers", "clientId", "inflight")) !== "w 3");
+  await eventually(async () =>
+    assert.deepEqual(await fieldsOf(api, "/queues/q/workers", "clientId", "inflight"), ["w 3"]),
+  );
   assert.deepEqual(await fieldsOf(api, "/queues/q/messages?limit=1", "topic", "state"), ["a sent"]);
   failing.close();
-  while ((await api.json("/queues/q"))["deadLetters"] !== 3);
+  await eventually(async () => assert.equal((await api.json("/queues/q"))["deadLetters"], 3));
   assert.deepEqual(await fieldsOf(api, "/queues/q/dead-letters?limit=1", "payload", "failure"), ["to a disconnected"]);
   const deleted = await api.json("/queues/q/dead-letters?offsets=2,0,9", { method: "DELETE" });
   assert.deepEqual(deleted, { messages: 2, next: null });
@@ -152,7 +155,9 @@ scenario("a tenant cannot exceed its quota by lowering the limit of a full queue
   assert.deepEqual([await define("full", 1), await define("other", 9000)], [true, false]);
   const will = { topic: "job", payload: "will", qos: 1 } as const;
   await (await RawClient.connected(admin, 5, { ...loginOf("acme"), will })).cut();
-  while ((await admin.metric("akasa_messages_dropped_total", { reason: "queue_full" })) !== 1);
+  await eventually(async () =>
+    assert.equal(await admin.metric("akasa_messages_dropped_total", { reason: "queue_full" }), 1),
+  );
 });
 
 scenario("a limit that is not a number is rejected instead of converted", async () => {
@@ -172,7 +177,7 @@ scenario("metrics count stored messages once, and the readers and workers of all
     await client.subscribe("$stream/s@offset:1", { qos: 1 });
     await client.subscribe("$queue/idle", { qos: 1 });
   }
-  while ((await admin.metric("akasa_queue_waiting_messages", { queue: "q" })) !== 3);
+  await eventually(async () => assert.equal(await admin.metric("akasa_queue_waiting_messages", { queue: "q" }), 3));
   const names = ["messages", "appended_total", "readers", "reader_lag_max"];
   const values = await Promise.all(names.map((name) => admin.metric(`akasa_stream_${name}`, { stream: "s" })));
   assert.deepEqual([...values, await admin.metric("akasa_queue_workers", { queue: "idle" })], [3, 3, 4, 2, 4]);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createBroker, type EmbeddedBroker, type QueueMessage } from "../../src/mod.ts";
 import { shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
+import { eventually } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
 
 async function started(): Promise<EmbeddedBroker> {
@@ -105,7 +106,7 @@ scenario("return ends an iteration that is waiting for a message", async () => {
   await using broker = await started();
   const messages = broker.readStream("s");
   const waiting = messages.next();
-  while ((await broker.stats()).destinations?.streams[0]?.readers !== 1);
+  await eventually(async () => assert.equal((await broker.stats()).destinations?.streams[0]?.readers, 1));
   await messages.return?.();
   assert.deepEqual([(await waiting).done, (await broker.stats()).destinations?.streams[0]?.readers], [true, 0]);
 });

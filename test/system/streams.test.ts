@@ -13,6 +13,7 @@ import {
   userProperty,
 } from "../kit/streams-under-test.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
+import { eventually } from "./cluster-processes.ts";
 
 const streams = { telemetry: { filter: "plant/#" } };
 
@@ -225,6 +226,39 @@ describe("a stream", () => {
     const reader = await subscribed(broker, "$stream/telemetry@earliest");
     assert.deepEqual(await payloads(reader, 2), ["0", "3"]);
     assert.deepEqual((await reader.subscribe("$stream/secret@earliest")).reasonCodes, [0x87]);
+  });
+
+  for (const filter of ["$stream/telemetry@earliest", "$queue/jobs"]) {
+    it(`pauses ${filter} while the access rules deny the subscription`, async () => {
+      const rules = (more: string): string => `allow all plant/#\n${more}`;
+      const allowing = rules("allow subscribe $stream/#\nallow subscribe $queue/#\n");
+      const acl = aclFile(allowing);
+      await using broker = await durableBrokers({ streams, queues: { jobs: streams.telemetry }, acl })();
+      const client = await subscribed(broker, filter, { clientId: "revoked" });
+      writeFileSync(acl.file, rules("allow subscribe $stream/# client=other\n"));
+      await eventually(async () => assert.deepEqual((await client.subscribe(filter, { qos: 1 })).reasonCodes, [0x87]));
+      await fill(broker, 0, 3);
+      assert.deepEqual(
+        await payloads(await subscribed(broker, "$stream/telemetry@earliest", { clientId: "other" }), 3),
+        numbers(0, 3),
+      );
+      await client.expectNothing();
+      writeFileSync(acl.file, allowing);
+      assert.deepEqual(await payloads(client, 3), numbers(0, 3));
+    });
+  }
+
+  it("counts only the messages below the mount point for last:N", async () => {
+    const start = durableBrokers({ streams });
+    {
+      await using broker = await start();
+      await publishAll(await RawClient.connected(broker, 5), [
+        ["plant/7/a", "inside"],
+        ["plant/8/a", "outside"],
+      ]);
+    }
+    await using broker = await start({ listeners: { mqtt: { addr: "127.0.0.1:0", mount_point: "plant/7/" } } });
+    assert.deepEqual(await payloads(await subscribed(broker, "$stream/telemetry@last:1"), 1), ["inside"]);
   });
 
   it("belongs to one tenant", async () => {

@@ -109,6 +109,7 @@ class LocalWorker extends LocalConsumer {
   constructor(found: Found, args: OpenConsumerArgs, filter: TopicFilter | null) {
     super(found);
     this.worker = found.streams.pumpOf(found.known).open(qualified(checkedTenant(args.tenant), args.clientId), {
+      filter,
       room: () => (this.#isAwaited ? Math.max(0, args.inflightMax - this.worker.held.size) : 0),
       admits: ({ topic }) => filter === null || topicMatches(filter, topic.name),
       send: (delivery) => {
@@ -193,7 +194,7 @@ export class LocalConsumers {
       const streams = await this.#lookup.loaded().catch(() => null);
       const known = streams?.destinations.all.get(args.id);
       if (streams === null || known === undefined || this.#isStopped) return false;
-      streams.pumpOf(known).acknowledge(args.offset);
+      streams.pumpOf(known).acknowledgeLate(args.offset);
     }
     return this.#committed();
   }

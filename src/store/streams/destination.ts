@@ -58,8 +58,9 @@ export interface QueueCounters {
   returns: number;
   /** Incremented when a dead letter becomes available again. */
   retries: number;
-  /** When each slot last tried to claim messages, in store time, and the last slot that got any. */
-  claimedAt: Record<number, number>;
+  /** By slot, if a store has several. Slots without workers are left out. */
+  workersBy: Readonly<Record<number, SlotWorkers>>;
+  /** The last slot that got messages. */
   lastClaimant: number;
   /** The messages and bytes that each slot has appended, from which a shard derives its uncommitted appends. */
   appendedBy: Record<number, readonly [messages: number, bytes: number]>;
@@ -67,6 +68,13 @@ export interface QueueCounters {
 
 /** The totals of a queue since it was created. */
 export type QueueTotals = Readonly<Pick<QueueCounters, "acknowledged" | "redelivered" | "expired">>;
+
+/** The workers that a queue has in one slot. */
+export interface SlotWorkers {
+  readonly count: number;
+  /** The filters that narrow their subscriptions; null if they may want every topic. */
+  readonly filters: readonly TopicFilter[] | null;
+}
 
 /** The committed state of a queue. */
 export interface QueueStatus extends Readonly<QueueCounters> {

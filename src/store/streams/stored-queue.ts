@@ -1,7 +1,7 @@
 import { MessageBit } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import type { Database } from "../level/open-database.ts";
-import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals } from "./destination.ts";
+import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals, SlotWorkers } from "./destination.ts";
 import type { QueueBatch } from "./queue-batch.ts";
 import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
 import type { AvailableMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
@@ -14,6 +14,8 @@ interface Delivery {
   readonly holder: { readonly slot: number; readonly claim: number; readonly until: number } | null;
   readonly lastWorker: string;
   readonly returnedAt: number;
+  /** See {@link AvailableMessage.wasAbandoned}. Default: false. */
+  readonly wasAbandoned?: boolean;
 }
 
 /** The shard that holds a message reports its timeout. A claim lapses this much later, in case that shard is gone. */
@@ -35,7 +37,7 @@ export interface StoredQueueCounters extends QueueCounters {
 export function newQueueCounters(): StoredQueueCounters {
   const totals = { acknowledged: 0, redelivered: 0, expired: 0, returns: 0, retries: 0 };
   const sizes = { messages: 0, bytes: 0, deadLetters: 0, deadLetterBytes: 0 };
-  return { next: 0, ...sizes, ...totals, mayExpire: false, claimedAt: {}, lastClaimant: 0, appendedBy: {} };
+  return { next: 0, ...sizes, ...totals, mayExpire: false, workersBy: {}, lastClaimant: 0, appendedBy: {} };
 }
 
 /**
@@ -79,7 +81,6 @@ export class StoredWorkQueue {
     const { claim, now, skew = 0, count, offsets } = command;
     const until = now + this.settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds + skew;
     const holder = { slot, claim, until };
-    this.counters.claimedAt = { ...this.counters.claimedAt, [slot]: now };
     let left = count;
     for (const offset of offsets) {
       if (left === 0) return;
@@ -91,7 +92,7 @@ export class StoredWorkQueue {
         continue;
       }
       if (attempts > 0) this.counters.redelivered++;
-      this.#setDelivery(offset, { attempts: attempts + 1, holder, lastWorker: "", returnedAt: 0 }, batch);
+      this.#setDelivery(offset, { ...known, attempts: attempts + 1, holder, lastWorker: "", returnedAt: 0 }, batch);
       this.counters.lastClaimant = slot;
       left--;
     }
@@ -111,13 +112,18 @@ export class StoredWorkQueue {
     }
   }
 
-  /** Releases the messages that some slots hold. The attempts do not count. Returns true if there were any. */
+  setWorkers(slot: number, workers: SlotWorkers): void {
+    this.#removeWorkers((each) => each === slot);
+    if (workers.count > 0) this.counters.workersBy = { ...this.counters.workersBy, [slot]: workers };
+  }
+
+  /** Removes the workers of some slots and releases their messages, without an attempt. Returns false if none. */
   releaseSlots(isGone: (slot: number) => boolean, batch: QueueBatch): boolean {
     const { returns } = this.counters;
     for (const [offset, { holder }] of this.#deliveries) {
       if (holder !== null && isGone(holder.slot)) this.#release({ offset, failure: null, worker: "" }, 0, batch);
     }
-    return this.counters.returns > returns;
+    return this.#removeWorkers(isGone) || this.counters.returns > returns;
   }
 
   /** Deletes dead letters, and with `retry` makes their messages available again. */
@@ -178,9 +184,9 @@ export class StoredWorkQueue {
       lowest = Math.min(lowest, offset);
       const known = this.#deliveries.get(offset);
       if (!includesClaimed && isHeld(known, now)) return null;
-      const { attempts = 0, holder = null, lastWorker = "", returnedAt = 0 } = known ?? {};
+      const { attempts = 0, holder = null, lastWorker = "", returnedAt = 0, wasAbandoned = false } = known ?? {};
       const failedAttempts = holder === null ? attempts : attempts - 1;
-      return { offset, message: content(), failedAttempts, lastWorker, returnedAt };
+      return { offset, message: content(), failedAttempts, wasAbandoned, lastWorker, returnedAt };
     });
     if (startsAtHead && retries === this.counters.retries) this.#head = Math.max(this.#head, lowest);
     return page;
@@ -225,12 +231,21 @@ export class StoredWorkQueue {
     }
   }
 
+  #removeWorkers(isGone: (slot: number) => boolean): boolean {
+    const slots = Object.entries(this.counters.workersBy);
+    const kept = slots.filter(([slot]) => !isGone(Number(slot)));
+    this.counters.workersBy = Object.fromEntries(kept);
+    return kept.length < slots.length;
+  }
+
   #release({ offset, failure, worker }: Omit<Release, "claim">, now: number, batch: QueueBatch): void {
-    const attempts = (this.#deliveries.get(offset)?.attempts ?? 1) - (failure === null ? 1 : 0);
+    const known = this.#deliveries.get(offset);
+    const attempts = (known?.attempts ?? 1) - (failure === null ? 1 : 0);
     if (failure !== null && attempts >= this.settings.attemptsMax) {
       return this.#bury({ offset, attempts, failure, failedAt: now }, batch);
     }
-    this.#setDelivery(offset, { attempts, holder: null, lastWorker: worker, returnedAt: now }, batch);
+    const wasAbandoned = failure === null ? known?.wasAbandoned === true : failure === "disconnected";
+    this.#setDelivery(offset, { attempts, holder: null, lastWorker: worker, returnedAt: now, wasAbandoned }, batch);
     this.counters.returns++;
   }
 

@@ -1,4 +1,4 @@
-import type { DestinationDefinition, QueueTotals, StreamCursor } from "./destination.ts";
+import type { DestinationDefinition, QueueTotals, SlotWorkers, StreamCursor } from "./destination.ts";
 
 /** Why the delivery of a queue message has failed. */
 export type DeliveryFailure = "rejected" | "timeout" | "disconnected";
@@ -52,6 +52,8 @@ export type StreamCommand =
       readonly expired: readonly number[];
       readonly released: readonly Release[];
     }
+  /** Replaces the workers of the recording slot. */
+  | { readonly kind: "workers"; readonly id: number; readonly workers: SlotWorkers }
   /** Releases the claims of the recording slot's previous shard, and the claims of all slots from `slotsEnd` on. */
   | { readonly kind: "restart"; readonly slotsEnd: number | null }
   /** Moves dead letters back into their queue, or deletes them. */

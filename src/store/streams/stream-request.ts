@@ -51,6 +51,8 @@ export interface AvailableMessage {
   readonly message: Uint8Array | null;
   /** A delivery that is in flight does not count. */
   readonly failedAttempts: number;
+  /** True if the last failed attempt ended with a disconnect. */
+  readonly wasAbandoned: boolean;
   /** The worker whose delivery failed last, and when; empty and 0 if there is none. */
   readonly lastWorker: string;
   readonly returnedAt: number;

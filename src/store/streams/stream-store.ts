@@ -166,6 +166,8 @@ export class StreamStore {
         return this.#releaseSlots((each) => each === slot || each >= (command.slotsEnd ?? Infinity), batch);
       case "claim":
         return this.#changeQueue(command.id)?.claim(command, slot, batch);
+      case "workers":
+        return this.#changeQueue(command.id)?.setWorkers(slot, command.workers);
       case "settle":
         return this.#changeQueue(command.id)?.settle(command, slot, batch);
       case "retry":

@@ -1,0 +1,52 @@
+import { type TopicName, topicMatches } from "../protocol/mod.ts";
+import type { SlotWorkers } from "../store/mod.ts";
+import type { KnownDestination } from "./destinations.ts";
+import type { QueueWorker } from "./queue-worker.ts";
+import type { StreamAccess } from "./stream-access.ts";
+
+/** A slot whose workers have more distinct filters is assumed to want every topic. */
+const filtersMax = 16;
+
+/** The workers that a queue has in other slots. Each slot records its own workers in the store. */
+export class QueueRivals {
+  readonly #queue: KnownDestination;
+  readonly #access: StreamAccess;
+  /** The last recorded workers of this slot, as JSON. */
+  #recorded = "";
+
+  constructor(queue: KnownDestination, access: StreamAccess) {
+    this.#queue = queue;
+    this.#access = access;
+  }
+
+  /** The number of other slots that have workers. */
+  get slots(): number {
+    return this.#others().length;
+  }
+
+  get workers(): number {
+    return this.#others().reduce((sum, { count }) => sum + count, 0);
+  }
+
+  /** Returns true if a worker in another slot has subscribed to the topic. */
+  want(topic: TopicName): boolean {
+    return this.#others().some(({ filters }) => filters?.some((filter) => topicMatches(filter, topic)) ?? true);
+  }
+
+  /** Records this slot's workers if they have changed. */
+  announce(own: ReadonlySet<QueueWorker>): void {
+    if (this.#access.log.shardIndex === null || this.#access.isStopped) return;
+    const distinct = new Set(Array.from(own, ({ output }) => output.filter));
+    const narrowed = [...distinct].filter((filter) => filter !== null);
+    const filters = distinct.has(null) || distinct.size > filtersMax ? null : narrowed;
+    const workers: SlotWorkers = { count: own.size, filters };
+    if (JSON.stringify(workers) === this.#recorded) return;
+    this.#recorded = JSON.stringify(workers);
+    this.#access.record({ kind: "workers", id: this.#queue.destination.id, workers });
+  }
+
+  #others(): readonly SlotWorkers[] {
+    const slots = Object.entries(this.#queue.status.queue?.workersBy ?? {});
+    return slots.flatMap(([slot, workers]) => (Number(slot) === this.#access.slot ? [] : [workers]));
+  }
+}
