@@ -4,7 +4,16 @@ import { StreamPages } from "./stream-pages.ts";
 import { type ReaderOptions, StreamReader } from "./stream-reader.ts";
 
 /** Messages that all readers together may send in one turn. Every other client waits for the turn to end. */
-const effortPerTurn = 128;
+const quietEffort = 128;
+
+/** The same while clients publish. It costs a fifth of the replay rate, and halves the latency of the other clients. */
+const busyEffort = 32;
+
+/** Limit of the messages that recent publishes add to a turn. */
+const publishEffortMax = 2048;
+
+/** A shard is busy for this long after a publish. */
+const busyMilliseconds = 1000;
 
 /** Minimum interval between two warnings about overtaken readers. */
 const warningMilliseconds = 10_000;
@@ -13,6 +22,7 @@ const warningMilliseconds = 10_000;
 export interface ReadersDependencies {
   readonly access: StreamAccess;
   readonly logger: Logger;
+  readonly statistics: { readonly messagesPublished: number };
   /** Calls `step` at the end of each turn until it returns true. */
   readonly atTurnEnd: (step: () => boolean) => void;
 }
@@ -31,6 +41,9 @@ export class Readers {
   readonly #unstored = new Set<StreamReader>();
   #isScheduled = false;
   #warnedAt = -Infinity;
+  /** The shard's publishes up to the last turn with reading, and when that number last changed. */
+  #published = 0;
+  #publishedAt = -Infinity;
 
   constructor(dependencies: ReadersDependencies) {
     this.#dependencies = dependencies;
@@ -86,13 +99,24 @@ export class Readers {
   }
 
   #run(): boolean {
+    const effort = this.#effort();
     // Both sets get a share, so that a steady flow of new pages cannot starve the other readers.
-    const spent = this.#runSome(this.#fresh, this.#ready.size > 0 ? effortPerTurn / 2 : effortPerTurn);
-    this.#runSome(this.#ready, effortPerTurn - spent);
+    const spent = this.#runSome(this.#fresh, this.#ready.size > 0 ? effort / 2 : effort);
+    this.#runSome(this.#ready, effort - spent);
     for (const reader of this.#unstored) reader.store("lazy");
     this.#unstored.clear();
     this.#isScheduled = this.#fresh.size + this.#ready.size > 0;
     return !this.#isScheduled;
+  }
+
+  /** Returns this turn's limit. It grows with the publishes, so that a reader can keep up with them. */
+  #effort(): number {
+    const now = this.access.loop.now();
+    const published = this.#dependencies.statistics.messagesPublished - this.#published;
+    this.#published += published;
+    if (published > 0) this.#publishedAt = now;
+    if (now - this.#publishedAt >= busyMilliseconds) return quietEffort;
+    return busyEffort + Math.min(2 * published, publishEffortMax);
   }
 
   #runSome(readers: Set<StreamReader>, effortMax: number): number {

@@ -51,10 +51,10 @@ export class Streams {
   #timer: Timer | null = null;
 
   private constructor(dependencies: StreamsDependencies) {
-    const { journal, loop, logger } = dependencies.context.dependencies;
+    const { journal, loop, logger, statistics } = dependencies.context.dependencies;
     this.#dependencies = dependencies;
     this.access = new StreamAccess(journal, loop, logger);
-    this.readers = new Readers({ access: this.access, logger, atTurnEnd: dependencies.atTurnEnd });
+    this.readers = new Readers({ access: this.access, logger, statistics, atTurnEnd: dependencies.atTurnEnd });
     this.destinations = new Destinations(this.access, {
       defined: () => this.#defined(),
       changed: (known, before) => this.#changed(known, before),
