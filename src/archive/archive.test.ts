@@ -107,6 +107,15 @@ const failsWith = (code: string, text: RegExp) => (error: unknown) =>
   error instanceof AkasaError && error.code === code && text.test(error.message);
 
 describe("export and import", () => {
+  it("keep the numbers of a flow's queued messages, and skip the numbers that it may have used since", async () => {
+    using folder = testFolder();
+    const queued: ArchiveLine = { kind: "queued", message: message("one"), places: [place("$flow/f", 7)] };
+    await importLines(folder.path("data"), texts([head, session("$flow/f"), queued]));
+    const lines = await exported(folder.path("data"));
+    assert.ok(lines.some((line) => line.kind === "session" && line.sentTo >= 2 ** 34));
+    assert.deepEqual(lines.at(-1), queued);
+  });
+
   it("bring back everything that belongs to a session, and what is retained", async () => {
     using folder = testFolder();
     const counts = await importLines(folder.path("one"), texts(everything));

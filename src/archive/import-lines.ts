@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { AkasaError } from "../base/mod.ts";
+import { AkasaError, unpredictableRandom } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import type { EventLog, LocalJournal } from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, badLine, LineParser, type QueuedLine } from "./archive-line.ts";
@@ -93,6 +93,14 @@ async function commit(journal: LocalJournal, path: string): Promise<void> {
   throw new AkasaError("file_unwritable", `${path}: cannot be written (${reason})`);
 }
 
+/**
+ * Returns how many message numbers a session skips. A flow may have written more rows after the export, also in an
+ * earlier import of it. If new messages reused their numbers, a unique key would discard them as duplicates.
+ */
+function skippedNumbers(clientId: string): number {
+  return /^\$(?:flow|bridge)\//.test(clientId) ? 2 ** 34 + unpredictableRandom().below(2 ** 22) * 2 ** 15 : 0;
+}
+
 class LineImporter {
   readonly counts: ImportedCounts = {
     sessions: 0,
@@ -131,7 +139,11 @@ class LineImporter {
         const session = ++log.lastSession;
         this.#sessions.set(line.clientId, session);
         log.session(session, line.clientId, line.expirySeconds);
-        log.presenceOf(session, { ...line, quota: line.receiveMaximum });
+        log.presenceOf(session, {
+          ...line,
+          sentTo: line.sentTo + skippedNumbers(line.clientId),
+          quota: line.receiveMaximum,
+        });
         this.counts.sessions++;
         return;
       }
