@@ -179,7 +179,8 @@ export class ClientSubscriptions implements StreamSubscriptions {
     const consumer: Consumer = { id, output, reader: null, worker: null };
     consumers.all.set(subscription, consumer);
     if (definition.kind === "queue") {
-      consumer.worker = this.#streams.pumpOf(resolved.known).open(session.clientId, output);
+      const sibling = [...consumers.all.values()].find((other) => other.id === id)?.worker;
+      consumer.worker = this.#streams.pumpOf(resolved.known).open(session.clientId, output, sibling);
       return;
     }
     const open = (from: number): void => {

@@ -1,4 +1,5 @@
 import type { Timer } from "../base/mod.ts";
+import { localName, tenantField } from "../protocol/mod.ts";
 import { dropMessage, DropReason, type DropReports } from "../session/mod.ts";
 import type { AvailableMessage, Publication, QueueDefinition, QueuePage, Release } from "../store/mod.ts";
 import type { KnownDestination } from "./destinations.ts";
@@ -82,9 +83,9 @@ export class QueuePump {
     this.#rivals = new QueueRivals(queue, dependencies.access);
   }
 
-  /** Adds a worker. It starts with its first `wake`. */
-  open(clientId: string, output: QueueOutput): QueueWorker {
-    const worker = new QueueWorker(this, { clientId, key: this.#dependencies.newKey() }, output);
+  /** Adds a worker. It starts with its first `wake`. @param sibling another worker of the same connection */
+  open(clientId: string, output: QueueOutput, sibling: QueueWorker | null = null): QueueWorker {
+    const worker = new QueueWorker(this, { clientId, key: sibling?.key ?? this.#dependencies.newKey() }, output);
     this.workers.add(worker);
     this.#announceLater();
     return worker;
@@ -297,7 +298,7 @@ export class QueuePump {
   #mustWait(worker: QueueWorker, { offset, lastWorker, returnedAt }: AvailableMessage, message: Publication): boolean {
     if (lastWorker !== worker.key) return false;
     const takes = (other: QueueWorker): boolean =>
-      other !== worker && !other.refused.has(offset) && other.output.admits(message) === true;
+      other.key !== worker.key && !other.refused.has(offset) && other.output.admits(message) === true;
     const hasOthers = this.#rivals.want(message.topic.name) || [...this.workers].some(takes);
     const left = returnedAt + (hasOthers ? this.#timeoutMilliseconds : backoffMilliseconds) - this.#access.now();
     if (left > 0) this.#wakeAt(this.#access.loop.now() + left);
@@ -310,7 +311,8 @@ export class QueuePump {
     if (publication !== null && publication.secondsLeft(this.#access.log.time.monotonicOf(this.#access.now())) !== 0) {
       return publication;
     }
-    const fields = { queue: this.#queue.destination.definition.name, offset };
+    const { name } = this.#queue.destination.definition;
+    const fields = { queue: localName(name), ...tenantField(name), offset };
     const { logger } = this.#dependencies.hooks;
     if (publication === null && this.#access.isReplicated) {
       // Only one replica is known to be corrupt, and a removal would apply to all replicas.
@@ -414,7 +416,7 @@ export class QueuePump {
     const { id } = this.#queue.destination;
     const { late, ...settled } = this.#settled;
     this.#access.record({ kind: "settle", id, now: this.#access.now(), ...settled });
-    if (late.length > 0) this.#access.record({ kind: "discard", id, offsets: late });
+    if (late.length > 0) this.#access.record({ kind: "complete", id, offsets: late });
     this.#settled = null;
   }
 }

@@ -1,4 +1,5 @@
 import type { Logger } from "../base/mod.ts";
+import { clientFields, localName } from "../protocol/mod.ts";
 import type { StreamAccess } from "./stream-access.ts";
 import { StreamPages } from "./stream-pages.ts";
 import { type ReaderOptions, StreamReader } from "./stream-reader.ts";
@@ -88,7 +89,7 @@ export class Readers {
     const now = this.access.loop.now();
     if (now - this.#warnedAt < warningMilliseconds) return;
     this.#warnedAt = now;
-    const fields = { stream: definition.name, clientId, messages, nextOffset: offset };
+    const fields = { stream: localName(definition.name), ...clientFields(clientId), messages, nextOffset: offset };
     this.#dependencies.logger.warn("stream reader fell behind the retention limits; messages skipped", fields);
   }
 

@@ -1,6 +1,6 @@
 import type { Random, Timer } from "../base/mod.ts";
 import { type ConnectionContext, forEachConnection } from "../connection/mod.ts";
-import { tenantOf, type TopicFilter } from "../protocol/mod.ts";
+import { localName, tenantField, tenantOf, type TopicFilter } from "../protocol/mod.ts";
 import { quotasOf } from "../session/mod.ts";
 import type { DestinationDefinition, DestinationStatus, StreamPosition, StreamResponse } from "../store/mod.ts";
 import { parsePosition, type PositionResult } from "./address.ts";
@@ -102,7 +102,7 @@ export class Streams {
     else this.#defined();
     for (const { definition } of own) {
       if (this.isDeclared(definition)) continue;
-      const fields = { kind: definition.kind, name: definition.name };
+      const fields = { kind: definition.kind, name: localName(definition.name), ...tenantField(definition.name) };
       const message = "stream or queue was removed from the configuration; keeping its data until it is deleted";
       if (this.access.slot === 0 || node !== "") context.dependencies.logger.warn(message, fields);
     }
@@ -185,7 +185,7 @@ export class Streams {
       const others = stored?.declaredBy?.filter((other) => other !== node && other !== "").join(" ") ?? "";
       if (others === "" || JSON.stringify(stored?.definition) === JSON.stringify(definition)) continue;
       const message = "stream or queue is configured differently on other nodes; applying this node's settings to all";
-      context.dependencies.logger.warn(message, { kind, name, others });
+      context.dependencies.logger.warn(message, { kind, name: localName(name), ...tenantField(name), others });
     }
   }
 
@@ -247,7 +247,8 @@ export class Streams {
   #logDeadLetters(): void {
     const { logger } = this.#dependencies.context.dependencies;
     for (const [queue, messages] of this.#newDeadLetters) {
-      logger.warn("queue messages used up their attempts; keeping them as dead letters", { queue, messages });
+      const fields = { queue: localName(queue), ...tenantField(queue), messages };
+      logger.warn("queue messages used up their attempts; keeping them as dead letters", fields);
     }
     this.#newDeadLetters.clear();
   }

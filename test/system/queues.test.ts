@@ -115,6 +115,17 @@ describe("a queue", () => {
     assert.equal((await take(client)).job, "job#2");
   });
 
+  it("treats two subscriptions of one connection as one worker when it redelivers", async () => {
+    await using broker = await durableBrokers({ queues })();
+    const client = await worker(broker, 5);
+    await client.subscribe("$queue/jobs/jobs/a", { qos: 1 });
+    await submit(broker, ["job"]);
+    const { packetId } = await take(client);
+    const other = await worker(broker);
+    client.send(packets.puback(packetId, { reasonCode: 0x80 }));
+    assert.equal((await take(other)).job, "job#2");
+  });
+
   it("does not make dead letters of the jobs that wait behind a job that crashes its worker", async () => {
     await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 2 } } })();
     const publisher = await submit(broker, ["poison", "a", "b"]);

@@ -79,6 +79,7 @@ function keysOf(command: StreamCommand): Buffer[] {
       return command.failure === null ? [] : [offsetKey(KeySpace.queueMessage, command.id, command.offset)];
     case "retry":
     case "discard":
+    case "complete":
       return command.offsets.map((offset) => offsetKey(KeySpace.deadLetter, command.id, offset));
     default:
       return [];

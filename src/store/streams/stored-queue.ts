@@ -127,14 +127,15 @@ export class StoredWorkQueue {
   }
 
   /** Deletes dead letters, and with `retry` makes their messages available again. */
-  resolve({ kind, offsets }: StreamCommand & { kind: "retry" | "discard" }, batch: QueueBatch): void {
+  resolve({ kind, offsets }: StreamCommand & { kind: "retry" | "discard" | "complete" }, batch: QueueBatch): void {
     const { counters } = this;
     for (const offset of offsets) {
       const letter = batch.take(this.#key(KeySpace.deadLetter, offset));
       if (letter === null) continue;
       counters.deadLetters--;
       counters.deadLetterBytes -= letter.size - deadLetterHead;
-      if (kind === "discard") continue;
+      if (kind === "complete") counters.acknowledged++;
+      if (kind !== "retry") continue;
       const key = this.#key(KeySpace.queueMessage, offset);
       const message = letter.content?.subarray(deadLetterHead) ?? null;
       if (message === null) batch.putCorrupt(key, letter.size - deadLetterHead);

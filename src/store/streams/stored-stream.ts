@@ -1,4 +1,4 @@
-import { type TopicFilter, topicBytesMatch } from "../../protocol/mod.ts";
+import { localName, tenantField, type TopicFilter, topicBytesMatch } from "../../protocol/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type Database, isTableError } from "../level/open-database.ts";
 import type { StreamDefinition } from "./destination.ts";
@@ -193,7 +193,12 @@ export class StoredStream {
   #reportDamage(start: number, end: number): void {
     if (end <= Math.max(start, this.#first.offset) || this.#damaged.has(end)) return;
     this.#damaged.add(end);
-    const fields = { stream: this.name, firstOffset: start, messages: end - start };
+    const fields = {
+      stream: localName(this.name),
+      ...tenantField(this.name),
+      firstOffset: start,
+      messages: end - start,
+    };
     this.#dependencies.logger.error("stream block is missing or corrupt; readers skip its messages", fields);
   }
 

@@ -56,8 +56,8 @@ export type StreamCommand =
   | { readonly kind: "workers"; readonly id: number; readonly workers: SlotWorkers }
   /** Releases the claims of the recording slot's previous shard, and the claims of all slots from `slotsEnd` on. */
   | { readonly kind: "restart"; readonly slotsEnd: number | null }
-  /** Moves dead letters back into their queue, or deletes them. */
-  | { readonly kind: "retry" | "discard"; readonly id: number; readonly offsets: readonly number[] }
+  /** Moves dead letters back into their queue, or deletes them. With `complete` they count as acknowledged. */
+  | { readonly kind: "retry" | "discard" | "complete"; readonly id: number; readonly offsets: readonly number[] }
   /** For an import: raises the offset of the next message, and in a stream the lower bound of its timestamp. */
   | { readonly kind: "advance"; readonly id: number; readonly offset: number; readonly timestamp: number }
   /** For an import: sets the totals of a queue. */

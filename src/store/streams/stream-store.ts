@@ -172,6 +172,7 @@ export class StreamStore {
         return this.#changeQueue(command.id)?.settle(command, slot, batch);
       case "retry":
       case "discard":
+      case "complete":
         return this.#changeQueue(command.id)?.resolve(command, batch);
       case "advance": {
         const data = catalog.change(command.id);
