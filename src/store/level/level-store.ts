@@ -8,6 +8,7 @@ import { damagedStore } from "./damaged-store.ts";
 import { codeOf, prepareDataFolder, writeFormat } from "./data-folder.ts";
 import { DiskReserve, isOutOfSpace } from "./disk-reserve.ts";
 import { checkDatabase, type InterruptedWrite } from "./files/check-database.ts";
+import { findManifest, tableNumber } from "./files/live-files.ts";
 import type { RepairedTable } from "./files/repair-tables.ts";
 import { migrate } from "./migrate.ts";
 import { type Database, openDatabase } from "./open-database.ts";
@@ -48,6 +49,9 @@ export class LevelStore implements JournalDatabase {
   readonly #folder: string;
   readonly #reserve: DiskReserve;
   #database: Database;
+
+  /** By number: the tables that were complete at the first measurement. Their sizes never change. */
+  #tableSizes: ReadonlyMap<number, number> | null = null;
 
   private constructor(path: string, folder: string, opened: { database: Database; reserve: DiskReserve }) {
     this.#path = path;
@@ -196,13 +200,13 @@ export class LevelStore implements JournalDatabase {
   }
 
   async size(): Promise<number> {
+    // A stream can have thousands of tables. Reading the size of each would make the start time grow with the stream.
+    this.#tableSizes ??= (await findManifest(this.#folder).catch(() => null))?.manifest.sizes ?? new Map();
     let bytes = 0;
     for (const name of await readdir(this.#folder).catch(() => [])) {
       // A file may be deleted during the scan.
-      bytes += await stat(join(this.#folder, name)).then(
-        ({ size }) => size,
-        () => 0,
-      );
+      bytes +=
+        this.#tableSizes.get(tableNumber(name)) ?? (await stat(join(this.#folder, name)).catch(() => null))?.size ?? 0;
     }
     return bytes;
   }
