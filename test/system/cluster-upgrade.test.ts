@@ -9,6 +9,7 @@ import { temporaryFolder } from "../kit/mod.ts";
 import { configurationSettings } from "./cluster-history/configuration.ts";
 import { type Fault, faults, startNode, type World } from "./cluster-history/faults.ts";
 import { History } from "./cluster-history/history.ts";
+import { streamSettings } from "./cluster-history/streams.ts";
 import { eventually } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
 
@@ -25,6 +26,7 @@ scenario(
       logs,
       leaseSeconds: 10,
       settingsOf: configurationSettings(logs, 3),
+      settings: streamSettings,
       startSeconds: 120,
       // The upgrade has reached the last node.
       firstStart: (machine) => ({ release: machine === 2 ? "current" : "next" }),
