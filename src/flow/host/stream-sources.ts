@@ -107,7 +107,7 @@ export class StreamSources {
     return [this.#failure, ...this.#sources.map(({ problem }) => problem)].filter(Boolean).join("; ");
   }
 
-  /** Messages of the streams that have not been read yet, including those of other topics. */
+  /** Number of unread stream messages, including messages that do not match the filters. */
   get lag(): number {
     return this.#readers.reduce(
       (sum, { offset, options }) => sum + Math.max(0, options.stream.status.next - offset),

@@ -123,7 +123,7 @@ it("a stream returns what its limits retain, whatever the commits and restarts",
           );
           model.push({ offset: model.length, topic, time: clock.wallTime(), bytes: bytes + 10 });
         }
-        // The second replica commits everything at once.
+        // The second replica commits everything in one batch.
         await (reopens ? replicas[0].journal.close().then(() => replicas[0].open()) : replicas[0].journal.settled());
       }
       await replicas[1].journal.settled();
