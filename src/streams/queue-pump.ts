@@ -366,6 +366,8 @@ export class QueuePump {
         if (isSuspect) worker.suspect = offset;
         return void worker.held.set(offset, { claim, due });
       }
+      // Other workers complete refused messages. Once most offsets are stale, the remaining ones are refused again.
+      if (worker.refused.size > 2 * (this.#queue.status.queue?.messages ?? 0)) worker.refused.clear();
       worker.refused.add(offset);
       return this.release({ offset, claim, failure: null, worker: "" });
     });
