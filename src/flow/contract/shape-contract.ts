@@ -268,6 +268,27 @@ function testCreatedTypes(test: DeclareShapeTest): void {
     assert.deepEqual(await flow.read("n", "state", "list"), expected);
   });
 
+  test("a created numeric column takes only strings that it does not change", async (open) => {
+    await using flow = await open(created);
+    const changed = ["0017", "+17", " 17", "17\n", "17.", ".5", "12E3", "1.10", "-0", "-017"];
+    await flow.expect([{ code: 1 }]);
+    await flow.expect(
+      [...changed, "17", "-0.5"].map((code) => ({ code })),
+      [...changed.keys()],
+    );
+    assert.deepEqual(await flow.read("code"), [["-0.5"], ["1"], ["17"]]);
+  });
+
+  test("a declared numeric column takes formatted measurements, but no identifiers", async (open) => {
+    await using flow = await open(allFields, "n double precision, i bigint");
+    const identifiers = [{ n: "0017" }, { i: "0017" }, { i: "+4930123" }, { n: "12E3" }];
+    await flow.expect([...identifiers, { n: "21.50", i: "17" }, { n: "2.5e-01", i: "0" }], [...identifiers.keys()]);
+    assert.deepEqual(await flow.read("n", "i"), [
+      ["0.25", "0"],
+      ["21.5", "17"],
+    ]);
+  });
+
   test("create makes the table again after it was dropped", async (open) => {
     await using flow = await open(created);
     for (const n of [1, 2]) await flow.expect([{ n }]);

@@ -160,7 +160,7 @@ export class RowEncoder {
       const column = this.columns[index];
       if (column !== undefined) {
         if (draft.values[index] !== undefined) return rejected(sameColumn, name);
-        const value = encodeField(column, given);
+        const value = encodeField(column, given, this.#target);
         if (value instanceof Unstorable) {
           return { reason: `column ${column.name}: ${value.reason}`, summary: `all_fields: ${value.reason}` };
         }

@@ -3,12 +3,13 @@ import { ExactNumber, stringifyJson } from "../../base/mod.ts";
 import { plainValue } from "../../rules/mod.ts";
 import { floatingPoint, isDecimal, type SqlValue, Unstorable } from "./column-encoders.ts";
 import type { NewColumnType, TableColumn } from "./table-layout.ts";
-import { sqlValue } from "./table.ts";
+import { sqlValue, type TableTarget } from "./table.ts";
 
 const malformedText = new Unstorable("the text contains an unpaired surrogate, which UTF-8 cannot encode");
 const unexpectedBytes = new Unstorable("bytes need a binary, text or JSON column");
 const expectedBoolean = new Unstorable("expected true or false");
 const expectedNumber = new Unstorable("expected a number");
+const numberLike = new Unstorable("a numeric column would change the spelling of this string; use a text column");
 const generated = new Unstorable("the server generates this column");
 
 /** Encodes a value of `values`. The flow's author chose the column, so the server may parse a string as its type. */
@@ -20,11 +21,22 @@ export function encodeValue(column: TableColumn, given: unknown): SqlValue | Uns
   return column.kind === "json" ? `"${value.toString("base64")}"` : unexpectedBytes;
 }
 
+/** The only spelling of a number that a numeric column preserves. */
+const plainNumber = /^(?!-0$)-?(?:0|[1-9]\d*)(?:\.\d*[1-9])?$/;
+
+/** A measurement as firmware formats it, such as "21.50" or "1e-07". "0017", "+4930" and "12E3" are identifiers. */
+const formattedNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+(?:e[+-]?\d+)?|e[+-]\d+)?$/i;
+
 /**
  * Encodes a value of `all_fields`. A device may change the type of a key, so conversions that change the value are
- * prevented: "ON" to true, true to 1, and the string "21" to a JSON number.
+ * prevented: "ON" to true, true to 1, "0017" to 17, and the string "21" to a JSON number. With `create`, another
+ * device may have decided that the column is numeric, so the string "1.10" is not taken for a number either.
  */
-export function encodeField(column: TableColumn, given: unknown): SqlValue | Unstorable {
+export function encodeField(
+  column: TableColumn,
+  given: unknown,
+  { create }: Pick<TableTarget, "create">,
+): SqlValue | Unstorable {
   if (column.isGenerated) return generated;
   if (given === null || given === undefined) return column.encode(null);
   if (column.kind === "json") {
@@ -36,6 +48,9 @@ export function encodeField(column: TableColumn, given: unknown): SqlValue | Uns
     return expectedBoolean;
   }
   if (column.kind === "number" && value !== null && !isDecimal(value)) return expectedNumber;
+  if (column.kind === "number" && typeof given === "string" && !(create ? plainNumber : formattedNumber).test(given)) {
+    return numberLike;
+  }
   return encodeValue(column, column.kind === "text" && typeof value === "boolean" ? String(value) : value);
 }
 
