@@ -41,6 +41,7 @@ const chinese: KeyLabels = {
   create: "自动建表",
   max_columns: "最大列数",
   upsert: "更新键",
+  newest_by: "新旧判断列",
   measurement: "测量名称",
   tags: "标签",
   fields: "字段",

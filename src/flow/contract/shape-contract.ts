@@ -1,6 +1,7 @@
 // What every SQL driver guarantees for `all_fields`, `create` and `upsert`.
 
 import assert from "node:assert/strict";
+import fc from "fast-check";
 import { BatchWriter, readBatch } from "../batch.ts";
 import type { Settings } from "../definition/flow-definition.ts";
 import { wrap } from "../retry-envelope.ts";
@@ -49,11 +50,13 @@ export class TableFlow implements AsyncDisposable {
     assert.deepEqual([...reasons.keys()], dead, [...reasons.values()].join("\n"));
   }
 
-  /** Writes a message as the retry of the dead letter with this id. */
-  async retry(payload: Payload, id: number): Promise<void> {
+  /** Writes messages in one batch, as the retries of the dead letters with these ids. */
+  async retry(...letters: readonly (readonly [payload: Payload, id: number])[]): Promise<void> {
     const batch = new BatchWriter();
-    for (const { publication } of readBatch(batchOf([bytesOf(payload)], id))) {
-      batch.add(wrap(publication, { id, modules: 0 }), this.#nextId++, arrivedAt + id);
+    for (const [payload, id] of letters) {
+      for (const { publication } of readBatch(batchOf([bytesOf(payload)], id))) {
+        batch.add(wrap(publication, { id, modules: 0 }), this.#nextId++, arrivedAt + id);
+      }
     }
     assert.deepEqual((await this.opened.writer.write(batch.take())).dead, []);
   }
@@ -104,6 +107,7 @@ export function testShapes(dialect: SqlDialect, declare: DeclareTest): void {
   testCreatedNames(test);
   testUpserts(test);
   testUpsertKeys(test);
+  testNewest(test);
 }
 
 const allFields = { all_fields: "payload" };
@@ -422,7 +426,10 @@ function testUpserts(test: DeclareShapeTest): void {
   });
 
   test("upsert keeps the order of keys that only the server considers equal", async (open) => {
-    await using flow = await open(upserted, "device int PRIMARY KEY, a int, b int");
+    await using flow = await open(
+      { ...upserted, values: { device: "payload.device" } },
+      "device int PRIMARY KEY, a int, b int",
+    );
     await flow.expect([
       { device: 1, a: 1 },
       { device: "01", a: 2, b: 2 },
@@ -440,8 +447,8 @@ function testUpserts(test: DeclareShapeTest): void {
       ],
       10,
     );
-    await flow.retry({ device: "x", a: 1, b: 1 }, 5);
-    await flow.retry({ device: "y", a: 3 }, 12);
+    await flow.retry([{ device: "x", a: 1, b: 1 }, 5]);
+    await flow.retry([{ device: "y", a: 3 }, 12]);
     assert.deepEqual(await flow.read("device", "a", "b", "akasa_id"), [
       ["x", "2", "1", "10"],
       ["y", "3", "2", "12"],
@@ -480,5 +487,72 @@ function testUpsertKeys(test: DeclareShapeTest): void {
     ]);
     assert.match(dead.get(1) ?? "", /duplicate/i);
     assert.deepEqual(await flow.read("device", "a"), [["x", "2"]]);
+  });
+}
+
+function testNewest(test: DeclareShapeTest): void {
+  const newest = { ...upserted, newest_by: "t" };
+
+  test("newest_by skips an older reading, also within a batch", async (open) => {
+    await using flow = await open({ ...newest, create: true, values: { t: "time(payload.t)" } });
+    const [older, newer] = ["2026-01-01T13:00:00+02:00", "2026-01-01T12:00:00Z"];
+    await flow.expect([
+      { device: "x", t: newer, a: 2, b: null },
+      { device: "y", t: newer, a: 2 },
+      { device: "y", t: older, a: 1, b: 1 },
+      { device: "z", t: older, a: 1 },
+    ]);
+    await flow.expect([
+      { device: "x", t: older, a: 1, b: 1 },
+      { device: "z", t: newer, a: 2 },
+    ]);
+    assert.deepEqual(
+      await flow.read("device", "a", "b"),
+      ["x", "y", "z"].map((device) => [device, "2", null]),
+    );
+  });
+
+  const seed = 20_261_227;
+  test(`newest_by has the same result in batches as message by message (seed ${seed})`, async (open) => {
+    await using flow = await open(newest, "device int PRIMARY KEY, a int, t bigint, z int");
+    const value = fc.option(fc.nat(99));
+    const reading = fc.record(
+      { device: fc.nat(39), t: fc.nat(9), a: value, z: value },
+      { requiredKeys: ["device", "t"] },
+    );
+    const batches = fc.sample(fc.array(reading, { minLength: 100, maxLength: 100 }), { seed, numRuns: 3 });
+    const expected = new Map<number, (typeof batches)[number][number]>();
+    for (const batch of batches) {
+      await flow.expect(batch);
+      for (const one of batch) {
+        const stored = expected.get(one.device);
+        if (one.t >= (stored?.t ?? 0)) expected.set(one.device, { ...stored, ...one });
+      }
+      const rows = [...expected.values()].toSorted((one, other) => one.device - other.device);
+      assert.deepEqual(
+        await flow.read("device", "t", "a", "z"),
+        rows.map(({ device, t, a, z }) => [device, t, a, z].map((one) => one?.toString() ?? null)),
+      );
+    }
+  });
+
+  test("newest_by rejects a reading that it cannot order, and replaces a row without a value", async (open) => {
+    await using flow = await open({ ...newest, create: true }, "device varchar(9) PRIMARY KEY, a int");
+    await flow.sql("INSERT INTO % VALUES ('x', 0)");
+    const unordered = [{}, { t: null }, { t: "soon" }].map((one) => ({ device: "x", a: 9, ...one }));
+    await flow.expect([...unordered, { device: "x", t: 1, a: 1 }], [0, 1, 2]);
+    assert.deepEqual(await flow.read("device", "a"), [["x", "1"]]);
+  });
+
+  test("newest_by pauses if its column is text", async (open) => {
+    await using flow = await open(newest, "device varchar(9) PRIMARY KEY, t text");
+    assert.match(await flow.pause({ device: "x", t: "1" }), /newest_by: .* no time or number column t/);
+  });
+
+  test("retried dead letters of one key apply in the order of their times", async (open) => {
+    await using flow = await open({ ...upserted, create: true });
+    await flow.write([{ device: "x", a: 10 }], 10);
+    await flow.retry([{ device: "x", b: 7 }, 7], [{ device: "x", a: 5, b: 5, c: 5 }, 5], [{ device: "x", d: 12 }, 12]);
+    assert.deepEqual(await flow.read("a", "b", "c", "d"), [["10", "7", "5", "12"]]);
   });
 }

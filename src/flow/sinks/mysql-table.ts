@@ -284,8 +284,8 @@ function updateClause({ columns, upsert }: RowGroup, { hasOtherKeys }: { readonl
   const assignments = [...others, ...version.toReversed()]
     .filter((name) => !keys.includes(name))
     .map((name) => {
-      const value =
-        version.length === 0 ? proposed(name) : `IF(${isNewer} AND ${name} IS NOT NULL, ${name}, ${proposed(name)})`;
+      const isKept = upsert.ifNewer === "keep" ? isNewer : `${isNewer} AND ${name} IS NOT NULL`;
+      const value = version.length === 0 ? proposed(name) : `IF(${isKept}, ${name}, ${proposed(name)})`;
       return `${name} = ${value}`;
     });
   // The clause applies to a duplicate in any unique index, and must not overwrite a row that has another key.

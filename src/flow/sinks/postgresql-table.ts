@@ -229,16 +229,17 @@ const columnErrors: ReadonlySet<string> = new Set(["42701", "22P05", "54011"]);
 
 function conflictClause({ columns, upsert }: RowGroup): string {
   if (upsert === null) return "";
-  const { keys, version } = upsert;
+  const { keys, version, ifNewer } = upsert;
   const isNewer = `(${namesOf(version, "stored.")}) > (${namesOf(version, "excluded.")})`;
   const assignments = columns
     .filter((column) => !keys.includes(column))
     .map((column) => {
       const name = quoted(column.name);
-      if (version.length === 0) return `${name} = excluded.${name}`;
+      if (version.length === 0 || ifNewer === "keep") return `${name} = excluded.${name}`;
       return `${name} = COALESCE(CASE WHEN ${isNewer} THEN stored.${name} END, excluded.${name})`;
     });
-  const action = assignments.length === 0 ? "NOTHING" : `UPDATE SET ${assignments.join(", ")}`;
+  const condition = version.length > 0 && ifNewer === "keep" ? ` WHERE (${isNewer}) IS NOT TRUE` : "";
+  const action = assignments.length === 0 ? "NOTHING" : `UPDATE SET ${assignments.join(", ")}${condition}`;
   return `ON CONFLICT (${namesOf(keys)}) DO ${action}`;
 }
 

@@ -1,6 +1,7 @@
 // Arranges encoded rows into statements.
 import type { SqlValue } from "./column-encoders.ts";
-import type { EncodedRow, RowGroup, TableColumn, Upsert } from "./table-layout.ts";
+import { decisiveRows } from "./row-versions.ts";
+import type { EncodedRow, RowGroup, TableColumn, Upserts } from "./table-layout.ts";
 
 /** The rows with only the columns that at least one of them has. */
 export function compactGroup(columns: readonly TableColumn[], rows: readonly EncodedRow[]): RowGroup {
@@ -16,40 +17,62 @@ export function compactGroup(columns: readonly TableColumn[], rows: readonly Enc
 
 /**
  * Returns statements that have the same result as upserting the rows one by one. A statement may update a row only
- * once, and sets the same columns in all rows. Rows with the same key are therefore merged, then grouped by columns.
+ * once, and sets the same columns in all rows. The rows are therefore split into runs, within which each key occurs
+ * once and the order does not matter. Each run is grouped by columns.
  */
-export function upsertGroups(columns: readonly TableColumn[], rows: readonly EncodedRow[], upsert: Upsert): RowGroup[] {
-  const keyIndexes = upsert.keys.map((key) => columns.indexOf(key));
-  return mergedRuns(rows, keyIndexes).flatMap((run) => {
-    const shapes = Map.groupBy(run, ({ values }) => Array.from(values, (value) => +(value !== undefined)).join(""));
-    // Only a retried dead letter arrives out of order. Comparing other rows would lose updates if a clock is set back.
-    const version = run[0]?.row.isRetry === true ? upsert.version : [];
-    return Array.from(shapes.values(), (some) => ({ ...compactGroup(columns, some), upsert: { ...upsert, version } }));
+export function upsertGroups(
+  columns: readonly TableColumn[],
+  rows: readonly EncodedRow[],
+  { fresh, retried }: Upserts,
+): RowGroup[] {
+  const keyIndexes = fresh.keys.map((key) => columns.indexOf(key));
+  return segmentsOf(rows, keyIndexes).flatMap(({ isRetry, byKey }) => {
+    const upsert = isRetry ? retried : fresh;
+    const runs: EncodedRow[][] = [];
+    for (const some of byKey.values()) {
+      const needed = upsert.version.length === 0 ? merged(some.rows) : decisiveRows(columns, some.rows, upsert);
+      for (const [index, row] of needed.entries()) (runs[index] ??= []).push(row);
+    }
+    return runs.flatMap((run) => {
+      const shapes = Map.groupBy(run, ({ values }) => Array.from(values, (value) => +(value !== undefined)).join(""));
+      return Array.from(shapes.values(), (some) => ({ ...compactGroup(columns, some), upsert }));
+    });
   });
 }
 
-/** Splits the rows into consecutive runs, within which each key occurs once and the order does not matter. */
-function mergedRuns(rows: readonly EncodedRow[], keyIndexes: readonly number[]): EncodedRow[][] {
-  const runs: EncodedRow[][] = [];
-  const run = new Map<string, { readonly key: string; readonly merged: EncodedRow }>();
-  const endRun = (): void => {
-    if (run.size > 0) runs.push(Array.from(run.values(), ({ merged }) => merged));
-    run.clear();
-  };
-  let wasRetry = false;
-  for (const { row, values } of rows) {
-    const parts = keyIndexes.map((index) => keyText(values[index] ?? null));
+/** Consecutive rows in which the server considers two keys equal only if they are identical. */
+interface Segment {
+  readonly isRetry: boolean;
+  readonly byKey: Map<string, { readonly key: string; readonly rows: EncodedRow[] }>;
+}
+
+function segmentsOf(rows: readonly EncodedRow[], keyIndexes: readonly number[]): Segment[] {
+  const segments: Segment[] = [];
+  for (const encoded of rows) {
+    const parts = keyIndexes.map((index) => keyText(encoded.values[index] ?? null));
     const key = JSON.stringify(parts);
     const similar = JSON.stringify(parts.map(looseKey));
-    const isRetry = row.isRetry === true;
-    if (isRetry !== wasRetry || (run.get(similar)?.key ?? key) !== key) endRun();
-    wasRetry = isRetry;
-    const merged = [...(run.get(similar)?.merged.values ?? [])];
-    for (const [index, value] of values.entries()) if (value !== undefined) merged[index] = value;
-    run.set(similar, { key, merged: { row, values: merged } });
+    const isRetry = encoded.row.isRetry === true;
+    let segment = segments.at(-1);
+    if (segment?.isRetry !== isRetry || (segment.byKey.get(similar)?.key ?? key) !== key) {
+      segment = { isRetry, byKey: new Map() };
+      segments.push(segment);
+    }
+    const known = segment.byKey.get(similar);
+    if (known === undefined) segment.byKey.set(similar, { key, rows: [encoded] });
+    else known.rows.push(encoded);
   }
-  endRun();
-  return runs;
+  return segments;
+}
+
+/** One row with the last value of each column. */
+function merged(rows: readonly EncodedRow[]): readonly EncodedRow[] {
+  const last = rows.at(-1);
+  if (last === undefined || rows.length === 1) return rows;
+  const values: (SqlValue | undefined)[] = [];
+  for (const row of rows)
+    for (const [index, value] of row.values.entries()) if (value !== undefined) values[index] = value;
+  return [{ row: last.row, values }];
 }
 
 function keyText(value: SqlValue): string {

@@ -46,11 +46,16 @@ export interface EncodedRow {
 /** What happens to a stored row that has the key of a new row. */
 export interface Upsert {
   readonly keys: readonly TableColumn[];
-  /**
-   * If these columns, compared in order, are greater in the stored row, only its null columns are set. Empty: the
-   * stored row is always updated.
-   */
+  /** The stored row is newer if these columns, compared in order, are greater in it. Empty: it is never newer. */
   readonly version: readonly TableColumn[];
+  /** Whether a stored row that is newer stays unchanged, or has its null columns set. */
+  readonly ifNewer: "keep" | "fill";
+}
+
+/** The upserts of a flow. A retried message has its own, because it arrives out of order. */
+export interface Upserts {
+  readonly fresh: Upsert;
+  readonly retried: Upsert;
 }
 
 /** The rows of one statement. */

@@ -4,7 +4,7 @@ import { type Refusal, type Row, SetupError } from "../driver.ts";
 import { type SqlValue, Unstorable } from "./column-encoders.ts";
 import { flattenFields } from "./flatten-fields.ts";
 import { type ReplacesKey, replacesKey } from "./named-values.ts";
-import { type EncodedRow, missingUniqueKey, type NewColumn, type TableColumn, type Upsert } from "./table-layout.ts";
+import { type EncodedRow, missingUniqueKey, type NewColumn, type TableColumn, type Upserts } from "./table-layout.ts";
 import { encodeField, encodeValue, inferType } from "./table-values.ts";
 import { foldedName, isIntegerExpression, roleOf, sqlValue, type TableTarget } from "./table.ts";
 
@@ -62,7 +62,7 @@ export class RowEncoder {
   readonly columns: readonly TableColumn[];
   /** The column that stores the message number, which deduplicates retried rows. */
   readonly idColumn: TableColumn | null;
-  readonly upsert: Upsert | null;
+  readonly upserts: Upserts | null;
   /** The names of the primary key's columns, if the flow creates the table. */
   readonly primaryKey: readonly string[];
   /** True if every row has a value for each of {@link columns}. */
@@ -98,14 +98,27 @@ export class RowEncoder {
     if (existing !== null && keys.length < upsert.length) throw setupError(missingUniqueKey(table, upsert));
     this.idColumn = named.find(({ role }) => role === "id")?.column ?? null;
     const time = named.find(({ role, column }) => role === "at" && column.kind === "time")?.column;
-    const version = time === undefined ? [] : [time, ...(this.idColumn?.kind === "number" ? [this.idColumn] : [])];
-    this.upsert = upsert.length === 0 ? null : { keys, version };
+    const newest = existing === null ? undefined : this.#newestColumn(target);
+    const order = newest ?? time;
+    const id = this.idColumn?.kind === "number" && this.idColumn !== order ? [this.idColumn] : [];
+    // Without `newest_by`, fresh messages are not compared: that would lose updates if a clock is set back.
+    const fresh = { keys, version: newest === undefined ? [] : [newest], ifNewer: "keep" } as const;
+    const retried = { keys, version: order === undefined ? [] : [order, ...id], ifNewer: "fill" } as const;
+    this.upserts = upsert.length === 0 ? null : { fresh, retried };
     this.primaryKey = upsert.length > 0 ? upsert : [(values.find(({ role }) => role === "id") ?? implicitId).name];
     this.isDense = all_fields === null;
     this.#target = target;
     this.#isValidName = isValidName;
     this.#columnCount = all.length;
     this.#named = named;
+  }
+
+  /** Returns undefined without `newest_by`, and while `create` has yet to add the column. */
+  #newestColumn({ table, create, newest_by: name }: TableTarget): TableColumn | undefined {
+    if (name === null) return undefined;
+    const column = this.columns[this.#indexes.find(name)];
+    if (column === undefined ? create : column.kind === "time" || column.kind === "number") return column;
+    throw setupError(`newest_by: the table ${table} has no time or number column ${name}`);
   }
 
   /** A row that is refused here causes no new columns. */
@@ -119,6 +132,7 @@ export class RowEncoder {
         this.#addNamed(row, draft) ??
         this.#addFields(row, draft) ??
         this.#checkKeys(draft) ??
+        this.#checkNewest(draft) ??
         this.#reserveColumns(draft, missing);
       if (rejection === null) encoded.push({ row, values: draft.values });
       else refusals.push({ row, ...rejection });
@@ -208,10 +222,20 @@ export class RowEncoder {
     return null;
   }
 
+  #checkNewest({ values, added }: Draft): Rejection | null {
+    const { newest_by: name } = this.#target;
+    if (name === null || (values[this.#indexes.find(name)] ?? null) !== null) return null;
+    const first = added?.get(foldedName(name));
+    if (first === undefined) return rejected(`newest_by: the column ${name} is missing or null`);
+    const isOrdered = !["text", "json", "bytes", "boolean"].includes(inferType([first.value]));
+    return isOrdered ? null : rejected(`newest_by: expected a timestamp or a number for ${name}; use time() in values`);
+  }
+
   #reserveColumns({ added }: Draft, missing: Missing): Rejection | null {
     if (added === null) return null;
-    const { max_columns, unknown_fields, upsert } = this.#target;
+    const { max_columns, unknown_fields, upsert, newest_by } = this.#target;
     const required = new Set([...this.#namedMissing.map(({ name }) => name), ...upsert].map(foldedName));
+    if (newest_by !== null) required.add(foldedName(newest_by));
     const fresh = [...added.keys()].filter((key) => !missing.has(key));
     const ranked = [...fresh.filter((key) => required.has(key)), ...fresh.filter((key) => !required.has(key))];
     const excess = new Set(ranked.slice(Math.max(0, max_columns - this.#columnCount - missing.size)));

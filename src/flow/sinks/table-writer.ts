@@ -86,10 +86,10 @@ export class TableWriter {
    * would be lost if it counted as written. The database therefore must not ignore duplicates.
    */
   async #store(rows: readonly EncodedRow[], { write, findIds }: TableLayout): Promise<void> {
-    const { columns, upsert, idColumn, isDense } = this.#encoder;
-    if (upsert !== null) return write(upsertGroups(columns, rows, upsert));
+    const { columns, upserts, idColumn, isDense } = this.#encoder;
+    if (upserts !== null) return write(upsertGroups(columns, rows, upserts));
     const insert = (some: readonly EncodedRow[]): Promise<void> =>
-      write([isDense ? { columns, rows: some, hasDefaults: false, upsert } : compactGroup(columns, some)]);
+      write([isDense ? { columns, rows: some, hasDefaults: false, upsert: null } : compactGroup(columns, some)]);
     try {
       await insert(rows);
     } catch (error) {

@@ -10,6 +10,9 @@ describe("the target of a SQL flow", () => {
     [{ values, unknown_fields: "ignore" }, /unknown_fields: requires `all_fields`/],
     [{ values, upsert: ["b"] }, /upsert: expected columns of `values`/],
     [{ values, upsert: ["a", "A"] }, /listed twice/],
+    [{ values, newest_by: "a" }, /newest_by: requires `upsert`/],
+    [{ values, upsert: ["a"], newest_by: "A" }, /newest_by: cannot be a column of `upsert`/],
+    [{ values, upsert: ["a"], newest_by: "b" }, /newest_by: expected a column of `values`/],
     [{ values: { all_fields: "1" }, all_fields: "payload" }, /cannot be combined/],
   ] as const) {
     it(`rejects ${JSON.stringify(given)}`, () => {

@@ -16,6 +16,8 @@ export interface TableTarget {
   readonly max_columns: number;
   /** The key columns. Empty: rows are only inserted. */
   readonly upsert: readonly string[];
+  /** The column that orders the readings of an upsert. Null: the last message wins. */
+  readonly newest_by: string | null;
 }
 
 const defaultMaxColumns = 200;
@@ -49,6 +51,12 @@ export const tableKeys: KeySchemas = {
     default: [],
     description: "The columns of a unique key. A message updates the row that has its key.",
   },
+  newest_by: {
+    type: ["string", "null"],
+    expects: "a column, such as at",
+    default: null,
+    description: "A time or number column. An upsert skips a message whose value is less than the stored value.",
+  },
 };
 
 /** Implements `Sink.expressions`. */
@@ -61,11 +69,15 @@ export function tableProblem({ values, all_fields, create, upsert, ...target }: 
   const names = Object.keys(values).map(foldedName);
   if (!create && target.max_columns !== defaultMaxColumns) return "max_columns: requires `create: true`";
   if (new Set(upsert.map(foldedName)).size < upsert.length) return "upsert: a column is listed twice";
+  const newest = target.newest_by === null ? null : foldedName(target.newest_by);
+  if (newest !== null && upsert.length === 0) return "newest_by: requires `upsert`";
+  if (upsert.some((key) => foldedName(key) === newest)) return "newest_by: cannot be a column of `upsert`";
   if (all_fields !== null) {
     return Object.hasOwn(values, "all_fields") ? "values.all_fields: cannot be combined with `all_fields`" : null;
   }
   if (names.length === 0) return "values: required, unless `all_fields` is set";
   if (target.unknown_fields === "ignore") return "unknown_fields: requires `all_fields`";
+  if (newest !== null && !names.includes(newest)) return "newest_by: expected a column of `values`";
   return upsert.every((key) => names.includes(foldedName(key))) ? null : "upsert: expected columns of `values`";
 }
 
