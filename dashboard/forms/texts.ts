@@ -37,6 +37,7 @@ const chinese: KeyLabels = {
   table: "表",
   values: "列",
   all_fields: "所有字段",
+  expand_lists: "展开列表",
   unknown_fields: "未知字段",
   create: "自动建表",
   max_columns: "最大列数",

@@ -43,6 +43,8 @@ const tasmota: DeviceSample = {
   flow: "tasmota",
   messages: [
     ["tele/plug/LWT", "Online"],
+    ["tele/dual/SENSOR", { Time: "2026-05-01T14:00:00", ENERGY: { Power: [0, 26], Voltage: 231 } }],
+    ["tele/attic/SENSOR", { Time: "2026-05-01T14:00:00", AM2301: { Temperature: null } }],
     ["tele/plug/SENSOR", { Time: "1970-01-01T00:00:12", ENERGY: { Power: 0 } }],
     [
       "tele/plug/SENSOR",
@@ -51,6 +53,8 @@ const tasmota: DeviceSample = {
     ["tele/cellar/SENSOR", '{"Time":"2026-01-15T13:00:00","DS18B20-1":{"Id":"0316A279","Temperature":nan}}'],
   ],
   rows: [
+    { at: noon, device: "dual", sensor: "ENERGY", Power_0: 0, Power_1: 26, Voltage: 231 },
+    { at: noon, device: "attic", sensor: "AM2301" },
     { device: "plug", sensor: "ENERGY", Power: 0 },
     { at: noon, device: "plug", sensor: "ENERGY", temp_unit: "C", Power: 40.5 },
     { at: noon, device: "plug", sensor: "AM2301", temp_unit: "C", Temperature: 21.5 },

@@ -51,6 +51,18 @@ scenario(
         }),
       );
     }
+    await context.test("tasmota-metrics", () =>
+      eventually(async () => {
+        const noon = "time >= '2026-05-01T12:00:00Z' AND time < '2026-05-01T12:00:01Z'";
+        const query = `SELECT device, sensor, Power, Power_0, Power_1, Temperature FROM tasmota WHERE ${noon}`;
+        const expected = [
+          ["dual", "ENERGY", null, 0, 26, null],
+          ["plug", "ENERGY", 40.5, null, null, null],
+          ["plug", "AM2301", null, null, null, 21.5],
+        ];
+        assert.deepEqual(new Set((await influxdb.query(query)).map((point) => point.slice(1))), new Set(expected));
+      }),
+    );
     await context.test("gateways", () =>
       eventually(async () => {
         const query = "SELECT device, gateway, rssi, snr FROM reception WHERE time = 1777636800123456789";

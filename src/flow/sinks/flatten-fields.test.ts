@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { ExactNumber } from "../../base/mod.ts";
-import { flattenFields } from "./flatten-fields.ts";
+import { flattenFields, type FlattenOptions } from "./flatten-fields.ts";
 
-function fieldsOf(value: unknown): unknown {
-  const flat = flattenFields(value);
+function fieldsOf(value: unknown, options?: FlattenOptions): unknown {
+  const flat = flattenFields(value, options);
   return flat.ok ? [...flat.fields] : flat.reason;
 }
 
@@ -19,6 +19,20 @@ describe("flattenFields", () => {
   it("keeps every value that is not a map with keys", () => {
     const values = { a: [{ b: 1 }], c: {}, d: null, e: new ExactNumber("1e400"), f: Buffer.of(1), g: new Date(0) };
     assert.deepEqual(fieldsOf(values), Object.entries(values));
+  });
+
+  it("expands lists by position, at any depth", () => {
+    assert.deepEqual(fieldsOf({ a: [1, null, [2], { b: [3] }], none: [] }, { expand_lists: true }), [
+      ["a_0", 1],
+      ["a_1", null],
+      ["a_2_0", 2],
+      ["a_3_b_0", 3],
+    ]);
+  });
+
+  it("does not expand a list of more than 1000 elements", () => {
+    const samples = Array.from({ length: 1001 }, () => 0);
+    assert.match(String(fieldsOf({ samples }, { expand_lists: true })), /more than 1000 elements: "samples"/);
   });
 
   it("treats __proto__ as an ordinary key", () => {

@@ -5,6 +5,7 @@ import type { TlsSettings } from "../../outbound/mod.ts";
 import { type Driver, type Refusal, type Row, RowError, SetupError } from "../driver.ts";
 import { expressionKey, expressionMap } from "../definition/flow-keys.ts";
 import { withPath } from "./endpoint-url.ts";
+import { expandListsKey } from "./flatten-fields.ts";
 import { errorOf, RowsSender } from "./http-request.ts";
 import {
   encodePoint,
@@ -36,6 +37,7 @@ interface InfluxdbTarget {
   readonly tags: Readonly<Record<string, string>>;
   readonly fields: Readonly<Record<string, string>>;
   readonly all_fields: string | null;
+  readonly expand_lists: boolean;
   readonly integer_fields: readonly string[];
   readonly time: string;
   readonly in_flight: number;
@@ -66,6 +68,7 @@ export const influxdb: Sink<InfluxdbSettings, InfluxdbTarget> = {
     tags: { ...expressionMap("Tags, which are indexed."), default: {} },
     fields: { ...expressionMap("Fields: numbers, strings or booleans."), default: {} },
     all_fields: { ...text, description: "Expression for a map. Each of its keys becomes a field." },
+    expand_lists: expandListsKey,
     integer_fields: {
       type: "array",
       items: { type: "string", description: "Name of a field." },
@@ -82,8 +85,9 @@ export const influxdb: Sink<InfluxdbSettings, InfluxdbTarget> = {
       description: "Maximum number of batches that are written at a time.",
     },
   },
-  targetProblem({ fields, all_fields: allFields, integer_fields: integers }) {
+  targetProblem({ fields, all_fields: allFields, integer_fields: integers, ...target }) {
     if (allFields !== null) return null;
+    if (target.expand_lists) return "expand_lists: requires `all_fields`";
     if (Object.keys(fields).length === 0) return "fields: expected at least one field, or all_fields";
     return integers.every((name) => Object.hasOwn(fields, name)) ? null : "integer_fields: expected names from fields";
   },
@@ -131,7 +135,7 @@ function pointKeysOf(target: InfluxdbTarget): PointKeys {
       ([key, expression]) => [key, { name: `${kind}.${key}`, replaces: replacesKey(expression, allFields) }] as const,
     ),
   );
-  return { ...keys, allFields: { named: new Map(named), integers } };
+  return { ...keys, allFields: { named: new Map(named), integers, expand_lists: target.expand_lists } };
 }
 
 class InfluxdbDriver implements Driver {

@@ -5,7 +5,7 @@ import { expectedTime, parseTime, payloadOf, plainValue } from "../../rules/mod.
 import type { Row } from "../driver.ts";
 import { originOf } from "../steps/module-results.ts";
 import { floatingPoint, Unstorable } from "./column-encoders.ts";
-import { flattenFields } from "./flatten-fields.ts";
+import { flattenFields, type FlattenOptions } from "./flatten-fields.ts";
 import type { ReplacesKey } from "./named-values.ts";
 
 /** Why a row cannot be written. */
@@ -38,7 +38,7 @@ export interface PointKeys {
   readonly allFields?: AllFields;
 }
 
-interface AllFields {
+interface AllFields extends FlattenOptions {
   /** The configured tags and fields by unescaped key, each with its name in `Row.values`. */
   readonly named: ReadonlyMap<string, { readonly name: string; readonly replaces: ReplacesKey }>;
   readonly integers: ReadonlySet<string>;
@@ -161,7 +161,7 @@ const overwritingPart = rejected(
 function fieldsOf({ values }: Row, { fields, allFields }: PointKeys): Map<string, string> {
   const all = fields.map(({ name, key }) => [key, values[name]] as const);
   if (allFields !== undefined) {
-    const flat = flattenFields(values["all_fields"]);
+    const flat = flattenFields(values["all_fields"], allFields);
     for (const [key, value] of flat.ok ? flat.fields : []) {
       const name = fieldNameOf(key, value, values, allFields);
       if (name !== null) all.push([name, value]);
@@ -189,7 +189,7 @@ function fieldNameOf(key: string, value: unknown, values: Row["values"], { named
 /** The fields of `all_fields`, separated by commas. Empty if there are none. */
 function encodeAllFields(values: Row["values"], allFields: AllFields): string | RejectedPoint {
   const { named, integers } = allFields;
-  const flat = flattenFields(values["all_fields"]);
+  const flat = flattenFields(values["all_fields"], allFields);
   if (!flat.ok) return rejected(flat.summary, flat.reason);
   const rejectedKey = (error: string, name: string): RejectedPoint =>
     rejected(`all_fields: ${error}`, `all_fields: ${JSON.stringify(name)}: ${error}`);

@@ -164,7 +164,7 @@ export class RowEncoder {
   #addFields(row: Row, draft: Draft): Rejection | null {
     const { all_fields, create, unknown_fields } = this.#target;
     if (all_fields === null) return null;
-    const flat = flattenFields(row.values["all_fields"]);
+    const flat = flattenFields(row.values["all_fields"], this.#target);
     if (!flat.ok) return { reason: flat.reason, summary: flat.summary };
     for (const [key, given] of flat.fields) {
       const name = this.#columnNameOf(key, given, row);

@@ -4,6 +4,7 @@ import type { ExpressionText } from "../definition/flow-definition.ts";
 import { expressionMap } from "../definition/flow-keys.ts";
 import type { KeySchemas } from "../../config/mod.ts";
 import type { SqlValue } from "./column-encoders.ts";
+import { expandListsKey } from "./flatten-fields.ts";
 
 /** The `to` section of a flow that writes to a SQL table. */
 export interface TableTarget {
@@ -11,6 +12,7 @@ export interface TableTarget {
   /** Expressions by column. */
   readonly values: Readonly<Record<string, ExpressionText>>;
   readonly all_fields: string | null;
+  readonly expand_lists: boolean;
   readonly unknown_fields: "dead_letter" | "ignore";
   readonly create: boolean;
   readonly max_columns: number;
@@ -31,6 +33,7 @@ export const tableKeys: KeySchemas = {
     default: null,
     description: "A map whose keys are written to the columns of the same name.",
   },
+  expand_lists: expandListsKey,
   unknown_fields: {
     enum: ["dead_letter", "ignore"],
     default: "dead_letter",
@@ -76,6 +79,7 @@ export function tableProblem({ values, all_fields, create, upsert, ...target }: 
     return Object.hasOwn(values, "all_fields") ? "values.all_fields: cannot be combined with `all_fields`" : null;
   }
   if (names.length === 0) return "values: required, unless `all_fields` is set";
+  if (target.expand_lists) return "expand_lists: requires `all_fields`";
   if (target.unknown_fields === "ignore") return "unknown_fields: requires `all_fields`";
   if (newest !== null && !names.includes(newest)) return "newest_by: expected a column of `values`";
   return upsert.every((key) => names.includes(foldedName(key))) ? null : "upsert: expected columns of `values`";
