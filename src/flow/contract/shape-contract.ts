@@ -75,6 +75,17 @@ export class TableFlow implements AsyncDisposable {
     return rows.map(({ name }) => String(name)).toSorted();
   }
 
+  /** The first column of each index. */
+  async indexedColumns(): Promise<string[]> {
+    const rows = await this.sql(
+      this.#dialect.name === "mysql"
+        ? "SELECT column_name AS name FROM information_schema.statistics WHERE table_name = '%' AND seq_in_index = 1"
+        : `SELECT attname AS name FROM pg_index JOIN pg_attribute ON attrelid = indrelid AND attnum = indkey[0]
+            WHERE indrelid = '%'::regclass`,
+    );
+    return rows.map(({ name }) => String(name)).toSorted();
+  }
+
   /** Returns the error with which the flow pauses. */
   pause(payload: Payload): Promise<string> {
     return reportedError(this.opened, this.write([payload]), "paused");
@@ -210,6 +221,19 @@ function testCreatedTypes(test: DeclareShapeTest): void {
     ]);
     assert.match((await flow.read("at"))[0]?.[0] ?? "", /^2026-12-20 00:00:00\.001/);
   });
+
+  for (const [target, indexed] of [
+    [{ values: { since: "time(payload.t)", Seen: "at" } }, ["Seen", "akasa_id"]],
+    [{ values: { measured: "time(payload.t)" }, upsert: ["n"] }, ["measured", "n"]],
+    [{ upsert: ["n"] }, ["akasa_at", "n"]],
+    [{ values: { at: "at" }, upsert: ["at", "n"] }, ["at"]],
+  ] as const) {
+    test(`create indexes the time of ${JSON.stringify(target)}`, async (open) => {
+      await using flow = await open({ ...created, ...target });
+      await flow.expect([{ n: 1, t: 1_767_225_600 }]);
+      assert.deepEqual(await flow.indexedColumns(), indexed);
+    });
+  }
 
   test("create uses the flow's id column as the primary key", async (open) => {
     await using flow = await open({ create: true, values: { number: "id", a: "payload.a" } });

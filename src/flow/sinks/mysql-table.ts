@@ -90,7 +90,7 @@ export class MysqlTable implements SqlTable {
     };
   }
 
-  async create(columns: readonly NewColumn[], key: readonly string[]): Promise<void> {
+  async create(columns: readonly NewColumn[], key: readonly string[], indexed: string | null): Promise<void> {
     const [found] = await this.#transaction(() =>
       this.#select(`SHOW COLLATION WHERE Collation IN (${exactCollations})`),
     );
@@ -104,6 +104,7 @@ export class MysqlTable implements SqlTable {
       return isText ? `${quoted(name)} VARCHAR(${length}) COLLATE ${collation}` : definitionOf({ name, type });
     });
     parts.push(`PRIMARY KEY (${key.map(quoted).join(", ")})`);
+    if (indexed !== null) parts.push(`INDEX (${quoted(indexed)})`);
     const options = "ENGINE = InnoDB DEFAULT CHARACTER SET utf8mb4";
     await this.#define(`CREATE TABLE ${this.#table} (${parts.join(", ")}) ${options}`, "create");
   }

@@ -109,23 +109,24 @@ export class PostgresqlTable implements SqlTable {
     };
   }
 
-  create(columns: readonly NewColumn[], key: readonly string[]): Promise<void> {
+  create(columns: readonly NewColumn[], key: readonly string[], indexed: string | null): Promise<void> {
     const parts = [...columns.map(definitionOf), `PRIMARY KEY (${key.map(quoted).join(", ")})`];
-    return this.#define(`CREATE TABLE ${this.#table} (${parts.join(", ")})`, "create");
+    const index = indexed === null ? [] : [`CREATE INDEX ON ${this.#table} (${quoted(indexed)})`];
+    return this.#define([`CREATE TABLE ${this.#table} (${parts.join(", ")})`, ...index], "create");
   }
 
   addColumns(columns: readonly NewColumn[]): Promise<void> {
     const parts = columns.map((column) => `ADD COLUMN ${definitionOf(column)}`);
-    return this.#define(`ALTER TABLE ${this.#table} ${parts.join(", ")}`, "add columns to");
+    return this.#define([`ALTER TABLE ${this.#table} ${parts.join(", ")}`], "add columns to");
   }
 
   isValidName(name: string): boolean {
     return /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= nameBytesMax;
   }
 
-  async #define(text: string, action: string): Promise<void> {
+  async #define(texts: readonly string[], action: string): Promise<void> {
     try {
-      await this.#transaction([lockTimeout, { text, values: [] }]);
+      await this.#transaction([lockTimeout, ...texts.map((text) => ({ text, values: [] }))]);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       const code = postgresqlCodeOf(error);

@@ -85,8 +85,11 @@ export interface TableLayout {
 export interface SqlTable {
   /** Returns null if the table does not exist and the flow may create it. */
   describe(): Promise<TableLayout | null>;
-  /** @param key the names of the primary key's columns */
-  create(columns: readonly NewColumn[], key: readonly string[]): Promise<void>;
+  /**
+   * @param key the names of the primary key's columns
+   * @param indexed the name of a column that gets an index of its own
+   */
+  create(columns: readonly NewColumn[], key: readonly string[], indexed: string | null): Promise<void>;
   addColumns(columns: readonly NewColumn[]): Promise<void>;
   /** False if the server would reject or truncate this name of a new column. */
   isValidName(name: string): boolean;

@@ -10,7 +10,7 @@ import {
   type TableLayout,
 } from "./table-layout.ts";
 import { RowEncoder } from "./table-rows.ts";
-import { foldedName, type TableTarget } from "./table.ts";
+import { foldedName, roleOf, type TableTarget } from "./table.ts";
 
 /** Writes rows to a SQL table, unchanged or not at all. It follows `ALTER TABLE`, and creates what is missing. */
 export class TableWriter {
@@ -72,7 +72,14 @@ export class TableWriter {
     if (this.#layout === null) {
       const spelled = (key: string): string =>
         columns.find(({ name }) => foldedName(name) === foldedName(key))?.name ?? key;
-      await this.#table.create(columns, this.#encoder.primaryKey.map(spelled));
+      const key = this.#encoder.primaryKey.map(spelled);
+      const times = columns.filter(({ type }) => type === "time").map(({ name }) => name);
+      const preferred = Object.keys(this.#target.values).find(
+        (name) => roleOf(this.#target.values[name] ?? "") === "at",
+      );
+      // The flow's own time is a better guess than `akasa_at`, which comes first.
+      const time = times.find((name) => name === preferred) ?? times.find((name) => name !== "akasa_at") ?? times[0];
+      await this.#table.create(columns, key, time === undefined || time === key[0] ? null : time);
     } else {
       await this.#table.addColumns(columns);
     }
