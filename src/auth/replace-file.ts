@@ -15,7 +15,7 @@ import {
 } from "node:fs";
 import { basename, dirname, join } from "node:path";
 
-import { isError, systemReason, AkasaError } from "../base/mod.ts";
+import { syncDirectorySync, systemReason, AkasaError } from "../base/mod.ts";
 
 /** A file and its new content. */
 export interface Replacement {
@@ -41,7 +41,7 @@ export function replaceFile(replacement: Replacement): void {
       throw new AkasaError("file_unwritable", `${path}: modified concurrently by another program; try again`);
     }
     renameSync(temporary, path);
-    syncDirectory(dirname(path));
+    syncDirectorySync(dirname(path));
   } catch (error) {
     // A read-only file system rejects even the removal of a file that does not exist.
     if (existsSync(temporary)) rmSync(temporary, { force: true });
@@ -63,21 +63,5 @@ function writeTemporary(temporary: string, content: Buffer, old: Stats | undefin
     fsyncSync(descriptor);
   } finally {
     closeSync(descriptor);
-  }
-}
-
-/** Error codes of systems that cannot fsync a directory: Windows and some network file systems. */
-const cannotFlush: ReadonlySet<unknown> = new Set(["EPERM", "EACCES", "EISDIR", "EINVAL", "ENOTSUP", "EBADF"]);
-
-/** Makes the rename durable, if the system can fsync a directory. */
-function syncDirectory(directory: string): void {
-  let descriptor: number | null = null;
-  try {
-    descriptor = openSync(directory, "r");
-    fsyncSync(descriptor);
-  } catch (error) {
-    if (!(isError(error) && "code" in error && cannotFlush.has(error.code))) throw error;
-  } finally {
-    if (descriptor !== null) closeSync(descriptor);
   }
 }

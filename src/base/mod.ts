@@ -49,6 +49,7 @@ export { SpareBuffers } from "./spare-buffers.ts";
 export { finishInSlices, finishNow, type Steps } from "./steps.ts";
 export { StripedMap, type StripedPage } from "./striped-map.ts";
 export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
+export { syncDirectory, syncDirectorySync } from "./sync-directory.ts";
 export { systemReason } from "./system-reason.ts";
 export {
   decodeText,

@@ -1,7 +1,7 @@
 import { constants } from "node:fs";
 import { access, type FileHandle, mkdir, open, rename } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { systemClock, systemReason, withSummary } from "../../base/mod.ts";
+import { syncDirectory, systemClock, systemReason, withSummary } from "../../base/mod.ts";
 import { plainValue } from "../../rules/mod.ts";
 import { type Driver, type DriverSettings, type Refusal, type Row, SetupError } from "../driver.ts";
 import { expressionKey } from "../definition/flow-keys.ts";
@@ -68,12 +68,17 @@ class FileDriver implements Driver {
 
   static async open({ flow, connection, target }: DriverSettings<FileSettings, FileTarget>): Promise<FileDriver> {
     await mkdir(connection.directory, { recursive: true });
-    const path = join(connection.directory, `${(target.name ?? flow).replaceAll(/[/\\\0]/g, "_")}.ndjson`);
+    const path = join(connection.directory, `${(target.name ?? flow).replaceAll(reservedCharacters(), "_")}.ndjson`);
     const handle = await openDurably(path);
-    const bytes = await endOfLastLine(handle);
-    // Remove a partial line left by a crash. Its message is redelivered.
-    await handle.truncate(bytes);
-    return new FileDriver(path, target, handle, bytes);
+    try {
+      const bytes = await endOfLastLine(handle);
+      // Remove a partial line left by a crash. Its message is redelivered.
+      await shorten(handle, path, bytes);
+      return new FileDriver(path, target, handle, bytes);
+    } catch (error) {
+      await handle.close();
+      throw error;
+    }
   }
 
   async write(rows: readonly Row[]): Promise<readonly Refusal[]> {
@@ -85,7 +90,7 @@ class FileDriver implements Driver {
       await this.#handle.datasync();
     } catch (error) {
       // Remove a partial write, which the retry would duplicate.
-      await this.#handle.truncate(this.#bytes);
+      await shorten(this.#handle, this.#path, this.#bytes);
       throw error;
     }
     this.#bytes += bytes.length;
@@ -100,8 +105,9 @@ class FileDriver implements Driver {
   }
 
   async #rotate(): Promise<void> {
-    await rename(this.#path, await completedName(this.#path, systemClock.wallTime()));
+    // Windows file shares may refuse to rename an open file.
     await this.#handle.close();
+    await rename(this.#path, await completedName(this.#path, systemClock.wallTime()));
     this.#handle = await openDurably(this.#path);
     this.#bytes = 0;
     this.#compressor?.run();
@@ -111,13 +117,27 @@ class FileDriver implements Driver {
 /** Opens a file for appending, and fsyncs its directory so that the file survives a power failure. */
 async function openDurably(path: string): Promise<FileHandle> {
   const handle = await open(path, "a+");
-  const folder = await open(dirname(path), "r");
   try {
-    await folder.sync();
-  } finally {
-    await folder.close();
+    await syncDirectory(dirname(path));
+    return handle;
+  } catch (error) {
+    await handle.close();
+    throw error;
   }
-  return handle;
+}
+
+/** Truncates through a second handle, because Windows cannot truncate a file that is opened for appending. */
+async function shorten(appending: FileHandle, path: string, bytes: number): Promise<void> {
+  const { ino, size } = await appending.stat({ bigint: true });
+  if (size <= bytes) return;
+  await using writable = await open(path, "r+");
+  // Another program may have replaced the file.
+  if ((await writable.stat({ bigint: true })).ino === ino) await writable.truncate(bytes);
+}
+
+/** On Windows, a name with a colon would address a hidden stream of another file. */
+function reservedCharacters(): RegExp {
+  return process.platform === "win32" ? /[/\\:*?"<>|\p{Cc}]/gu : /[/\\\0]/g;
 }
 
 /** Returns the offset after the last complete line. */
