@@ -6,6 +6,7 @@ import { BrokerSignals } from "./broker-signals.ts";
 
 class FakeProcess extends EventEmitter {
   readonly exits: number[] = [];
+  platform: NodeJS.Platform = "linux";
   seconds = 100;
 
   uptime(): number {
@@ -61,5 +62,31 @@ describe("a signal that asks a broker for something", () => {
     assert.deepEqual(done, ["SIGHUP", "SIGUSR2"]);
     source.emit("SIGHUP");
     assert.deepEqual(done, ["SIGHUP", "SIGUSR2", "SIGHUP"]);
+  });
+});
+
+describe("on Windows", () => {
+  const windows = (): FakeProcess => Object.assign(new FakeProcess(), { platform: "win32" });
+
+  for (const [what, name] of [
+    ["closing the console", "SIGHUP"],
+    ["Ctrl-Break", "SIGBREAK"],
+  ] as const) {
+    it(`${what} stops the broker without reloading it`, async () => {
+      const source = windows();
+      const signals = new BrokerSignals(source);
+      signals.serve((signal) => assert.fail(`${signal} was handled as a request`));
+      assert.ok(source.emit(name));
+      assert.equal(await signals.stop, name);
+    });
+  }
+
+  it("closing the console does not interrupt a shutdown", async () => {
+    const source = windows();
+    const { stop } = new BrokerSignals(source);
+    source.emit("SIGINT");
+    source.seconds++;
+    source.emit("SIGHUP");
+    assert.deepEqual([await stop, source.exits], ["SIGINT", []]);
   });
 });

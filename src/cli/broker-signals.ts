@@ -5,6 +5,7 @@ import { ExitCode } from "./exit-code.ts";
 
 /** The part of `process` that signal handling needs. */
 export interface SignalSource extends Pick<EventEmitter, "on"> {
+  readonly platform: NodeJS.Platform;
   exit(code: number): void;
   /** Seconds since the process started. */
   uptime(): number;
@@ -20,7 +21,10 @@ const requestSignals: readonly RequestSignal[] = ["SIGHUP", "SIGUSR1", "SIGUSR2"
  * the Node.js inspector. Signals that arrive during startup are handled afterwards.
  */
 export class BrokerSignals {
-  /** Resolves at the first SIGTERM or SIGINT. A second one terminates the process immediately. */
+  /**
+   * Resolves at the first SIGTERM or SIGINT, or when a Windows console is closed. A second SIGTERM or SIGINT terminates
+   * the process immediately.
+   */
   readonly stop: Promise<string>;
   readonly #waiting = new Set<RequestSignal>();
   #act: ((signal: RequestSignal) => void) | null = null;
@@ -29,14 +33,19 @@ export class BrokerSignals {
     const { promise, resolve } = Promise.withResolvers<string>();
     this.stop = promise;
     let firstSignalAt: number | null = null;
-    for (const name of ["SIGTERM", "SIGINT"] as const) {
+    const isWindows = source.platform === "win32";
+    // SIGBREAK is Ctrl-Break.
+    for (const name of ["SIGTERM", "SIGINT", ...(isWindows ? ["SIGBREAK"] : [])]) {
       source.on(name, () => {
         firstSignalAt ??= source.uptime();
         if (source.uptime() - firstSignalAt > samePressSeconds) source.exit(ExitCode.failure);
         resolve(name);
       });
     }
-    for (const name of requestSignals) source.on(name, () => this.#request(name));
+    // Windows has no request signals. Its SIGHUP means that the console was closed, and that the process is killed in a
+    // few seconds. A shutdown that has already begun may use that time too.
+    if (isWindows) source.on("SIGHUP", () => resolve("SIGHUP"));
+    else for (const name of requestSignals) source.on(name, () => this.#request(name));
   }
 
   /** Calls `act` for each future request, and immediately for each kind of signal that is already pending. */
