@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { parse } from "yaml";
 import { freePort, RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 
@@ -88,6 +89,44 @@ scenario("the restarted add-on registers its service, accepts its users and serv
   const account = await fetch(session, { headers: { "x-remote-user-id": "4f2a" } });
   assert.deepEqual(await account.json(), { name: "4f2a", role: "operator", viaProxy: true });
   assert.equal((await fetch(session)).status, 401);
+});
+
+scenario("a backup stops the add-on, and restores the messages that were not yet on disk", async () => {
+  const { backup } = parse(readFileSync(join(addOn, "config.yaml"), "utf8")) as { readonly backup?: string };
+  assert.equal(backup, "cold");
+  // Only the broker is real. The other commands would each start another process.
+  const program = `case $1 in
+    start) exec "${process.execPath}" "${join(root, "src/cli/main.ts")}" "$@" ;;
+    insert-password) cat >/dev/null; : >"$4" ;;
+  esac`;
+  const withAddOn = async (env: readonly string[], use: (client: RawClient) => Promise<void>): Promise<void> => {
+    using supervisor = await startSupervisor();
+    const port = await freePort();
+    await using broker = run("/usr/bin/env", [
+      ...env,
+      `SUPERVISOR_URL=${supervisor.url}`,
+      "SUPERVISOR_TOKEN=token",
+      `AKASA_LISTENERS_MQTT_ADDR=127.0.0.1:${port}`,
+      `AKASA_LISTENERS_HTTP_ADDR=127.0.0.1:${await freePort()}`,
+      join(addOn, "run.sh"),
+    ]);
+    await broker.line(/listening/);
+    await supervisor.announced;
+    const client = await RawClient.open({ host: "127.0.0.1", port, adopt: () => {} }, 5);
+    await client.connect({ userName: "ann", password: "höme" });
+    await use(client);
+    client.close();
+    await broker.stop("SIGTERM");
+  };
+  const [original, restored] = [install({}, program), install({}, program)];
+  await withAddOn(original.env, async (client) => {
+    await client.publishAcked("lamp/state", "on", { qos: 1, retain: true });
+  });
+  cpSync(original.data, restored.data, { recursive: true });
+  await withAddOn(restored.env, async (client) => {
+    await client.subscribe("lamp/state");
+    assert.equal(Buffer.from((await client.receive()).payload).toString(), "on");
+  });
 });
 
 for (const [installation, options, hasData, expected] of [

@@ -14,6 +14,8 @@ ingress_port: 8099
 panel_icon: mdi:transit-connection-variant
 # Leaves time for the last write to disk.
 timeout: 30
+# A copy of the store's files is consistent only while the broker is stopped.
+backup: cold
 map: [ssl]
 ports: { 1883/tcp: 1883, 8883/tcp: 8883 }
 ports_description: { 1883/tcp: MQTT, 8883/tcp: MQTT over TLS (needs the certificate) }
