@@ -201,10 +201,20 @@ async function createClient({ settings, url, options }: LinkRequest, onUpgrade: 
     const { WebSocket } = await import("ws");
     // Credentials in the URL belong to the CONNECT.
     const target = Object.assign(new URL(url), { username: "", password: "", hash: "" });
-    all.createWebsocket = (_url, protocols) => new WebSocket(target, protocols, secure as object).on("open", onUpgrade);
+    const handshake = { ...(secure as object), headers: encodedHeaders(settings) };
+    all.createWebsocket = (_url, protocols) => new WebSocket(target, protocols, handshake).on("open", onUpgrade);
   }
   // The library would take the client identifier from a `clientId` in the query.
   return connect(isExact ? url.replace(/\?.*/s, "") : url, all);
+}
+
+/** Node.js sends each character of a header as one byte, so the values are encoded as UTF-8 first. */
+function encodedHeaders({ headers }: MqttSettings): Record<string, string> {
+  const entries = Object.entries(headers).map(([name, value]): [string, string] => {
+    if (/(?!\t)\p{Cc}/u.test(value)) throw new SetupError(`headers.${name}: the value has a control character`);
+    return [name, Buffer.from(value).toString("latin1")];
+  });
+  return Object.fromEntries(entries);
 }
 
 /**

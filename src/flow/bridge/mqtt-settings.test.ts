@@ -14,6 +14,10 @@ for (const [given, key] of [
   [{ url: [url, url] }, "url"],
   [{ url, try_private: true }, "try_private"],
   [{ url, send_retained: true }, "send_retained"],
+  [{ url, headers: { authorization: "token" } }, "headers"],
+  [{ url: "ws://127.0.0.1", headers: { "authorization: token": "" } }, "headers"],
+  [{ url: "ws://127.0.0.1", headers: { Cookie: "a", cookie: "b" } }, "headers"],
+  [{ url: "ws://127.0.0.1", headers: { "Sec-WebSocket-Key": "a" } }, "headers"],
 ] as const) {
   it(`the MQTT settings ${JSON.stringify(given)} are rejected because of ${key}`, () => {
     const { connection } = completeSettings("mqtt", { connection: given, target: {} });

@@ -9,6 +9,7 @@ export interface MqttSettings {
   readonly round_robin: boolean;
   readonly user: string | null;
   readonly password: string;
+  readonly headers: Readonly<Record<string, string>>;
   readonly version: 3 | 4 | 5;
   readonly remote_client_id: string | null;
   readonly client_id: string | null;
@@ -43,6 +44,13 @@ export const mqttKeys: KeySchemas = {
   round_robin: { type: "boolean", default: false, description: "Treat all addresses as equal, without a primary." },
   user: { type: ["string", "null"], default: null, description: "User name." },
   password: { type: "string", default: "", secret: true, description: "Password." },
+  headers: {
+    type: "object",
+    secret: true,
+    default: {},
+    additionalProperties: { type: "string", secret: true, description: "Header value." },
+    description: "HTTP headers of the WebSocket handshake, such as Authorization.",
+  },
   version: { enum: [3, 4, 5], default: 5, description: "5: MQTT 5.0. 4: MQTT 3.1.1. 3: MQTT 3.1." },
   remote_client_id: {
     type: ["string", "null"],
@@ -95,6 +103,8 @@ export const mqttKeys: KeySchemas = {
 export function mqttSettingsProblem(settings: MqttSettings): string | null {
   const { url, remote_client_id: id, notifications } = settings;
   if (urlsOf(settings).length === 0) return "url: expected at least one address";
+  const problem = headersProblem(settings);
+  if (problem !== null) return problem;
   if (settings.session_expiry !== null && (settings.version !== 5 || settings.clean_session)) {
     return "session_expiry: requires version 5 and clean_session: false";
   }
@@ -109,6 +119,23 @@ export function mqttSettingsProblem(settings: MqttSettings): string | null {
   if (typeof url !== "string") return "url: a list of addresses requires remote_client_id";
   const key = (["round_robin", "try_private", "send_retained", "notifications"] as const).find((one) => settings[one]);
   return key === undefined ? null : `${key}: requires remote_client_id`;
+}
+
+/** RFC 9110, section 5.6.2. */
+const headerName = /^[\w!#$%&'*+.^`|~-]+$/;
+
+/** Headers that belong to the handshake itself (RFC 6455, section 4.1), or would give it a body. */
+const reservedHeader = /^(?:connection|upgrade|sec-websocket-.*|content-length|transfer-encoding|expect)$/i;
+
+function headersProblem(settings: MqttSettings): string | null {
+  const names = Object.keys(settings.headers).map((name) => name.toLowerCase());
+  if (names.length === 0) return null;
+  if (urlsOf(settings).every((url) => url.startsWith("mqtt"))) return "headers: requires a ws:// or wss:// address";
+  // An invalid name is not quoted, because it may be a whole header with its secret.
+  if (!names.every((name) => headerName.test(name))) return "headers: expected header names as keys";
+  if (new Set(names).size < names.length) return "headers: two names differ only in case";
+  const reserved = names.find((name) => reservedHeader.test(name));
+  return reserved === undefined ? null : `headers: ${reserved} is set by the WebSocket handshake`;
 }
 
 /** The addresses, beginning with the primary. */
