@@ -1,5 +1,6 @@
 // Decides when dead letters pause a flow. A pause keeps messages in the queue while the flow is misconfigured, but it
-// stops the flow for all devices, so bad messages from a few devices must not cause it.
+// stops the flow for all devices, so the bad messages of one device or one tenant must not cause it.
+import { qualified, tenantOf } from "../../protocol/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { topicFilterOf } from "../definition/stream-address.ts";
@@ -7,11 +8,50 @@ import { topicFilterOf } from "../definition/stream-address.ts";
 /** Consecutive dead letters that suggest a configuration error. */
 const suspiciousLetters = 100;
 
-/** The same number of rejections from fewer devices may be the fault of those devices. */
+/** The same number of dead letters from fewer devices may be the fault of those devices. */
 const suspiciousDevices = 3;
+
+/** A client that publishes on this many topics is a gateway for several devices. */
+const gatewayTopics = 20;
 
 /** A flow that has written nothing pauses after this many dead letters of any kind: half the default capacity. */
 const unprovenLetters = 5000;
+
+/** Counts dead letters up to {@link suspiciousLetters}, and limits the share of each origin. */
+class Tally {
+  readonly #shareMax: number;
+  readonly #counts = new Map<string, number>();
+  #total = 0;
+
+  /** @param origins how many origins it takes to fill the tally */
+  constructor(origins: number) {
+    this.#shareMax = Math.ceil(suspiciousLetters / origins);
+  }
+
+  get isFull(): boolean {
+    return this.#total >= suspiciousLetters;
+  }
+
+  add(origin: string): void {
+    const count = this.#counts.get(origin) ?? 0;
+    if (this.isFull || count >= this.#shareMax) return;
+    this.#counts.set(origin, count + 1);
+    this.#total++;
+  }
+}
+
+/** The dead letters since the last write. */
+class Streak {
+  letters = 0;
+  /** Dead letters of messages that no client has published. */
+  ownLetters = 0;
+  readonly senders = new Tally(suspiciousDevices);
+  readonly topics = new Tally(suspiciousDevices);
+  readonly manyTopics = new Tally(gatewayTopics);
+  /** Only the dead letters that a missing field does not explain. */
+  readonly rejectedSenders = new Tally(suspiciousDevices);
+  readonly rejectedTopics = new Tally(suspiciousDevices);
+}
 
 /** Tracks the dead letters of a flow since its last write. */
 export class PausePolicy {
@@ -19,10 +59,7 @@ export class PausePolicy {
   readonly #pauseAfter: number | null;
   readonly #hasOneTopic: boolean;
   #hasWritten = false;
-  #dead = 0;
-  /** Dead letters that are not explained by a missing field, and some of the devices that sent them. */
-  #rejected = 0;
-  readonly #devices = new Set<string>();
+  #streak = new Streak();
 
   constructor({ from, dead_letters: deadLetters }: Pick<FlowDefinition, "from" | "dead_letters">) {
     this.#pauseAfter = deadLetters.pause_after;
@@ -30,17 +67,29 @@ export class PausePolicy {
   }
 
   get shouldPause(): boolean {
-    if (this.#pauseAfter !== null) return this.#dead >= this.#pauseAfter;
-    if (this.#rejected >= suspiciousLetters && this.#devices.size >= suspiciousDevices) return true;
-    return !this.#hasWritten && this.#dead >= (this.#hasOneTopic ? suspiciousLetters : unprovenLetters);
+    const { letters, ownLetters, senders, topics, manyTopics, rejectedSenders, rejectedTopics } = this.#streak;
+    if (this.#pauseAfter !== null) return letters >= this.#pauseAfter;
+    // A device may use several topics, or a new client identifier for each connection.
+    if (rejectedSenders.isFull && (this.#hasOneTopic || rejectedTopics.isFull)) return true;
+    if (this.#hasWritten) return false;
+    if (this.#hasOneTopic) return senders.isFull || ownLetters >= suspiciousLetters;
+    return letters >= unprovenLetters && ((senders.isFull && topics.isFull) || manyTopics.isFull);
   }
 
   onDead({ topic, publisherId }: Publication, { lacksField = false }: { readonly lacksField?: boolean }): void {
-    this.#dead++;
+    const streak = this.#streak;
+    // A tenant controls its client identifiers and its topics, so all of them count as one.
+    const tenant = tenantOf(topic.name);
+    const place = tenant === undefined ? topic.name : qualified(tenant, "");
+    const sender = tenant === undefined && publisherId !== "" ? publisherId : place;
+    streak.letters++;
+    if (tenant === undefined && publisherId === "") streak.ownLetters++;
+    streak.senders.add(sender);
+    streak.topics.add(place);
+    streak.manyTopics.add(place);
     if (lacksField) return;
-    this.#rejected++;
-    // A gateway publishes for many devices, so the topic identifies a device unless all devices share one.
-    if (this.#devices.size < suspiciousDevices) this.#devices.add(this.#hasOneTopic ? publisherId : topic.name);
+    streak.rejectedSenders.add(sender);
+    streak.rejectedTopics.add(place);
   }
 
   /** Call after the dead letters of a batch in which a message was written. */
@@ -55,8 +104,6 @@ export class PausePolicy {
   }
 
   reset(): void {
-    this.#dead = 0;
-    this.#rejected = 0;
-    this.#devices.clear();
+    if (this.#streak.letters > 0) this.#streak = new Streak();
   }
 }
