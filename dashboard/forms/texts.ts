@@ -53,6 +53,8 @@ const chinese: KeyLabels = {
   path: "路径",
   format: "格式",
   body: "请求体",
+  max_retries: "最大重试次数",
+  permanent_statuses: "不重试的状态码",
   line: "行内容",
   signing_key: "签名密钥",
   prefix: "前缀",

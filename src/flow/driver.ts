@@ -115,6 +115,20 @@ export class RetryLater extends Error {
   }
 }
 
+/** The sink failed to write these rows, which may be retried only a limited number of times. */
+export class LimitedRetry extends Error {
+  override readonly name = "LimitedRetry";
+  /** The rows of the failed request. They precede the other rows that are still to be written. */
+  readonly rows: readonly Row[];
+  readonly retriesMax: number;
+
+  constructor(cause: Error, rows: readonly Row[], retriesMax: number) {
+    super(cause.message, { cause });
+    this.rows = rows;
+    this.retriesMax = retriesMax;
+  }
+}
+
 /** Settings for opening a connection, with secrets resolved. */
 export interface ConnectionSettings<Connection> {
   readonly connection: Connection;

@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { it } from "node:test";
 import fc from "fast-check";
 import { type HttpServer, startHttpServer } from "../../../test/kit/http-server.ts";
+import { nextTurn } from "../../base/mod.ts";
 import { batchOf, openWriter } from "../contract/system-under-test.ts";
 import { completeSettings, expressionsOf } from "./mod.ts";
 
@@ -123,5 +127,81 @@ for (const [target, message] of [
   it(`rejects ${JSON.stringify(target)} when the flow is loaded`, () => {
     const settings = completeSettings("http", { connection: {}, target });
     assert.throws(() => expressionsOf("http", settings.target), { name: "TypeError", message });
+  });
+}
+
+/** Responds with `status` to every request that contains "bad". */
+async function startPickyServer(status: number) {
+  const stored: unknown[] = [];
+  const server = await startHttpServer(({ body }) => {
+    if (body.includes("bad")) return { status, body: "no" };
+    stored.push(...[JSON.parse(body) as unknown].flat());
+    return { body: "" };
+  });
+  return { ...server, stored };
+}
+
+const mixed = [[1], ["bad"], [2], [3], ["bad"], ["bad"], [4]];
+
+for (const [layout, target] of [
+  ["a batch", {}],
+  ["single requests", { format: "single" }],
+  ["requests with a header from the message", { headers: { "x-topic": "topic" } }],
+] as const) {
+  for (const [status, option, reason] of [
+    [500, { max_retries: 1 }, "retry limit reached: HTTP 500: no"],
+    [503, { max_retries: 0 }, "retry limit reached: HTTP 503: no"],
+    [423, { permanent_statuses: [409, 423] }, "HTTP 423: no"],
+  ] as const) {
+    it(`with ${JSON.stringify(option)}, only the messages of ${layout} that get ${status} are dead letters`, async () => {
+      await using server = await startPickyServer(status);
+      const { dead } = await write(server, { ...target, ...option, body: "payload" }, mixed);
+      assert.deepEqual(server.stored.flat(), [1, 2, 3, 4]);
+      assert.deepEqual(
+        dead.map((letter) => [letter.index, letter.reason]),
+        [1, 4, 5].map((index) => [index, reason]),
+      );
+    });
+  }
+}
+
+it("a message is sent once, and then max_retries times more", async () => {
+  await using server = await startPickyServer(409);
+  await write(server, { format: "single", body: "payload", max_retries: 2 }, [1, ["bad"], 2]);
+  assert.equal(server.requests.map(({ body }) => body).join(" "), '1 ["bad"] ["bad"] ["bad"] 2');
+});
+
+it("a message that succeeds with its last retry is delivered", async () => {
+  let count = 0;
+  await using server = await startHttpServer(() => ({ status: ++count % 3 === 0 ? 200 : 500, body: "" }));
+  const { written } = await write(server, { format: "single", max_retries: 2 }, [1, 2]);
+  assert.deepEqual([written, count], [2, 6]);
+});
+
+for (const [what, target, fail] of [
+  ["500 without max_retries", {}, 500],
+  ["401", { max_retries: 0 }, 401],
+  ["429 with Retry-After", { max_retries: 0 }, 429],
+  ["a connection reset", { max_retries: 0 }, null],
+] as const) {
+  it(`${what} never makes a message a dead letter`, async () => {
+    let count = 0;
+    await using server = createServer((request, response) => {
+      // The first message succeeds, so the write has made progress when the second fails.
+      if (++count === 1 || count > 6) response.end();
+      else if (fail === null) request.socket.destroy();
+      else response.writeHead(fail, fail === 429 ? { "retry-after": "50" } : {}).end();
+    }).listen(0, "127.0.0.1");
+    await once(server, "listening");
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    await using opened = openWriter("http", { connection: { url }, target: { ...target, format: "single" } });
+    const writing = opened.writer.write(batchOf(["1", "2"], 1));
+    for (let failures = 1; failures <= 5; failures++) {
+      while (opened.updates.length < failures) await nextTurn();
+      opened.writer.tryNow();
+    }
+    assert.equal((await writing).written, 2);
+    const [first] = opened.updates;
+    assert.equal(first?.state !== "running" && first?.nextTryMilliseconds === 50_000, fail === 429);
   });
 }

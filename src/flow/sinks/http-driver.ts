@@ -8,9 +8,11 @@ import type { ExpressionText } from "../definition/flow-definition.ts";
 import {
   type Driver,
   type DriverSettings,
+  LimitedRetry,
   PartlyWritten,
   type Refusal,
   refusalIn,
+  RetryLater,
   type Row,
   RowError,
   SetupError,
@@ -33,6 +35,8 @@ export interface HttpTarget extends RouteTarget {
   readonly method: "POST" | "PUT" | "PATCH" | "DELETE" | "GET";
   readonly format: "json" | "ndjson" | "single";
   readonly body: ExpressionText;
+  readonly max_retries: number | null;
+  readonly permanent_statuses: readonly number[];
 }
 
 /** Consecutive rows that share one request. */
@@ -144,7 +148,12 @@ export class HttpDriver implements Driver {
     const error = errorOf(response);
     if (error === null) return;
     const isRejected = this.#isRouted && resourceStatuses.has(response.status) && !(response.retryAfter > 0);
-    throw isRejected ? withSummary(new RowError(error.message), `HTTP ${response.status}`) : error;
+    if (isRejected || target.permanent_statuses.includes(response.status)) {
+      throw withSummary(new RowError(error.message), `HTTP ${response.status}`);
+    }
+    // A server that asks for a delay has no objection to the message.
+    const isLimited = !(error instanceof RowError || error instanceof SetupError || error instanceof RetryLater);
+    throw isLimited && target.max_retries !== null ? new LimitedRetry(error, rows, target.max_retries) : error;
   }
 }
 

@@ -44,6 +44,19 @@ export const http: Sink<HttpSettings, HttpTarget> = {
       description: "A JSON array, one JSON value per line, or one request per message.",
     },
     body: { ...expressionKey, default: defaultBody, description: "Expression for each element of the body." },
+    max_retries: {
+      type: ["integer", "null"],
+      minimum: 0,
+      maximum: 1_000_000,
+      default: null,
+      description: "Retries after an error response, before the message becomes a dead letter. null: no limit.",
+    },
+    permanent_statuses: {
+      type: "array",
+      items: { type: "integer", minimum: 300, maximum: 599, description: "HTTP status." },
+      default: [],
+      description: "Statuses that make a message a dead letter without a retry, in addition to 400, 413, 415 and 422.",
+    },
   },
   expressions(target) {
     if (target.method !== "GET") return { body: target.body, ...routeExpressions(target) };

@@ -19,6 +19,7 @@ import { problemOf } from "../problem.ts";
 import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
+import { BlockingRows } from "./blocking-rows.ts";
 import { type DeadMessage, deadMessageOf, type Rejection } from "./dead-message.ts";
 import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
 import { DeadlineExceeded, withDeadline } from "./with-deadline.ts";
@@ -48,6 +49,8 @@ interface Outcome {
 interface Progress extends Pick<PartlyWritten, "refusals"> {
   /** Rows that are still to be written. */
   readonly left: readonly Row[];
+  /** The number of rows at the start of `left` that must be written in two halves. */
+  readonly suspects?: number;
 }
 
 /** The writer's state. `paused`: a configuration error, which is retried only once a minute. */
@@ -94,14 +97,15 @@ export class WriterClosed extends Error {
 }
 
 /**
- * Writes the batches of one flow sequentially, which preserves message order. Failed writes are retried forever with
- * exponential backoff. If the sink rejects data, the batch is bisected to isolate the bad row. With `overlap`, the
- * first attempt of a batch may start early; results are still returned in order.
+ * Writes the batches of one flow sequentially, which preserves message order. Failed writes are retried with
+ * exponential backoff, forever unless the driver sets a limit. If the sink rejects data, the batch is bisected to
+ * isolate the bad row. With `overlap`, the first attempt of a batch may start early; results are returned in order.
  */
 export class FlowWriter {
   readonly #options: FlowWriterOptions;
   readonly #closing = new AbortController();
   readonly #overlapping: OverlappingWrites | null;
+  readonly #blocking = new BlockingRows();
   #driver: Driver | null = null;
   #failures = 0;
   /** Maximum rows per write. Reduced after repeated timeouts. */
@@ -304,7 +308,12 @@ export class FlowWriter {
         rows = rows.slice(some.length);
       } else {
         for (const refusal of result.refusals) outcome.refuse(refusal);
-        rows = [...result.left, ...rows.slice(some.length)];
+        const { left, suspects = 0 } = result;
+        if (suspects > 0) {
+          await this.#writeRows(left.slice(0, suspects >> 1), outcome);
+          await this.#writeRows(left.slice(suspects >> 1, suspects), outcome);
+        }
+        rows = [...left.slice(suspects), ...rows.slice(some.length)];
       }
     }
   }
@@ -377,9 +386,23 @@ export class FlowWriter {
       // The sink is making progress, so reset the backoff.
       if (!isStuck) this.#failures = 0;
       this.#closeDriver();
-      await this.#backOff(error, attempt.writing === null ? "opening" : "writing");
+      if (attempt.writing !== null) return this.#afterFailedWrite(error, progress);
+      await this.#backOff(error, "opening");
       return progress;
     }
+  }
+
+  /** Backs off, unless the rows have failed too often. */
+  async #afterFailedWrite(error: unknown, progress: Progress): Promise<Progress> {
+    const verdict = this.#blocking.onFailure(error);
+    if (verdict.kind === "refuse") {
+      this.#markRecovered();
+      const { refusal } = verdict;
+      return { left: progress.left.filter((row) => row !== refusal.row), refusals: [...progress.refusals, refusal] };
+    }
+    if (verdict.kind === "bisect") return { ...progress, suspects: verdict.count };
+    await this.#backOff(error, "writing");
+    return progress;
   }
 
   /** Returns the ambiguously rejected rows whose grace period is over. Any other error restarts the period. */
@@ -416,7 +439,8 @@ export class FlowWriter {
     const { text, summary, isPermanent } = problemOf(cause);
     const detail = this.#redact(text);
     const error = phase === "opening" ? detail : this.#redact(summary);
-    const wanted = cause instanceof RetryLater ? Math.min(cause.milliseconds, wantedMillisecondsMax) : 0;
+    const failure = cause instanceof PartlyWritten ? cause.cause : cause;
+    const wanted = failure instanceof RetryLater ? Math.min(failure.milliseconds, wantedMillisecondsMax) : 0;
     const growing = backoffMilliseconds(
       this.#failures,
       [firstPauseMilliseconds, pauseMillisecondsMax],
