@@ -103,7 +103,7 @@ describe("the steps of a flow", () => {
 
   it("say which value is a time that there is not", async () => {
     const result = await run('{"for":"9999999999999h"}', [], { until: "at + duration(payload.for)" });
-    assert.match(String(result), /^until: .*: Invalid time value$/);
+    assert.match(String(result), /^until: .*: the duration is longer than 292 years$/);
   });
 
   it("are refused with the place of a mistake", async () => {

@@ -49,6 +49,8 @@ export interface CompiledRule {
   /** True if the rule changes messages with expressions. */
   readonly hasChanges: boolean;
   readonly onError: RuleFailure;
+  /** What happens to a message for which `where` fails although the message has the data: see `isDataAbsent`. */
+  readonly onWhereError: "apply" | "skip" | "fail";
   /** Evaluation settings shared by all messages. */
   readonly origin: NamesOrigin;
 }
@@ -116,6 +118,7 @@ export function compileRule(
     hasCondition: conditionOptions.some((name) => options[name] !== undefined),
     hasChanges: changeOptions.some((name) => options[name] !== undefined),
     onError: failureOf(options.on_error),
+    onWhereError: whereFailureOf(options),
     origin: { at: 0, textBytesMax: textLimitOf(options) },
   };
 }
@@ -212,6 +215,12 @@ function refusalOf({ reason = "a rule has refused the message", reason_code }: R
   if (typeof reason !== "string") throw new OptionError("reason", "reason: expected a string");
   const fallback = ReasonCode.implementationSpecificError;
   return refuse(numberOption("reason_code", reason_code, [0x80, 0xff], fallback) as ReasonCode, reason);
+}
+
+/** A guard is never skipped. A rule that only changes messages rejects them only if `on_error` asks for that. */
+function whereFailureOf(options: RuleOptions): CompiledRule["onWhereError"] {
+  if ([options.refuse_unless, options.drop_unless, options.wasm].some((guard) => guard !== undefined)) return "apply";
+  return options.on_error === undefined || options.on_error === "pass" ? "skip" : "fail";
 }
 
 function failureOf(value: unknown): RuleFailure {

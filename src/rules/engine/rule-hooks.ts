@@ -48,6 +48,7 @@ import { type ExpressionsFile, expressionsFileOf, readExpressions, readExpressio
 import { RuleNotes } from "./rule-notes.ts";
 import { clientControlOf, predictRuleTopic } from "./rule-topic.ts";
 import { ShadowGuest } from "./shadow-guest.ts";
+import { isDataAbsent } from "./where-failure.ts";
 
 /** One in this many messages is timed. A power of two. */
 const timedEvery = 64;
@@ -301,7 +302,8 @@ export class RuleHooks implements CountingHooks {
   #undecodable(rule: CompiledRule, error: unknown, message: Message, broker: HookBroker): Refused | Dropped | null {
     const { where, refuseUnless, dropUnless, onError } = rule;
     if (where !== null && !where.variables.some((name) => contentVariables.has(name))) {
-      if (!this.#isTrue(where, new ClientMessageNames(message, rule.origin, broker.clock), broker)) return null;
+      if (this.#scopeOf(rule, new ClientMessageNames(message, rule.origin, broker.clock), broker) === "skip")
+        return null;
     }
     if (onError !== "pass" || (refuseUnless === null && dropUnless === null)) return this.#failed(error, broker);
     // A malformed payload must not bypass a condition.
@@ -313,7 +315,9 @@ export class RuleHooks implements CountingHooks {
   #apply(rule: CompiledRule, names: MessageNames, message: Message, broker: HookBroker): Refused | Dropped | null {
     const gate = this.#gate;
     const counts = this.#counts;
-    if (rule.where !== null && !this.#isTrue(rule.where, names, broker)) return null;
+    const scope = this.#scopeOf(rule, names, broker);
+    if (scope === "skip") return null;
+    if (scope === "fail") return this.#afterFailure("a rule has failed: its where condition cannot be evaluated");
     if (rule.refuseUnless !== null && !this.#isTrue(rule.refuseUnless, names, broker)) {
       counts.refused++;
       return rule.refusal;
@@ -377,12 +381,25 @@ export class RuleHooks implements CountingHooks {
     }
   }
 
-  /** A condition that cannot be evaluated counts as false, and as a failure. */
+  /** Evaluates `where`. */
+  #scopeOf(
+    { where, onWhereError }: CompiledRule,
+    names: MessageNames,
+    broker: HookBroker,
+  ): CompiledRule["onWhereError"] {
+    if (where === null) return "apply";
+    try {
+      return resultOf(where, names) ? "apply" : "skip";
+    } catch (error) {
+      this.#report(error, broker);
+      return onWhereError === "skip" || isDataAbsent(error, where, names) ? "skip" : onWhereError;
+    }
+  }
+
+  /** A guard that cannot be evaluated counts as false, and as a failure. */
   #isTrue(condition: Expression, names: MessageNames, broker: HookBroker): boolean {
     try {
-      const result = condition.evaluate(names);
-      if (typeof result === "boolean") return result;
-      throw new TypeError(`expected true or false from ${condition.text}`);
+      return resultOf(condition, names);
     } catch (error) {
       this.#report(error, broker);
       return false;
@@ -416,6 +433,12 @@ export class RuleHooks implements CountingHooks {
     const fields = { rule: this.ruleName, problem: errorSummary(error), restrictedDetail: textOf(error) };
     broker.logger.warn("rule failed on a message; further failures are counted but not logged", fields);
   }
+}
+
+function resultOf(condition: Expression, names: MessageNames): boolean {
+  const result = condition.evaluate(names);
+  if (typeof result === "boolean") return result;
+  throw new TypeError(`expected true or false from ${condition.text}`);
 }
 
 /** The `.proto` files that a rule file uses now. */

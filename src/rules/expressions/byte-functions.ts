@@ -1,9 +1,10 @@
 /** Functions that decode members of a payload and read numbers from bytes. */
-import type { Environment } from "@marcbachmann/cel-js";
-
+import { parseJson } from "../../base/mod.ts";
 import { bufferOf, doubleValue, floatValue, integerValue } from "../decoders/decoded-value.ts";
 import { Decoder } from "../decoders/decoder.ts";
 import { formatsOf } from "../decoders/formats.ts";
+import { evaluationError } from "./evaluation-error.ts";
+import type { Functions, FunctionTable } from "./function-table.ts";
 import { textBytesMax } from "./message-names.ts";
 
 /** @throws RangeError unless the whole range is within the bytes */
@@ -35,7 +36,24 @@ const numberReaders: Readonly<Record<string, (bytes: Buffer) => unknown>> = {
   },
 };
 
-export function addByteFunctions(environment: Environment): void {
+function byteAt(bytes: Uint8Array, index: bigint): bigint {
+  const byte = bytes[Number(index)];
+  if (byte === undefined) throw evaluationError("index_out_of_range", "Bytes index out of range");
+  return BigInt(byte);
+}
+
+const plainFunctions: Functions = {
+  "size(bytes): int": (bytes: Uint8Array) => BigInt(bytes.length),
+  "bytes.size(): int": (bytes: Uint8Array) => BigInt(bytes.length),
+  "bytes.at(int): int": byteAt,
+  "bytes.hex(): string": (bytes: Uint8Array) => bufferOf(bytes).toString("hex"),
+  "bytes.base64(): string": (bytes: Uint8Array) => bufferOf(bytes).toString("base64"),
+  "bytes.string(): string": (bytes: Uint8Array) => bufferOf(bytes).toString(),
+  "bytes.json(): map": (bytes: Uint8Array) => parseJson(bufferOf(bytes).toString()),
+};
+
+export function addByteFunctions(functions: FunctionTable): void {
+  functions.registerFunctions(plainFunctions);
   const decoders = new Map<string, Decoder>();
   const decode = (data: Uint8Array | string, format: string): unknown => {
     // A string cannot name a `.proto` file.
@@ -43,14 +61,14 @@ export function addByteFunctions(environment: Environment): void {
     decoders.set(format, decoder);
     return decoder.decode(typeof data === "string" ? Buffer.from(data) : data).value;
   };
-  environment.registerFunction("string.decode(string): dyn", decode);
-  environment.registerFunction("bytes.decode(string): dyn", decode);
-  environment.registerFunction("bytes.slice(int): bytes", (bytes: Uint8Array, start: bigint) => sliceOf(bytes, start));
-  environment.registerFunction("bytes.slice(int, int): bytes", sliceOf);
+  functions.registerFunction("string.decode(string): dyn", decode);
+  functions.registerFunction("bytes.decode(string): dyn", decode);
+  functions.registerFunction("bytes.slice(int): bytes", (bytes: Uint8Array, start: bigint) => sliceOf(bytes, start));
+  functions.registerFunction("bytes.slice(int, int): bytes", sliceOf);
   for (const [order, take] of Object.entries(byteOrders)) {
     for (const [kind, read] of Object.entries(numberReaders)) {
       const run = (bytes: Uint8Array, offset: bigint, size: bigint): unknown => read(take(bytes, offset, size));
-      environment.registerFunction(`bytes.${kind}${order}(int, int): dyn`, run);
+      functions.registerFunction(`bytes.${kind}${order}(int, int): dyn`, run);
     }
   }
 }

@@ -42,8 +42,8 @@ function partsOf(text: string, separator: string): string {
 }
 
 const functions: Readonly<Record<string, Translation>> = {
-  lower: plain("string", (text) => `${text}.lowerAscii()`),
-  upper: plain("string", (text) => `${text}.upperAscii()`),
+  lower: plain("string", (text) => `${text}.lowerCase()`),
+  upper: plain("string", (text) => `${text}.upperCase()`),
   trim: plain("string", (text) => `${text}.trim()`),
   strlen: plain("number", (text) => `size(${text})`),
   regex_match: plain("bool", (text, pattern) => `${text}.matches(${pattern})`),

@@ -1,10 +1,8 @@
 import type { ASTNode } from "@marcbachmann/cel-js";
 
+import { loops } from "./logic.ts";
 import type { Patterns } from "./patterns.ts";
 import { childrenOf } from "./syntax-tree.ts";
-
-/** Functions that evaluate an expression for each element of a list. */
-const loops: ReadonlySet<string> = new Set(["all", "exists", "exists_one", "map", "filter"]);
 
 /**
  * Rejects expressions that a message could make very slow: a nested loop takes quadratic time, and a loop over client

@@ -1,16 +1,20 @@
-import { Environment, type ParseResult } from "@marcbachmann/cel-js";
+import { Environment } from "@marcbachmann/cel-js";
 
-import { parseJson } from "../../base/mod.ts";
 import { addByteFunctions } from "./byte-functions.ts";
-import { addExactNumbers, doubleArithmetic } from "./exact-numbers.ts";
+import { containerFunctions } from "./container-functions.ts";
+import { conversions } from "./conversions.ts";
+import { Evaluator } from "./evaluator.ts";
 import { type CelError, ExpressionErrorFormatter } from "./expression-error.ts";
 import { checkShape } from "./expression-shape.ts";
-import { addFunctions } from "./functions.ts";
+import { FunctionTable } from "./function-table.ts";
+import { checkIntegers } from "./literals.ts";
 import { type MessageNames, namesOfMessage } from "./message-names.ts";
-import { Overrides } from "./overrides.ts";
+import { numberFunctions } from "./number-functions.ts";
+import { declareOperators } from "./operator-types.ts";
 import { Patterns } from "./patterns.ts";
 import { aliasOf, renameSelected, variableOf } from "./selected-names.ts";
 import { type Shortcut, shortcutFor } from "./shortcut.ts";
+import { stringFunctions } from "./string-functions.ts";
 import { prefixOf, variablesOf } from "./syntax-tree.ts";
 import { TimeCalls } from "./time-calls.ts";
 import { timeFunctions } from "./time-functions.ts";
@@ -48,7 +52,7 @@ export class Expressions {
   readonly #errors: ExpressionErrorFormatter;
   readonly #patterns = new Patterns();
   readonly #names: readonly string[];
-  readonly #overrides: Overrides;
+  readonly #evaluator: Evaluator;
   readonly #timeCalls: TimeCalls;
 
   constructor({ names = [], unavailable = {} }: ExpressionsOptions = {}) {
@@ -62,24 +66,16 @@ export class Expressions {
       ...names.map((name) => [name, variableOf(name), "dyn"] as const),
     ];
     const known = variables.filter(([, variable, type]) => isRegistered(environment, variable, type));
-    for (const [sign, calculate] of Object.entries(doubleArithmetic)) {
-      const mixed = (left: number | bigint, right: number | bigint): number => calculate(Number(left), Number(right));
-      environment.registerOperator(`int ${sign} double: dyn`, mixed);
-      environment.registerOperator(`double ${sign} int`, mixed);
+    declareOperators(environment);
+    const functions = new FunctionTable(environment);
+    for (const group of [conversions, containerFunctions, numberFunctions, stringFunctions, timeFunctions()]) {
+      functions.registerFunctions(group);
     }
-    environment.registerOperator("double % double", (left: number, right: number) => left % right);
-    addFunctions(environment);
-    addByteFunctions(environment);
-    addExactNumbers(environment);
-    this.#timeCalls = new TimeCalls(environment);
+    addByteFunctions(functions);
+    this.#timeCalls = new TimeCalls(functions);
     const matches = (text: string, pattern: string): boolean => this.#patterns.matches(text, pattern);
-    environment.registerFunction("matches(string, string): bool", matches);
-    this.#overrides = new Overrides(environment, {
-      // The library's matches() uses RegExp, where a pattern such as ^(a+)+$ takes exponential time.
-      "string.matches(string): bool": matches,
-      "bytes.json(): map": (bytes: Uint8Array) => parseJson(Buffer.from(bytes).toString()),
-      ...timeFunctions(),
-    });
+    functions.registerFunctions({ "matches(string, string): bool": matches, "string.matches(string): bool": matches });
+    this.#evaluator = new Evaluator(functions);
     this.#environment = environment;
     this.#errors = new ExpressionErrorFormatter(
       environment,
@@ -95,12 +91,9 @@ export class Expressions {
    */
   compile(text: string, type?: "bool" | "string" | "int"): Expression {
     if (text.trim() === "") throw new TypeError("expected an expression, such as payload.celsius > 80");
-    const parse = (environment: Environment): ParseResult => {
-      const result = this.#withCompileErrors(text, () => environment.parse(text));
-      renameSelected(result.ast, this.#names);
-      return result;
-    };
-    const parsed = parse(this.#environment);
+    const parsed = this.#withCompileErrors(text, () => this.#environment.parse(text));
+    renameSelected(parsed.ast, this.#names);
+    checkIntegers(parsed.ast);
     checkShape(parsed.ast, this.#patterns);
     const checked = parsed.check();
     if (checked.error !== undefined) throw this.#compileError(text, checked.error);
@@ -109,7 +102,7 @@ export class Expressions {
       throw new TypeError(`expected an expression that returns ${typeDescriptions[type]}, got ${given}`);
     }
     const shortcut = shortcutFor(parsed.ast);
-    const run = this.#timeCalls.bind(parsed.ast, this.#overrides.apply(parsed.ast, parse) ?? parsed);
+    const run = this.#timeCalls.bind(parsed.ast, this.#evaluator.compile(parsed.ast));
     const shape = { variables: variablesOf(parsed.ast), prefix: prefixOf(parsed.ast) };
     return {
       text,
@@ -137,7 +130,7 @@ function withFastPath(shortcut: Shortcut, parsed: (names: MessageNames) => unkno
     const value = shortcut(names);
     if (value !== undefined) return value;
   } catch {
-    // The payload is unreadable. Fall back to the library, which decides whether that matters and words the error.
+    // The payload is unreadable. Fall back to the evaluator, which decides whether that matters and words the error.
   }
   return parsed(names);
 }

@@ -1,4 +1,5 @@
 import { ExactNumber, parseJson } from "../../base/mod.ts";
+import { findMember } from "./members.ts";
 
 /** Larger payloads are parsed in full, because V8 is faster than this scanner on long input. */
 const searchedBytesMax = 4096;
@@ -56,12 +57,7 @@ export class PayloadMember {
   /** The member's value in a parsed payload. Undefined if it is missing or not a primitive. */
   valueIn(payload: unknown): unknown {
     let value = payload;
-    for (let level = 0; level < this.#keys.length; level++) {
-      // The CEL library misidentifies objects that have a `constructor` key.
-      if (typeof value !== "object" || value === null || value.constructor !== Object) return undefined;
-      const key = this.#keys[level] as string;
-      value = Object.hasOwn(value, key) ? (value as Readonly<Record<string, unknown>>)[key] : undefined;
-    }
+    for (const key of this.#keys) value = findMember(value, key);
     return typeof value === "object" && !(value instanceof ExactNumber) ? undefined : value;
   }
 
@@ -101,8 +97,7 @@ export class PayloadMember {
         at = skipSpace(bytes, at + 1);
         if (level < 0) at = this.#skipValue(at);
         else if (isText(bytes, start, close, this.#keys[level] as string)) at = this.#scanMatch(at, level);
-        // As in `valueIn`.
-        else at = isText(bytes, start, close, "constructor") ? unsupported : this.#skipValue(at);
+        else at = this.#skipValue(at);
         if (at === unsupported || at >= end) return unsupported;
         at = skipSpace(bytes, at);
         if (bytes[at] === closeBrace) break;

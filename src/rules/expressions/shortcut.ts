@@ -4,7 +4,7 @@ import { PayloadMember } from "./payload-member.ts";
 
 /**
  * A fast path for an expression. Returns undefined if the message has unexpected types, in which case the caller falls
- * back to the CEL library.
+ * back to the evaluator.
  */
 export type Shortcut = (names: MessageNames) => unknown;
 
@@ -103,8 +103,7 @@ function valueOf(node: ASTNode): Shortcut | null {
     return (names) => (typeof names[name] === "string" ? names[name] : undefined);
   }
   const keys = keysOf(node);
-  // The CEL library misidentifies objects that have a `constructor` key.
-  if (keys === null || keys.length === 0 || keys.includes("constructor")) return null;
+  if (keys === null || keys.length === 0) return null;
   const member = new PayloadMember(keys);
   return (names) => names.findMember(member);
 }

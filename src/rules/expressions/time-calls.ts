@@ -1,7 +1,9 @@
 // The expression function `time(value, options)`.
-import type { ASTNode, Environment } from "@marcbachmann/cel-js";
+import type { ASTNode } from "@marcbachmann/cel-js";
 
 import { withSummary } from "../../base/mod.ts";
+import type { FunctionTable } from "./function-table.ts";
+import type { Evaluate } from "./logic.ts";
 import { MessageNames } from "./message-names.ts";
 import { presentValue } from "./plain-value.ts";
 import { nodesOf } from "./syntax-tree.ts";
@@ -17,19 +19,15 @@ const readersMax = 64;
 
 const absent = Symbol("absent");
 
-type Evaluate = (names: MessageNames) => unknown;
-
 /** Implements `time()` for the expressions of one environment. */
 export class TimeCalls {
   readonly #readers = new Map<string, TimeReader>();
-  /** The arrival time of the current message. The library gives a function nothing but its arguments. */
+  /** The arrival time of the current message. A function gets nothing but its arguments. */
   #arrival = 0;
 
-  constructor(environment: Environment) {
-    environment.registerFunction("time(dyn): dyn", (value: unknown) => this.#read(value, {}));
-    environment.registerFunction("time(dyn, map): dyn", (value: unknown, options: object) =>
-      this.#read(value, options),
-    );
+  constructor(functions: FunctionTable) {
+    functions.registerFunction("time(dyn): dyn", (value: unknown) => this.#read(value, {}));
+    functions.registerFunction("time(dyn, map): dyn", (value: unknown, options: object) => this.#read(value, options));
   }
 
   /**

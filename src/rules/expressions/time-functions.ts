@@ -1,16 +1,16 @@
-/** Replacements for the time functions of the CEL library, whose results depend on the time zone of the host. */
-import { parse } from "@marcbachmann/cel-js";
+/** The functions of timestamps and durations. Their results never depend on the time zone of the host. */
+import type { Duration } from "@marcbachmann/cel-js/evaluator";
 
-import type { Functions } from "./overrides.ts";
+import { evaluationError } from "./evaluation-error.ts";
+import type { Functions } from "./function-table.ts";
+import { durationOf, isTimestampInRange, nanosecondsOf, nanosecondsPerSecond, timestampOf } from "./time-arithmetic.ts";
+import { nanosecondsPerMillisecond } from "./time-value.ts";
 import { parseOffset, TimeZones } from "./time-zones.ts";
+import { durationKind, timestampKind } from "./value-kinds.ts";
 
-const timestampType = "google.protobuf.Timestamp";
 const millisecondsPerDay = 86_400_000;
 
-/** The range of CEL timestamps: the years 1 to 9999. */
-const [earliest, latest] = [-62_135_596_800_000, 253_402_300_799_999];
-
-/** The library parses durations with a regular expression that takes cubic time. */
+/** Bounds the work for a duration from a payload. */
 const durationCharactersMax = 100;
 
 function dayOfYear(time: Date): number {
@@ -37,6 +37,9 @@ const isoPattern = /^(\d{4}-\d\d-(\d\d))[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?) ?(Z|
 /** The zones that `Date.parse` recognizes in other formats, such as RFC 2822. */
 const zonePattern = /\d.*(?<![a-z])(?:Z|UTC?|GMT|[ECMP][SD]T)(?![a-z])|:\d[\d.]*\s*(?:[AP]M\s*)?[+-]\d/i;
 
+/** `Date.parse` finds a date in almost any text with a number, so a year and a month are required. */
+const datePattern = /^(?=.*\d{4}).*(?:\b(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)|\d[-/.]\d+[-/.]\d)/i;
+
 /** Milliseconds since 1970, or NaN. A time without a zone is UTC. */
 function parseTime(text: string): number {
   const [, date, day, time = "", zone = "Z"] = isoPattern.exec(text) ?? [];
@@ -45,33 +48,83 @@ function parseTime(text: string): number {
     if (new Date(`${date}T00:00Z`).getUTCDate() !== Number(day)) return NaN;
     return Date.parse(`${date}T${time}Z`) - (zone.length === 1 ? 0 : (parseOffset(zone) ?? NaN));
   }
-  if (text.length < 20 || text.length > 30) return NaN;
+  if (text.length < 20 || text.length > 30 || !datePattern.test(text)) return NaN;
   const withoutComment = text.replace(/\(.*/s, "");
   return Date.parse(zonePattern.test(withoutComment) ? withoutComment : `${withoutComment} UTC`);
 }
 
-function timestampAt(milliseconds: number, expected: string): Date {
-  if (milliseconds >= earliest && milliseconds <= latest) return new Date(milliseconds);
+function timestampAt(nanoseconds: bigint | null, expected: string): Date {
+  if (nanoseconds !== null && isTimestampInRange(nanoseconds)) return timestampOf(nanoseconds);
   throw new RangeError(`timestamp() requires ${expected}`);
+}
+
+function parseTimestamp(text: string): Date {
+  const milliseconds = parseTime(text);
+  const [, belowMillisecond = ""] = /:\d\d\.\d{3}(\d{1,6})/.exec(text) ?? [];
+  const nanoseconds = Number.isNaN(milliseconds)
+    ? null
+    : BigInt(milliseconds) * nanosecondsPerMillisecond + BigInt(belowMillisecond.padEnd(6, "0"));
+  return timestampAt(nanoseconds, "a string in ISO 8601 format");
+}
+
+/** Nanoseconds by unit. */
+const units = {
+  h: 3600n * nanosecondsPerSecond,
+  m: 60n * nanosecondsPerSecond,
+  s: nanosecondsPerSecond,
+  ms: nanosecondsPerMillisecond,
+  us: 1000n,
+  µs: 1000n,
+  ns: 1n,
+} as const;
+
+const durationPart = /(?=\.?\d)(\d*)(?:\.(\d*))?(h|ms|m|s|us|µs|ns)/gy;
+
+/** Reads a duration such as `1h30m` or `-1.5s`. */
+function parseDuration(text: string): Duration {
+  if (text.length > durationCharactersMax) {
+    throw new RangeError(`duration() takes at most ${durationCharactersMax} characters`);
+  }
+  const unsigned = text.replace(/^[+-]/, "");
+  let [nanoseconds, length] = [0n, 0];
+  for (const [part, whole = "", fraction = "", unit] of unsigned.matchAll(durationPart)) {
+    nanoseconds += (BigInt(whole + fraction) * units[unit as keyof typeof units]) / 10n ** BigInt(fraction.length);
+    length += part.length;
+  }
+  if (unsigned !== "0" && (length === 0 || length < unsigned.length)) {
+    throw evaluationError("invalid_duration", `Invalid duration string: ${text}`);
+  }
+  return durationOf(text.startsWith("-") ? -nanoseconds : nanoseconds);
+}
+
+function formatDuration({ seconds, nanos }: Duration): string {
+  const fraction = `.${String(Math.abs(nanos)).padStart(9, "0")}`.replace(/\.?0*$/, "");
+  return `${seconds === 0n && nanos < 0 ? "-" : ""}${seconds}${fraction}s`;
 }
 
 export function timeFunctions(): Functions {
   const zones = new TimeZones();
-  const parseDuration = parse("duration(text)");
-  const inZone = Object.entries(getters).map(([name, get]): [string, Functions[string]] => [
-    `${timestampType}.${name}(string): int`,
-    (time: Date, zone: string) => BigInt(get(new Date(time.getTime() + zones.get(zone).offsetAt(time.getTime())))),
+  const fields = Object.entries(getters).flatMap(([name, get]): [string, Functions[string]][] => [
+    [`${timestampKind}.${name}(): int`, (time: Date) => BigInt(get(time))],
+    [
+      `${timestampKind}.${name}(string): int`,
+      (time: Date, zone: string) => BigInt(get(new Date(time.getTime() + zones.get(zone).offsetAt(time.getTime())))),
+    ],
   ]);
   return {
-    ...Object.fromEntries(inZone),
-    [`${timestampType}.getDayOfYear(): int`]: (time: Date) => BigInt(dayOfYear(time)),
-    [`timestamp(string): ${timestampType}`]: (text: string) =>
-      timestampAt(parseTime(text), "a string in ISO 8601 format"),
-    [`timestamp(int): ${timestampType}`]: (seconds: bigint) =>
-      timestampAt(Number(seconds) * 1000, "a valid integer unix timestamp"),
-    "duration(string): google.protobuf.Duration": (text: string): unknown => {
-      if (text.length <= durationCharactersMax) return parseDuration({ text });
-      throw new RangeError(`duration() takes at most ${durationCharactersMax} characters`);
-    },
+    ...Object.fromEntries(fields),
+    [`timestamp(string): ${timestampKind}`]: parseTimestamp,
+    [`timestamp(int): ${timestampKind}`]: (seconds: bigint) =>
+      timestampAt(seconds * nanosecondsPerSecond, "a valid integer unix timestamp"),
+    [`timestamp(${timestampKind}): ${timestampKind}`]: (time: Date) => time,
+    [`int(${timestampKind}): int`]: (time: Date) => BigInt(Math.floor(time.getTime() / 1000)),
+    [`string(${timestampKind}): string`]: (time: Date) => time.toISOString(),
+    [`duration(string): ${durationKind}`]: parseDuration,
+    [`duration(${durationKind}): ${durationKind}`]: (duration: Duration) => duration,
+    [`string(${durationKind}): string`]: formatDuration,
+    [`${durationKind}.getHours(): int`]: (duration: Duration) => nanosecondsOf(duration) / units.h,
+    [`${durationKind}.getMinutes(): int`]: (duration: Duration) => nanosecondsOf(duration) / units.m,
+    [`${durationKind}.getSeconds(): int`]: (duration: Duration) => nanosecondsOf(duration) / units.s,
+    [`${durationKind}.getMilliseconds(): int`]: (duration: Duration) => nanosecondsOf(duration) / units.ms,
   };
 }

@@ -1,5 +1,6 @@
 // Reads a device's time with the options of the `time` step and of the function `time()`.
 import { ExactNumber, withSummary } from "../../base/mod.ts";
+import { isTimestampInRange } from "./time-arithmetic.ts";
 import { TimeFormat } from "./time-format.ts";
 import { ExactTime, nanosecondsPerMillisecond, type ParsedTime, parseTime } from "./time-value.ts";
 import { TimeZone } from "./time-zones.ts";
@@ -19,9 +20,6 @@ const unitExponents: ReadonlyMap<string, number> = new Map(Object.entries({ s: 9
 
 /** Longer values are not times. The limit bounds the work for one message. */
 const charactersMax = 100;
-
-/** The range of CEL timestamps in nanoseconds: the years 1 to 9999. */
-const [earliest, end] = [-62_135_596_800n * 10n ** 9n, 253_402_300_800n * 10n ** 9n];
 
 /** Converts values to timestamps. */
 export class TimeReader {
@@ -69,7 +67,7 @@ export class TimeReader {
       const offset = this.#zone.offsetOfLocal(new ExactTime(parsed).getTime(), arrival);
       nanoseconds -= BigInt(offset) * nanosecondsPerMillisecond;
     }
-    if (nanoseconds < earliest || nanoseconds >= end) throw invalid("the time is not in the years 1 to 9999");
+    if (!isTimestampInRange(nanoseconds)) throw invalid("the time is not in the years 1 to 9999");
     return new ExactTime({ nanoseconds, resolution: parsed.resolution });
   }
 

@@ -15,15 +15,9 @@ export interface ParsedTime {
 export const nanosecondsPerMillisecond = 1_000_000n;
 
 /**
- * A timestamp that keeps all digits of a device's time. It is a `Date` in calculations, which use milliseconds, and it
- * is written with its microseconds or nanoseconds.
+ * A timestamp that keeps all digits of a device's time. It is written with its microseconds or nanoseconds.
  */
 export class ExactTime extends Date implements ParsedTime {
-  static {
-    // The CEL library identifies the type of a value by its constructor.
-    Object.defineProperty(ExactTime.prototype, "constructor", { value: Date });
-  }
-
   readonly nanoseconds: bigint;
   readonly resolution: bigint;
   readonly hasZone = true;

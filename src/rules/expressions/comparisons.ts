@@ -1,0 +1,62 @@
+// Equality, order and `in`.
+import { Optional } from "@marcbachmann/cel-js";
+import { Duration } from "@marcbachmann/cel-js/evaluator";
+
+import { noSuchOperator } from "./evaluation-error.ts";
+import { findMember } from "./members.ts";
+import { compareNumbers, isNumeric } from "./numbers.ts";
+import { nanosecondsOf } from "./time-arithmetic.ts";
+import { isMap, kindOf, type MapValue, TypeValue } from "./value-kinds.ts";
+
+/** Values of different types are unequal, except numbers. */
+export function isEqual(left: unknown, right: unknown): boolean {
+  if (typeof left === "string" || typeof left === "boolean" || left === null) return left === right;
+  if (Array.isArray(left)) {
+    return Array.isArray(right) && left.length === right.length && left.every((one, at) => isEqual(one, right[at]));
+  }
+  if (isMap(left)) return isMap(right) && hasEqualEntries(left, right);
+  if (left instanceof TypeValue) return right instanceof TypeValue && left.name === right.name;
+  if (left instanceof Optional) {
+    if (!(right instanceof Optional) || left.hasValue() !== right.hasValue()) return false;
+    return !left.hasValue() || isEqual(left.value(), right.value());
+  }
+  return orderOf(left, right) === 0;
+}
+
+function hasEqualEntries(left: MapValue, right: MapValue): boolean {
+  const keys = Object.keys(left);
+  if (keys.length !== Object.keys(right).length) return false;
+  return keys.every((key) => Object.hasOwn(right, key) && isEqual(left[key], right[key]));
+}
+
+/** Negative if `left` is less, zero if it is equal, NaN for NaN. @throws EvaluationError if the types have no order */
+export function compare(left: unknown, sign: string, right: unknown): number {
+  const order = orderOf(left, right);
+  if (order === null) throw noSuchOperator(`${kindOf(left)} ${sign} ${kindOf(right)}`);
+  return order;
+}
+
+function orderOf(left: unknown, right: unknown): number | null {
+  if (isNumeric(left)) return isNumeric(right) ? compareNumbers(left, right) : null;
+  if (typeof left === "string") return typeof right === "string" ? compareCodePoints(left, right) : null;
+  if (typeof left === "boolean") return typeof right === "boolean" ? Number(left) - Number(right) : null;
+  if (left instanceof Uint8Array) return right instanceof Uint8Array ? Buffer.compare(left, right) : null;
+  if ((left instanceof Date && right instanceof Date) || (left instanceof Duration && right instanceof Duration)) {
+    return Number(nanosecondsOf(left) - nanosecondsOf(right));
+  }
+  return null;
+}
+
+/** JavaScript compares UTF-16 units, which puts an emoji before U+E000 to U+FFFF. */
+function compareCodePoints(left: string, right: string): number {
+  let at = 0;
+  while (at < left.length && left.charCodeAt(at) === right.charCodeAt(at)) at++;
+  return (left.codePointAt(at) ?? -1) - (right.codePointAt(at) ?? -1);
+}
+
+/** Implements `value in container`. */
+export function isIn(value: unknown, container: unknown): boolean {
+  if (Array.isArray(container)) return container.some((element) => isEqual(value, element));
+  if (isMap(container)) return findMember(container, value) !== undefined;
+  throw noSuchOperator(`${kindOf(value)} in ${kindOf(container)}`);
+}
