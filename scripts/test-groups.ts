@@ -19,6 +19,7 @@ const coreSystemTests = [
   "mqttjs-*",
   "paho",
   "queues",
+  "released-data",
   "reload-config",
   "start-cost",
   "stopping",

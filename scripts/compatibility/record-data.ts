@@ -1,0 +1,48 @@
+// Runs a released commit and saves its data directories for test/system/released-data.test.ts:
+// node scripts/compatibility/record-data.ts COMMIT
+// Existing recordings are kept. Delete a file to record it again.
+import { execFileSync } from "node:child_process";
+import { existsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { temporaryFolder } from "../../test/kit/mod.ts";
+import { featuresOf } from "../../test/system/released-data/features.ts";
+import { archiveOf, isRelease, type Recording, recordings } from "../../test/system/released-data/recordings.ts";
+import { Site } from "../../test/system/released-data/site.ts";
+import { checkOut } from "./check-out.ts";
+
+const [release = ""] = process.argv.slice(2);
+if (!isRelease(release)) throw new Error("usage: record-data.ts COMMIT; first add COMMIT to `releases`");
+
+using source = checkOut(release);
+const main = join(source.path, "src/cli/main.ts");
+const features = featuresOf(release);
+const environment = [
+  `NODE_OPTIONS=--import=${pathToFileURL(join(import.meta.dirname, "past-clock.ts")).href}`,
+  `CLOCK_OFFSET_MILLISECONDS=${Date.UTC(2024, 0, 1) - Date.now()}`,
+];
+
+async function record(recording: Recording): Promise<void> {
+  const folder = temporaryFolder("recording");
+  if (features.some(({ needsApi }) => needsApi)) {
+    const words = [main, "api-key", "create", "test", "--role", "admin", "--path", "api-keys"];
+    writeFileSync(join(folder, "api-key"), execFileSync(process.execPath, words, { cwd: folder }));
+  }
+  await using site = await Site.open(folder, { features, shards: recording.shards, isRecording: true });
+  await site.start(main, environment);
+  for (const feature of features) await feature.firstRun?.(site);
+  await site.stop("SIGTERM");
+  await site.start(main, environment);
+  for (const feature of features) await feature.lastRun?.(site);
+  await site.stop(recording.signal);
+  const archive = archiveOf(recording);
+  const anonymous = ["--owner=0", "--group=0", "--numeric-owner", "--sort=name"];
+  // RESERVE only takes up space, and the site writes the configuration again with other ports.
+  const omitted = ["RESERVE", "akasa.yaml", "./flows"].map((name) => `--exclude=${name}`);
+  execFileSync("tar", ["-czf", archive, ...anonymous, ...omitted, "."], { cwd: folder });
+  process.stdout.write(`${archive}\n`);
+}
+
+for (const recording of recordings) {
+  if (recording.release === release && !existsSync(archiveOf(recording))) await record(recording);
+}
