@@ -2,10 +2,12 @@
  * The rule engine, and the two languages that rules and flows share: CEL expressions and WebAssembly modules. A broker
  * loads this layer only if it has a rule or a flow.
  */
-export { type BirthRecord, BirthTable } from "./decoders/birth-table.ts";
+export { birthLimits, type BirthRecord, BirthTable, type SequenceCheck } from "./decoders/birth-table.ts";
 export { type Decoded, Decoder } from "./decoders/decoder.ts";
 export { type Format, formatsOf, protoFilesOf } from "./decoders/formats.ts";
-export { birthTopicOf, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
+export type { SparkplugProblem } from "./decoders/sparkplug-problems.ts";
+export { rebirthPayload } from "./decoders/sparkplug-schema.ts";
+export { birthTopicOf, certificatesPrefix, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
 export { translateEmqxSql, type TranslatedRule } from "./expressions/emqx-sql.ts";
 export { TranslationError } from "./expressions/emqx-values.ts";
 export { type Expression, Expressions, type ExpressionsOptions } from "./expressions/expressions.ts";

@@ -49,6 +49,14 @@ function encodeMetrics(metrics: readonly TestMetric[]): Uint8Array {
   return writer.finish();
 }
 
+/** Like {@link sparkplugPayload}, with a `seq`. */
+export function sequencedPayload(seq: number, metrics: readonly TestMetric[]): Buffer {
+  const tail = protobuf.Writer.create()
+    .uint32(3 * 8 + varint)
+    .uint64(seq);
+  return Buffer.concat([sparkplugPayload(), encodeMetrics(metrics), tail.finish()]);
+}
+
 /** A payload with the timestamp 2026-01-01T00:00:00Z. */
 export function sparkplugPayload(...metrics: readonly TestMetric[]): Buffer {
   const head = protobuf.Writer.create()

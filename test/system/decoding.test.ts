@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import { type ConfigOverrides, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
-import { sparkplugPayload } from "../kit/sparkplug.ts";
+import { sequencedPayload, sparkplugPayload } from "../kit/sparkplug.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
@@ -202,6 +202,27 @@ it("a rule converts Sparkplug to JSON, and refuses an unknown alias", async () =
   const texts = (await subscriber.receive(2)).map(({ text }) => text);
   assert.deepEqual(texts, ['{"volts":0}', '{"volts":-1}']);
   await assert.rejects(setup.publish(["spBv1.0/g/NDATA/unborn", data(1)[1], 1]), { code: 0x83 });
+});
+
+it("a rule refuses aliases if a publisher has reconnected with a gap in seq", async () => {
+  const options = { filter: "spBv1.0/#", decode: "sparkplug" };
+  await using setup = new Setup(null, { hooks: [{ module: "akasa:rule", options }] });
+  await setup.restart();
+  const reading = (seq: number): Sent => ["spBv1.0/g/NDATA/n", sequencedPayload(seq, [{ alias: 1, int: seq }])];
+  await setup.publish(birth("volts"), reading(1), reading(5));
+  await assert.rejects(setup.publish(reading(1)), { code: 0x83 });
+  await setup.publish(birth("amperes"), reading(1));
+});
+
+it("a rule refuses a Sparkplug message with a metric that it cannot check", async () => {
+  const refuseUnless =
+    "payload.metrics.all(m, m.value < 500) && time(payload.timestamp, {'unit': 'ms', 'plausible': true}) != null";
+  const options = { filter: "spBv1.0/#", decode: "sparkplug", refuse_unless: refuseUnless };
+  await using setup = new Setup(null, { hooks: [{ module: "akasa:rule", options }] });
+  await setup.restart();
+  const mixed: Sent = ["spBv1.0/g/NDATA/n", sparkplugPayload({ alias: 1, int: 1 }, { alias: 2, int: 900 })];
+  await setup.publish(["spBv1.0/g/NBIRTH/n", birth("volts")[1]]);
+  await assert.rejects(setup.publish(birth("volts"), mixed), { code: 0x83 });
 });
 
 describe("the sparkplug hook", () => {

@@ -18,6 +18,10 @@ export type ExpressionText = string | number | boolean;
 export interface StepDefinition {
   /** The payload format, or a list of formats. */
   readonly decode?: unknown;
+  /** Whether a gap in `seq` makes aliases unknown; only with Sparkplug B. Absent: it depends on the flow's filters. */
+  readonly check_seq?: boolean;
+  /** Only with Sparkplug B. */
+  readonly request_rebirth?: boolean;
   /** Messages for which this is not true are filtered out. */
   readonly where?: ExpressionText;
   /** The new payload for all later steps. */

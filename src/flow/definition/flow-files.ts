@@ -208,7 +208,7 @@ function sourceProblem(from: readonly string[], source: SourceKeys | null): stri
 
 /** The keys that determine the kind of a step, each with the options that it allows. */
 export const stepKinds = {
-  decode: [],
+  decode: ["check_seq", "request_rebirth"],
   where: [],
   select: [],
   time: [],

@@ -55,6 +55,14 @@ export const flowSchema: KeySchema = section("A flow.", {
         decode: {
           description: "The payload format, a list of formats, or { protobuf: FILE, message: TYPE }.",
         },
+        check_seq: {
+          type: "boolean",
+          description: "Sparkplug B: forget aliases after a gap in seq. Default: if the flow reads whole edge nodes.",
+        },
+        request_rebirth: {
+          type: "boolean",
+          description: "Sparkplug B: request a rebirth from an edge node whose aliases are unknown.",
+        },
         where: { ...expressionKey, description: "Messages for which this is not true are filtered out." },
         select: expressionMap("The new payload for all later steps."),
         for_each: { ...expressionKey, description: "A list or map. Later steps run once for each of its elements." },
@@ -66,6 +74,7 @@ export const flowSchema: KeySchema = section("A flow.", {
             from: { ...expressionKey, description: "The time, as a number or string." },
             format: { type: "string", description: "A strptime format, such as %d.%m.%Y %H:%M:%S." },
             unit: { enum: ["s", "ms", "us", "ns"], description: "Unit of an epoch time. Default: detected." },
+            plausible: { type: "boolean", description: "Reject times before 1973 or after 2286, also with unit." },
             zone: {
               type: "string",
               expects: 'a time zone such as Europe/Berlin, or an offset in quotes such as "+01:00"',

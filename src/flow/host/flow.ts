@@ -18,6 +18,7 @@ import type { DeadMessage } from "../worker/dead-message.ts";
 import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
 import { RecentMessages } from "./recent-messages.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
+import type { RetainedAccess } from "./retained-births.ts";
 import { StoredBirths } from "./stored-births.ts";
 import { StreamSources } from "./stream-sources.ts";
 import { decodesSparkplug } from "../steps/decode-step.ts";
@@ -94,6 +95,8 @@ export interface FlowDependencies {
   readonly sendBirths?: (records: readonly BirthRecord[]) => void;
   /** True if this flow has ever stored Sparkplug births. */
   readonly hasBirths?: boolean;
+  /** The source of the births that precede the flow. */
+  readonly retained?: RetainedAccess | undefined;
   /** Loads the streams. Absent, or resolves with null: the broker has no store. */
   readonly streams?: (() => Promise<Streams | null>) | undefined;
   /** Makes the flow thread skip its backoff and retry immediately. */
@@ -211,7 +214,7 @@ export class Flow implements WaitingFlow {
 
   #openBirths(): StoredBirths | null {
     const { name: flow, from: filters, steps } = this.definition;
-    const { openClient, clock, sendBirths, hasBirths = false } = this.#dependencies;
+    const { openClient, clock, sendBirths, retained, hasBirths = false } = this.#dependencies;
     const isUsed = decodesSparkplug(steps);
     if (!isUsed && !hasBirths) return null;
     this.#isLoadingBirths = true;
@@ -221,7 +224,7 @@ export class Flow implements WaitingFlow {
       this.#advance();
     };
     const queue = this.#client.session;
-    return new StoredBirths({ flow, queue, filters, isUsed, openClient, now: () => clock.now(), onLoaded });
+    return new StoredBirths({ flow, queue, filters, isUsed, retained, openClient, now: () => clock.now(), onLoaded });
   }
 
   /** Starts writing. */

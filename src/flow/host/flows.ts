@@ -527,6 +527,7 @@ export class Flows {
     const tryNow = (): void => this.#thread.post({ kind: "tryNow", flow: number });
     const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
     const births = {
+      retained: this.#dependencies.storage,
       hasBirths: this.#dependencies.sessions.has(birthsClientIdOf(name)),
       sendBirths: (records: readonly BirthRecord[]) => this.#thread.post({ kind: "births", flow: number, records }),
     };

@@ -1,15 +1,19 @@
-import { topicName } from "../../protocol/mod.ts";
-import { type BirthRecord, sparkplugTopicOf } from "../../rules/mod.ts";
+import { localName, routedTopicName } from "../../protocol/mod.ts";
+import { birthLimits, type BirthRecord, sparkplugTopicOf } from "../../rules/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import { Publication } from "../../store/mod.ts";
-import { birthsPublisher } from "../steps/decode-step.ts";
+import { birthsPublisher, matchesBirth, retainedBirthMarker } from "../steps/decode-step.ts";
 import { syntheticSubscription } from "./dead-letters.ts";
+import { type RetainedAccess, retainedBirths } from "./retained-births.ts";
 
 /** Births that a full queue still accepts. Beyond these limits, it drops them and forgets all earlier births. */
 const excessMax = { messages: 10_000, bytes: 64_000_000 } as const;
 
 /** The log is rewritten when it is this much larger than twice the table. */
 const slack = { records: 64, characters: 1_000_000 } as const;
+
+/** The log is rewritten at this length: twice the records of a full table, including those of its sequences. */
+const logRecordsMax = 42_112;
 
 /** The client identifier of the session that stores the births of a flow. */
 export function birthsClientIdOf(flow: string): string {
@@ -24,6 +28,7 @@ export interface StoredBirthsOptions {
   readonly filters: readonly string[];
   /** False if the flow no longer decodes Sparkplug B. Its births are then deleted, because they become outdated. */
   readonly isUsed: boolean;
+  readonly retained?: RetainedAccess | undefined;
   readonly openClient: (options: LocalClientOptions) => LocalClient;
   /** Monotonic milliseconds. */
   readonly now: () => number;
@@ -52,7 +57,7 @@ export class StoredBirths {
     this.#client = options.openClient({
       clientId: birthsClientIdOf(options.flow),
       queueLimits: { queuedMessagesMax: Infinity, storedMessagesMax: 0, queuedBytesMax: Infinity },
-      // The whole log stays unacknowledged: at most three times the scopes of a table.
+      // The whole log stays unacknowledged: at most three times the records of a table.
       windowMessages: 0xffff,
       windowBytes: Infinity,
       receive: (publication) => this.#read(publication),
@@ -64,6 +69,7 @@ export class StoredBirths {
     const previous: readonly string[] = Array.from(queue.subscriptions, ({ node }) => node.filter);
     const hasGap = this.#unread + queue.load > 0 && filters.some((filter) => !previous.includes(filter));
     if (isUsed && hasGap) this.#append(queue, previous);
+    if (isUsed) this.#addRetainedBirths(this.#unread === 0 ? [] : previous);
     this.#client.begin();
     if (this.#unread === 0) this.#finishLoading();
   }
@@ -71,16 +77,17 @@ export class StoredBirths {
   /** The caller must acknowledge the batch that caused the changes in the same turn. */
   store(changes: readonly BirthRecord[]): void {
     for (const change of changes) this.#apply(change);
-    const isTooLong =
-      this.#client.session.load + changes.length > 2 * this.#records.size + slack.records ||
-      this.#logCharacters > 2 * this.#characters + slack.characters;
+    const records = this.#client.session.load + changes.length;
+    // Each batch changes a small record with a `seq`, which must not cause frequent rewrites of large births.
+    const spareCharacters = records > 2 * this.#records.size + slack.records ? 0 : slack.characters;
+    const isTooLong = records > logRecordsMax || this.#logCharacters > 2 * this.#characters + spareCharacters;
     if (isTooLong) {
       this.#client.acknowledge(this.#client.taken);
       this.#logCharacters = this.#characters;
     }
     // Deletions are repeated, because the log may end with records that have not been delivered and acknowledged yet.
-    const records = isTooLong ? [...changes.filter(([, json]) => json === null), ...this.#records] : changes;
-    for (const record of records) this.#append(this.#client.session, record);
+    const written = isTooLong ? [...changes.filter(([, json]) => json === null), ...this.#records] : changes;
+    for (const record of written) this.#append(this.#client.session, record);
   }
 
   /** Invalidates all births from the end of the queue on, because the flow has missed messages. */
@@ -92,6 +99,19 @@ export class StoredBirths {
     this.#isClosed = true;
     this.#options.queue.mustKeep = null;
     this.#client.close();
+  }
+
+  /** Queues the retained births that the flow has not been reading. @param previous the filters that it has read */
+  #addRetainedBirths(previous: readonly string[]): void {
+    const { retained, filters, queue, now } = this.#options;
+    if (retained === undefined || filters.every((filter) => previous.includes(filter))) return;
+    let [messages, bytes] = [0, 0];
+    for (const { topic, message } of retainedBirths(retained, filters, now())) {
+      if (!matchesBirth(filters, localName(topic)) || matchesBirth(previous, topic)) continue;
+      bytes += message.payload.length;
+      if (++messages > birthLimits.scopes || bytes > excessMax.bytes) return;
+      this.#append(queue, retainedBirthMarker(message.payload), topic);
+    }
   }
 
   #read({ payload }: Publication): void {
@@ -133,9 +153,9 @@ export class StoredBirths {
     return false;
   }
 
-  #append(session: LocalSession, content: readonly (string | null)[]): void {
+  #append(session: LocalSession, content: readonly (string | null)[], topic = "births"): void {
     const publication = new Publication({
-      topic: { name: topicName("births"), bytes: Buffer.from("births") },
+      topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) },
       payload: Buffer.from(JSON.stringify(content)),
       properties: Buffer.alloc(0),
       qos: 1,

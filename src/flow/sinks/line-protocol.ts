@@ -3,7 +3,7 @@
 import { ExactNumber } from "../../base/mod.ts";
 import { expectedTime, parseTime, payloadOf, plainValue } from "../../rules/mod.ts";
 import type { Row } from "../driver.ts";
-import { originOf } from "../steps/module-results.ts";
+import { originOf, overflowIds } from "../steps/module-results.ts";
 import { floatingPoint, Unstorable } from "./column-encoders.ts";
 import { flattenFields, type FlattenOptions } from "./flatten-fields.ts";
 import type { ReplacesKey } from "./named-values.ts";
@@ -136,7 +136,7 @@ export class PartConflicts {
 
   /** Records an encodable row, unless it would change a field of an earlier part. Rows must be passed in order. */
   add(row: Row): RejectedPoint | null {
-    const { number } = originOf(row.id);
+    const number = originOf(row.id).number % overflowIds.numbers;
     if (number !== this.#number) this.#points.clear();
     this.#number = number;
     const identity = pointIdentity(row, this.#keys.tags);

@@ -1,19 +1,25 @@
 import { attachedSummary, errorDetail } from "../../base/mod.ts";
-import { filterCovers, type TopicFilter, type TopicName } from "../../protocol/mod.ts";
+import { filterCovers, localName, qualified, tenantOf, type TopicFilter, type TopicName } from "../../protocol/mod.ts";
 import {
   type BirthRecord,
   BirthTable,
   birthTopicOf,
+  certificatesPrefix,
   Decoder,
   type Format,
   formatsOf,
   type MessageContext,
   protoFilesOf,
+  type SequenceCheck,
+  type SparkplugProblem,
   sparkplugTopicOf,
 } from "../../rules/mod.ts";
+import type { Publication } from "../../store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import type { StepDefinition } from "../definition/flow-definition.ts";
+import { topicFilterOf } from "../definition/stream-address.ts";
 import type { StepFailure } from "./module-results.ts";
+import { RebirthRequests } from "./rebirth-requests.ts";
 import type { StepMessage } from "./step-message.ts";
 import type { ModuleDependencies } from "./step-module.ts";
 
@@ -25,11 +31,31 @@ const sliceBytesMax = 32 * 1024 * 1024;
 
 const refreshMilliseconds = 1000;
 
+/** Minimum time between two warnings about properties that cannot be read. */
+const warningMilliseconds = 60_000;
+
+/** In the address of a dead letter's part, it stands for the metrics that could not be read. No list is that long. */
+const lostMetricsIndex = 2 ** 32;
+
 /**
  * The publisher of a marker in a flow's queue, which clients cannot use. Its payload is a JSON list of topic
  * filters. The flow may have missed births that match none of them, so those are outdated from the marker on.
+ * A marker on the topic of a birth carries a retained birth instead: see {@link retainedBirthMarker}.
  */
 export const birthsPublisher = "$births/";
+
+/** The payload of a marker with a retained birth. Version 0.2.0 reads it as filters that match every birth. */
+export function retainedBirthMarker(birth: Buffer): readonly string[] {
+  return ["#", birth.toString("base64")];
+}
+
+/** What a `decode` step needs in a running flow. A dry run has only some messages, and publishes none. */
+export interface LiveDecoding {
+  /** The flow's `from`, or the topics of its source. */
+  readonly filters: readonly string[];
+  /** Publishes a message on this broker. */
+  readonly publish: (publication: Publication) => void;
+}
 
 /** True if a step decodes Sparkplug B. */
 export function decodesSparkplug(steps: readonly StepDefinition[]): boolean {
@@ -52,9 +78,27 @@ export function protoProblemOf(steps: readonly StepDefinition[], directory: stri
   return null;
 }
 
-function matchesBirth(filters: readonly TopicFilter[], topic: string): boolean {
-  const names = [topic, `$sparkplug/certificates/${topic}`];
-  return names.some((name) => filters.some((filter) => filterCovers(filter, name as TopicName)));
+function certificateOf(topic: string): string {
+  return qualified(tenantOf(topic), certificatesPrefix + localName(topic));
+}
+
+/** True if a filter matches the topic of a birth, or of its retained copy. */
+export function matchesBirth(filters: readonly string[], topic: string): boolean {
+  return [topic, certificateOf(topic)].some((name) => matchesAny(filters, name));
+}
+
+function matchesAny(filters: readonly string[], topic: string): boolean {
+  return filters.some((filter) => filterCovers(filter as TopicFilter, topic as TopicName));
+}
+
+/** Returns null if the filters select only some messages of an edge node, so that gaps in `seq` are normal. */
+function sequenceCheckOf(filters: readonly string[], node: string): SequenceCheck | null {
+  // Only a wildcard matches this device, which stands for all.
+  const birth = localName(birthTopicOf(`${node}/+`));
+  const reads = (type: string): boolean =>
+    matchesAny(filters, birth.replace(/DBIRTH(\/[^/]+)\/\+$/, type.startsWith("N") ? `${type}$1` : `${type}$1/+`));
+  if (!["NBIRTH", "NDATA", "DBIRTH", "DDATA"].every(reads)) return null;
+  return reads("DDEATH") ? "all" : "withoutDeaths";
 }
 
 /** A rough estimate in bytes. A small payload can decode to a large value. */
@@ -79,6 +123,9 @@ export class DecodeStep {
   readonly #formats: readonly Format[];
   readonly #dependencies: ModuleDependencies | null;
   readonly #isSparkplug: boolean;
+  readonly #sequenceCheck: (node: string) => SequenceCheck | null;
+  readonly #rebirths: RebirthRequests | null = null;
+  #nextWarningAt = -Infinity;
   #decoder: Decoder | null = null;
   #births = new BirthTable();
   #nextRefreshAt = 0;
@@ -90,10 +137,27 @@ export class DecodeStep {
    * @param dependencies null if the step is only validated
    * @throws TypeError if the `decode` key is invalid
    */
-  constructor(decode: unknown, earlier: readonly StepDefinition[], dependencies: ModuleDependencies | null) {
+  constructor(
+    step: StepDefinition,
+    earlier: readonly StepDefinition[],
+    dependencies: ModuleDependencies | null,
+    live: LiveDecoding | null,
+  ) {
+    const { decode, check_seq: checksSeq, request_rebirth: requestsRebirth } = step;
     this.#formats = formatsOf(decode);
     this.#dependencies = dependencies;
     this.#isSparkplug = this.#formats.includes("sparkplug");
+    if (!this.#isSparkplug && (checksSeq ?? requestsRebirth) !== undefined) {
+      throw new TypeError("check_seq and request_rebirth require the format sparkplug");
+    }
+    const filters = live?.filters.map(topicFilterOf) ?? [];
+    this.#sequenceCheck = (node) => {
+      if (live === null || checksSeq === false) return null;
+      return checksSeq === true ? "all" : sequenceCheckOf(filters, node);
+    };
+    if (requestsRebirth === true && live !== null && dependencies !== null) {
+      this.#rebirths = new RebirthRequests({ ...dependencies, publish: live.publish });
+    }
     if (this.#isSparkplug && earlier.some(({ where }) => where === undefined)) {
       throw new TypeError(
         "only `where` steps may come before sparkplug, which must see every birth as it was published",
@@ -104,6 +168,10 @@ export class DecodeStep {
   /** True if {@link open} can fail, or if batches must not overlap because they share the births. */
   get runsInOrder(): boolean {
     return this.#isSparkplug || this.#formats.some((format) => typeof format !== "string");
+  }
+
+  close(): void {
+    this.#rebirths?.close();
   }
 
   /** Null unless the step decodes Sparkplug B. */
@@ -148,43 +216,109 @@ export class DecodeStep {
       if (bytes > sliceBytesMax) return { decoded, left: messages.slice(index) };
       this.#seen = place + 1;
       const queued = batch[place] as BatchMessage;
+      const problems: SparkplugProblem[] = [];
+      const onProblems = (all: readonly SparkplugProblem[]): void => all.forEach((one) => problems.push(one));
       try {
-        const result = this.#decode(message.publication.payload, queued);
+        const result = this.#decode(message.publication.payload, queued, { onProblems });
         bytes += memoryOf(result.value);
-        decoded.push(message.decoded(result));
+        for (const readable of this.#withoutLostMetrics(message, queued, problems, fail)) {
+          decoded.push(readable.decoded(result));
+        }
       } catch (error) {
         if (!(error instanceof Error) || attachedSummary(error) === null) throw error;
         fail({ message, reason: error.message, lacksField: true });
       }
+      if (problems.length > 0) this.#onProblems(queued, problems);
     }
     observeUntil(batch.length);
     return { decoded, left: [] };
   }
 
-  #decode(payload: Buffer, queued: BatchMessage): ReturnType<Decoder["decode"]> {
+  /**
+   * The metrics that cannot be read become a dead letter of their own, whose retry does not repeat the other metrics.
+   * @returns the message, unless nothing of it is left for the later steps
+   */
+  #withoutLostMetrics(
+    message: StepMessage,
+    queued: BatchMessage,
+    problems: readonly SparkplugProblem[],
+    fail: (failure: StepFailure) => void,
+  ): StepMessage[] {
+    const { id, source } = message;
+    const { retried, ...whole } = source;
+    const lost = problems.filter(({ kind }) => kind !== "detail");
+    const isForLostMetrics = retried?.[0]?.path[0] === lostMetricsIndex;
+    const [first] = lost;
+    if (first === undefined) return [isForLostMetrics ? message.withSource(whole) : message];
+    const reason = `cannot decode sparkplug: ${first.text}${lost.length > 1 ? `, and ${lost.length - 1} more` : ""}`;
+    if (retried === undefined) {
+      const checkpoint = { modules: 0, id, publication: queued.publication, inputId: id };
+      const letter = message.withSource({ ...whole, checkpoint, retried: [{ id, path: [lostMetricsIndex] }] });
+      fail({ message: letter, reason, lacksField: true });
+      return [message];
+    }
+    // If the birth has been forgotten since, the indexes of the rejected parts may now mean other metrics.
+    if (!isForLostMetrics && this.#hasBirth(queued)) return [message];
+    fail({ message, reason, lacksField: true });
+    return [];
+  }
+
+  #hasBirth(queued: BatchMessage): boolean {
+    const topic = sparkplugTopicOf(queued.publication.topic.name);
+    if (topic === null || topic.type.endsWith("BIRTH")) return true;
+    return this.#births.birthFor(topic, this.#contextOf(queued)).metrics !== null;
+  }
+
+  #onProblems({ publication, retry }: BatchMessage, problems: readonly SparkplugProblem[]): void {
+    const topic = sparkplugTopicOf(publication.topic.name);
+    const lacksBirth = topic?.type.endsWith("DATA") === true && problems.some(({ kind }) => kind === "birth");
+    if (lacksBirth && retry === undefined) this.#rebirths?.request(topic.node);
+    const detail = problems.find(({ kind }) => kind === "detail");
+    if (detail === undefined || this.#dependencies === null) return;
+    const { clock, logger } = this.#dependencies;
+    if (clock.now() < this.#nextWarningAt) return;
+    this.#nextWarningAt = clock.now() + warningMilliseconds;
+    const fields = { topic: localName(publication.topic.name), reason: attachedSummary(detail.error) ?? "" };
+    logger.warn("Sparkplug property cannot be read; leaving it out", { ...fields, restrictedDetail: detail.text });
+  }
+
+  #decode(payload: Buffer, queued: BatchMessage, more: Partial<MessageContext>): ReturnType<Decoder["decode"]> {
     if (this.#decoder === null) throw new TypeError("the decode step is not open");
-    return this.#decoder.decode(payload, this.#isSparkplug ? this.#contextOf(queued) : null);
+    if (!this.#isSparkplug) return this.#decoder.decode(payload);
+    const context = { ...this.#contextOf(queued), ...more };
+    const topic = this.#rebirths === null || context.isRetry ? null : sparkplugTopicOf(context.topic);
+    if (topic?.type === "NBIRTH") this.#rebirths?.cancel(topic.node);
+    return this.#decoder.decode(payload, context);
   }
 
   /** Updates the births from a message that produces no output. */
   #observe(queued: BatchMessage): void {
     const { publication, retry } = queued;
-    const context = this.#contextOf(queued);
-    const topic = sparkplugTopicOf(context.topic);
-    if (publication.publisherId === birthsPublisher) {
-      const filters = JSON.parse(publication.payload.toString()) as readonly TopicFilter[];
-      this.#births.endUnless(context, (key) => matchesBirth(filters, birthTopicOf(key)));
-    } else if ((retry?.modules ?? 0) === 0 && topic !== null && /BIRTH|DEATH/.test(topic.type)) {
-      try {
-        this.#decode(publication.payload, queued);
-      } catch {
-        // The flow does not write this message. An unreadable birth shows in the messages that depend on it.
-      }
+    const {
+      payload,
+      publisherId,
+      topic: { name },
+    } = publication;
+    const marker = publisherId === birthsPublisher ? (JSON.parse(payload.toString()) as readonly string[]) : null;
+    if (sparkplugTopicOf(name) === null) {
+      if (marker !== null)
+        this.#births.endUnless(this.#contextOf(queued), (key) => matchesBirth(marker, birthTopicOf(key)));
+      return;
+    }
+    if ((retry?.modules ?? 0) > 0) return;
+    try {
+      if (marker === null) this.#decode(payload, queued, { isObserved: true });
+      else
+        this.#decode(Buffer.from(marker[1] ?? "", "base64"), queued, { isObserved: true, topic: certificateOf(name) });
+    } catch {
+      // The flow does not write this message. An unreadable birth shows in the messages that depend on it.
     }
   }
 
   #contextOf({ number, publication, retry }: BatchMessage): MessageContext {
-    const order = { number: Number(retry?.id ?? number), at: publication.receivedAt, isRetry: retry !== undefined };
-    return { ...order, mayBeOvertaken: publication.qos > 0, topic: publication.topic.name, births: this.#births };
+    const { qos, retain, topic, receivedAt } = publication;
+    const order = { number: Number(retry?.id ?? number), at: receivedAt, isRetry: retry !== undefined };
+    const sequence = { sequenceCheck: this.#sequenceCheck, isRetained: retain };
+    return { ...order, ...sequence, mayBeOvertaken: qos > 0, topic: topic.name, births: this.#births };
   }
 }

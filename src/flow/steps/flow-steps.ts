@@ -13,9 +13,9 @@ import {
 import type { BatchMessage } from "../batch.ts";
 import type { Row } from "../driver.ts";
 import type { ExpressionText, StepDefinition } from "../definition/flow-definition.ts";
-import { birthsPublisher, DecodeStep } from "./decode-step.ts";
+import { birthsPublisher, DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
 import { unavailableNames } from "./flow-names.ts";
-import { ElementNames, split } from "./for-each-step.ts";
+import { ElementNames, metricPartsMax, partsMax, split } from "./for-each-step.ts";
 import { type ModuleHandOver, ModuleHost } from "./module-host.ts";
 import { problemsOf, type StepFailure } from "./module-results.ts";
 import type { ModuleDependencies } from "./step-module.ts";
@@ -30,7 +30,7 @@ type Step = { readonly place: string } & (
   | { readonly kind: "where"; readonly condition: Expression }
   | { readonly kind: "select"; readonly fields: Fields }
   | { readonly kind: "time"; readonly from: Expression; readonly reader: TimeReader }
-  | { readonly kind: "for_each"; readonly list: Expression; readonly names: ElementNames }
+  | { readonly kind: "for_each"; readonly list: Expression; readonly names: ElementNames; readonly partsMax: number }
   // `position` counts the modules of the flow, starting at 1.
   | { readonly kind: "module"; readonly module: ModuleHost; readonly position: number }
 );
@@ -91,6 +91,8 @@ export type StepStates = Readonly<Record<string, ModuleHandOver>>;
 export interface StepsOptions {
   readonly dependencies: ModuleDependencies;
   readonly states: StepStates;
+  /** Absent in a dry run. */
+  readonly live?: LiveDecoding;
   /** Called with the output of each step. */
   readonly onStep?: (place: string, messages: readonly StepMessage[]) => void;
   /** Called with shadow module statistics, by step index. If absent, shadow modules do not run. */
@@ -137,7 +139,10 @@ export class FlowSteps {
       if (step.decode !== undefined) {
         const place = `steps.${index}.decode`;
         const dependencies = options?.dependencies ?? null;
-        const decode = located(place, () => new DecodeStep(step.decode, steps.slice(0, index), dependencies));
+        const decode = located(
+          place,
+          () => new DecodeStep(step, steps.slice(0, index), dependencies, options?.live ?? null),
+        );
         define(...kept);
         return { place, kind: "decode", decode };
       }
@@ -150,7 +155,8 @@ export class FlowSteps {
         const added = located(`steps.${index}.as`, () => new ElementNames(step.as));
         kept = [...kept, ...added.all];
         define(...names, ...added.all);
-        return { place, kind: "for_each", list, names: added };
+        const limit = decodesSparkplug(steps.slice(0, index)) ? metricPartsMax : partsMax;
+        return { place, kind: "for_each", list, names: added, partsMax: limit };
       }
       if (step.time !== undefined) {
         const place = `steps.${index}.time`;
@@ -274,6 +280,7 @@ export class FlowSteps {
 
   close(): void {
     for (const module of this.#modules()) module.close();
+    this.sparkplug?.close();
   }
 
   #modules(): ModuleHost[] {
@@ -348,7 +355,7 @@ function timed(
 
 /** Returns the parts, and the messages that are left for the next slice. */
 function splitSlice(
-  { list, names }: Extract<Step, { kind: "for_each" }>,
+  { list, names, partsMax: limit }: Extract<Step, { kind: "for_each" }>,
   messages: readonly StepMessage[],
   made: BatchRun["made"],
   fail: (failure: StepFailure) => void,
@@ -359,7 +366,7 @@ function splitSlice(
     if (isNext && parts.length >= slicePartsMax) return { parts, left: messages.slice(index) };
     const values = evaluated([["for_each", list]], message.names);
     if (values instanceof Failure) fail(values.of(message));
-    else split(message, values["for_each"], names, { made, parts, fail });
+    else split(message, values["for_each"], names, { made, parts, partsMax: limit, fail });
   }
   return { parts, left: [] };
 }

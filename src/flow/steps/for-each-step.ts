@@ -7,6 +7,9 @@ import type { StepMessage } from "./step-message.ts";
 /** Maximum number of parts of one message, across all `for_each` steps of a flow. */
 export const partsMax = 10_000;
 
+/** The limit after a Sparkplug B decoder. A birth must list all metrics of an edge node or device in one message. */
+export const metricPartsMax = 100_000;
+
 /** The variables that one `for_each` step defines. */
 export class ElementNames {
   readonly #item: string;
@@ -46,6 +49,8 @@ export interface SplitOutput {
   /** Number of additional messages that have been derived from each message, by batch index. */
   readonly made: Map<number, number>;
   readonly parts: StepMessage[];
+  /** Maximum number of parts of one message. */
+  readonly partsMax: number;
   readonly fail: (failure: StepFailure) => void;
 }
 
@@ -83,8 +88,8 @@ export function split(message: StepMessage, value: unknown, names: ElementNames,
   }
   if (values.length === 0) return;
   const made = output.made.get(place) ?? 0;
-  if (made + values.length > partsMax) {
-    const reason = `for_each: ${values.length} elements would exceed the limit of ${partsMax} parts per message`;
+  if (made + values.length > output.partsMax) {
+    const reason = `for_each: ${values.length} elements would exceed the limit of ${output.partsMax} parts per message`;
     return output.fail({ message, reason });
   }
   output.made.set(place, made + values.length - 1);

@@ -48,15 +48,29 @@ export function partOf(
 /** First id for derived messages. Received messages have smaller ids, and all ids fit in 63 bits. */
 const firstDerivedId = 2n ** 62n;
 
+/**
+ * The range above has no room for more than {@link derivedMessagesMax} ids per message. Further parts get ids between
+ * 2^60 and 2^62, which contain the message number modulo `numbers`.
+ */
+export const overflowIds: { readonly first: bigint; readonly numbers: number; readonly stride: bigint } = {
+  first: 2n ** 60n,
+  numbers: 2 ** 44,
+  stride: 2n ** 17n,
+};
+
 /** The id of an additional message. @param count its ordinal among those derived from message `number`, from 1 */
 export function derivedId(number: number, count: number): bigint {
+  const { first, numbers, stride } = overflowIds;
+  if (count > derivedMessagesMax) return first + BigInt(number % numbers) * stride + BigInt(count);
   return firstDerivedId + BigInt(number) * BigInt(derivedMessagesMax + 1) + BigInt(count);
 }
 
-/** The inverse of {@link derivedId}. The count is 0 for the id of a received message. */
+/** The inverse of {@link derivedId}, except for the modulo of an overflow id. A received message has the count 0. */
 export function originOf(id: number | bigint): { readonly number: number; readonly count: number } {
-  if (id < firstDerivedId) return { number: Number(id), count: 0 };
-  const [offset, stride] = [BigInt(id) - firstDerivedId, BigInt(derivedMessagesMax + 1)];
+  if (id < overflowIds.first) return { number: Number(id), count: 0 };
+  const { first, stride } =
+    id < firstDerivedId ? overflowIds : { first: firstDerivedId, stride: BigInt(derivedMessagesMax + 1) };
+  const offset = BigInt(id) - first;
   return { number: Number(offset / stride), count: Number(offset % stride) };
 }
 

@@ -2,7 +2,8 @@ import type { MessagePort } from "node:worker_threads";
 import { type Clock, type Logger, systemClock, unpredictableRandom } from "../../base/mod.ts";
 import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
-import { readBatch } from "../batch.ts";
+import type { Publication } from "../../store/mod.ts";
+import { BatchWriter, readBatch } from "../batch.ts";
 import { isBridge, sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { emptyRecord, type SessionRecord } from "../bridge/remote-subscriptions.ts";
 import { FlowSteps } from "../steps/flow-steps.ts";
@@ -149,7 +150,13 @@ class FlowThread {
     };
     const expressions = expressionsOf(connection.system, target);
     const onShadow = (step: number, reading: ShadowStats): void => this.#post({ kind: "shadow", flow, step, reading });
-    const steps = new FlowSteps(definition.steps, expressions, { dependencies, states, onShadow });
+    const publish = (publication: Publication): void => {
+      const batch = new BatchWriter();
+      batch.add(publication, 0, publication.receivedAt);
+      void this.#publish(flow, batch.take());
+    };
+    const live = { filters: definition.source?.topics ?? definition.from, publish };
+    const steps = new FlowSteps(definition.steps, expressions, { dependencies, states, onShadow, live });
     const writer = new FlowWriter({
       steps,
       open: (signal) => {

@@ -1,7 +1,9 @@
 /** Remembers the aliases and data types that Sparkplug births define. */
+import { isSequenceKey, type SequencedMessage, SequenceTable } from "./sequence-table.ts";
 
 /** A metric of a birth. Only a template has members. */
 export interface BirthMetric {
+  /** Empty if the name could not be read. */
   readonly name: string;
   /** Decimal digits, because an alias has 64 bits. */
   readonly alias?: string;
@@ -39,7 +41,14 @@ interface Generation {
   readonly session?: string;
   /** Only without metrics: a message has failed, so it may belong to a birth that the table never saw. */
   readonly hasFailure?: boolean;
+  /** True if the aliases were removed from `metrics`, because a gap in `seq` may hide another birth. */
+  readonly hasGap?: boolean;
 }
+
+/** The definitions that apply to a message. */
+export type Birth = Pick<Generation, "metrics" | "hasGap">;
+
+const noBirth: Birth = { metrics: null };
 
 /** The edge node itself, or one of its devices. */
 interface Scope {
@@ -70,6 +79,9 @@ export interface MessageOrder extends Position {
   readonly owner?: unknown;
 }
 
+/** Which messages of an edge node reach a decoder: all, or all except DDEATH, which each device may have sent once. */
+export type SequenceCheck = "all" | "withoutDeaths";
+
 /** Limits of one table. Beyond them, the scopes with the oldest births are forgotten. */
 export const birthLimits = { scopes: 20_000, characters: 32_000_000 } as const;
 
@@ -88,24 +100,60 @@ export class BirthTable {
   readonly #nodes = new Map<string, Set<string>>();
   /** Keys that have changed since {@link takeChanges}; null if the table is not stored. */
   readonly #changed: Set<string> | null;
+  readonly #sequences = new SequenceTable((key) => this.#changed?.add(key));
   #characters = 0;
 
   /** @param records the stored table, which enables {@link takeChanges} */
   constructor(records?: readonly BirthRecord[]) {
-    for (const [key, json] of records ?? []) if (json !== null) this.#put(key, JSON.parse(json) as Scope, undefined);
+    for (const [key, json] of records ?? []) {
+      if (json === null) continue;
+      if (isSequenceKey(key)) this.#sequences.restore(key, json);
+      else this.#put(key, JSON.parse(json) as Scope, undefined);
+    }
     this.#changed = records === undefined ? null : new Set();
   }
 
-  /** The metrics of the birth that preceded a message, or null if there is none. */
-  metricsFor({ node, device }: BirthScope, order: MessageOrder): readonly BirthMetric[] | null {
+  /** The birth that preceded a message. Its metrics are null if there is none. */
+  birthFor({ node, device }: BirthScope, order: MessageOrder): Birth {
     const entry = this.#entries.get(`${node}/${device}`);
-    if (entry === undefined || entry.owner !== order.owner) return null;
+    if (entry === undefined || entry.owner !== order.owner) return noBirth;
     const earlier = entry.generations.filter(({ since }) => !order.isRetry || !isAfter(since, order));
     const last = earlier.pop();
-    if (last === undefined) return null;
+    if (last === undefined) return noBirth;
     // Clocks are not exact enough to choose between the two births.
     const isInDoubt = hasOvertaken(last.since, order) && earlier.some(({ metrics }) => metrics !== null);
-    return isInDoubt ? null : last.metrics;
+    return isInDoubt ? noBirth : last;
+  }
+
+  /**
+   * Follows the `seq` of an edge node. After a gap, the aliases of the node and of all its devices are unknown. Names
+   * keep their data types, because a metric with a name cannot be mistaken for another.
+   * @param message null if it could not be parsed
+   */
+  noteSequence(node: string, order: MessageOrder, message: SequencedMessage | null, check: SequenceCheck): void {
+    const keys = this.#nodes.get(node) ?? new Set<string>();
+    if (message === null) return this.#sequences.noteUnread(node);
+    const missing = this.#sequences.advance(node, message);
+    const devices = keys.size - (keys.has(`${node}/`) ? 1 : 0);
+    if (missing <= (check === "withoutDeaths" ? devices : 0)) return;
+    for (const key of Array.from(keys)) {
+      const entry = this.#entries.get(key);
+      const { metrics = null, session } = entry?.generations.at(-1) ?? {};
+      if (metrics === null || !metrics.some(hasAlias)) continue;
+      const birth = { metrics: withoutAliases(metrics), hasGap: true, ...(session !== undefined && { session }) };
+      this.#append(key, { ...order, owner: entry?.owner }, birth);
+    }
+    this.#evict();
+  }
+
+  /** True if the table has a birth of the edge node or of one of its devices, even one that has ended. */
+  hasNode(node: string): boolean {
+    return this.#nodes.has(node);
+  }
+
+  /** Accepts any `seq` in the next message of an edge node. */
+  restartSequence(node: string): void {
+    this.#sequences.forget(node);
   }
 
   /** Applies an NDEATH, unless it is the will of an earlier connection. @param session its `bdSeq` */
@@ -120,11 +168,7 @@ export class BirthTable {
   define(scope: BirthScope, order: MessageOrder, birth: Omit<Generation, "since">): void {
     if (this.#isOutdated(scope, order)) return;
     this.#append(`${scope.node}/${scope.device}`, order, birth);
-    for (const key of this.#entries.keys()) {
-      if (this.#entries.size <= birthLimits.scopes && this.#characters <= birthLimits.characters) break;
-      this.#remove(key);
-      this.#changed?.add(key);
-    }
+    this.#evict();
   }
 
   /** Records that a message could not be decoded. If no birth applied to it, none will apply to its retry. */
@@ -151,7 +195,7 @@ export class BirthTable {
       if (!isCurrent(key)) this.#append(key, order, { metrics: null });
   }
 
-  /** The whole table. */
+  /** All births, without the sequences. */
   records(): BirthRecord[] {
     return Array.from(this.#entries.keys(), (key) => this.#recordOf(key));
   }
@@ -161,6 +205,15 @@ export class BirthTable {
     const changes = Array.from(this.#changed ?? [], (key) => this.#recordOf(key));
     this.#changed?.clear();
     return changes;
+  }
+
+  #evict(): void {
+    for (const key of this.#entries.keys()) {
+      if (this.#entries.size <= birthLimits.scopes && this.#characters <= birthLimits.characters) break;
+      this.#remove(key);
+      this.#changed?.add(key);
+      if (!this.#nodes.has(nodeOf(key))) this.#sequences.forget(nodeOf(key));
+    }
   }
 
   /** A retried birth or death must not replace what later messages have defined. */
@@ -205,10 +258,23 @@ export class BirthTable {
   }
 
   #recordOf(key: string): BirthRecord {
+    if (isSequenceKey(key)) return [key, this.#sequences.jsonOf(key)];
     const entry = this.#entries.get(key);
     if (entry === undefined) return [key, null];
     return [key, JSON.stringify({ generations: entry.generations, changedAt: entry.changedAt })];
   }
+}
+
+function hasAlias({ alias, members }: BirthMetric): boolean {
+  return alias !== undefined || members?.some(hasAlias) === true;
+}
+
+function withoutAliases(metrics: readonly BirthMetric[]): BirthMetric[] {
+  return metrics.map(({ name, type, members }) => ({
+    name,
+    type,
+    ...(members && { members: withoutAliases(members) }),
+  }));
 }
 
 function nodeOf(key: string): string {

@@ -1,6 +1,4 @@
 /** Interprets the values of Sparkplug B by their data type. */
-import { isUtf8 } from "node:buffer";
-
 import {
   bufferOf,
   doubleValue,
@@ -11,6 +9,7 @@ import {
   undecodable,
 } from "./decoded-value.ts";
 import { bitsOf } from "./protobuf.ts";
+import { type SparkplugProblems, textOf } from "./sparkplug-problems.ts";
 import type { WireDataSet, WireProperties, WireValue } from "./sparkplug-schema.ts";
 
 const integers = ["Int8", "Int16", "Int32", "Int64", "UInt8", "UInt16", "UInt32", "UInt64"];
@@ -40,27 +39,50 @@ export function valueOf(value: WireValue, type: number): unknown {
     case "booleanValue":
       return value.booleanValue;
     case "stringValue":
-      return value.stringValue;
+      return textOf(value.stringValue);
     case "bytesValue":
       return bytesAs(name, bufferOf(value.bytesValue));
-    case "set":
-      return propertiesOf(value.set);
-    case "setList":
-      return value.setList.sets.map(propertiesOf);
     default:
       return null;
   }
 }
 
-export function propertiesOf({ keys, values }: WireProperties): Record<string, unknown> {
-  if (keys.length !== values.length) throw undecodable("a property set has different numbers of keys and values");
-  return mapValue(values.map((value, index) => [keys[index] ?? "", valueOf(value, value.type)]));
+/** Leaves out the properties that cannot be read. */
+export function propertiesOf({ keys, values }: WireProperties, problems: SparkplugProblems): Record<string, unknown> {
+  const [pairs = []] = problems.attempt("property", () => {
+    if (keys.length !== values.length) throw undecodable("a property set has different numbers of keys and values");
+    return values;
+  });
+  const entries = pairs.flatMap((value, index) =>
+    problems.attempt("property", (): [string, unknown] => [
+      textOf(keys[index] as Uint8Array),
+      propertyOf(value, problems),
+    ]),
+  );
+  return uniqueEntries(entries, "property", problems);
+}
+
+function propertyOf(value: WireProperties["values"][number], problems: SparkplugProblems): unknown {
+  if (value.isNull === true) return null;
+  if (value.member === "set") return propertiesOf(value.set, problems);
+  if (value.member === "setList") return value.setList.sets.map((set) => propertiesOf(set, problems));
+  return valueOf(value, value.type);
+}
+
+/** Creates a map without the keys that occur several times. */
+export function uniqueEntries(
+  entries: readonly (readonly [string, unknown])[],
+  part: "property" | "parameter",
+  problems: SparkplugProblems,
+): Record<string, unknown> {
+  const groups = Array.from(Map.groupBy(entries, ([key]) => key).values());
+  return mapValue(groups.flatMap((group) => problems.attempt(part, () => Object.entries(mapValue(group))).flat()));
 }
 
 /** Rows are lists, because repeating long column names in each row would multiply the size. */
 export function dataSetOf({ columns, types, rows }: WireDataSet): Record<string, unknown> {
   return {
-    columns: [...columns],
+    columns: columns.map(textOf),
     types: types.map(typeNameOf),
     rows: rows.map(({ cells }) => cells.map((cell, index) => valueOf(cell, types[index] ?? 0))),
   };
@@ -70,10 +92,15 @@ function bitsOfType(name: string): number {
   return Number(/^U?Int(\d+)$/.exec(name)?.[1] ?? 0);
 }
 
+/** The error for an integer without a data type. */
+export function untypedInteger(): TypeError {
+  return undecodable("an integer has no data type, so its sign is unknown; no birth defines it");
+}
+
 /** Signed integers are sent in unsigned fields, in two's complement of their own width or sign-extended. */
 function integerAs(name: string, bits: bigint): unknown {
   if (name === "DateTime") return dateTimeOf(bits);
-  if (name === "Unknown") throw undecodable("an integer has no data type, so its sign is unknown; no birth defines it");
+  if (name === "Unknown") throw untypedInteger();
   const width = bitsOfType(name);
   if (width === 0) throw undecodable("an integer value does not match its data type", name);
   if (name.startsWith("U")) return integerValue(bits);
@@ -128,6 +155,5 @@ function booleansIn(bytes: Buffer): boolean[] {
 
 /** Each string ends with NUL. */
 function stringsIn(bytes: Buffer): string[] {
-  if (!isUtf8(bytes)) throw undecodable("a string is not UTF-8");
-  return bytes.length === 0 ? [] : bytes.toString().replace(/\0$/, "").split("\0");
+  return bytes.length === 0 ? [] : textOf(bytes).replace(/\0$/, "").split("\0");
 }

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 import fc from "fast-check";
 
-import { sparkplugPayload, type TestMetric } from "../../../test/kit/sparkplug.ts";
+import { sequencedPayload, sparkplugPayload, type TestMetric } from "../../../test/kit/sparkplug.ts";
 import { plainValue } from "../expressions/plain-value.ts";
 import { birthLimits, BirthTable } from "./birth-table.ts";
 import { Decoder } from "./decoder.ts";
@@ -14,6 +14,7 @@ const decoder = new Decoder(["sparkplug"], { directory: ".", bytesMax: 256 * 102
 interface Result {
   readonly metrics: readonly { readonly value: unknown }[];
   readonly values: unknown;
+  readonly errors?: readonly string[];
 }
 
 /** Decodes a sequence of messages. Topics are relative to `spBv1.0/g/`. */
@@ -28,6 +29,7 @@ class Stream {
       at: this.at,
       mayBeOvertaken: true,
       isRetry: retryOf !== undefined,
+      sequenceCheck: () => "all" as const,
     };
     const context = { ...order, topic: topic.includes("spBv1.0") ? topic : `spBv1.0/g/${topic}`, births: this.births };
     return plainValue(decoder.decode(payload, context).value) as Result;
@@ -261,6 +263,104 @@ describe("Sparkplug aliases", () => {
     for (let node = 0; node <= birthLimits.scopes; node++)
       table.define({ node: `g/${node}`, device: "" }, order, { metrics: [] });
     assert.equal(table.records().length, birthLimits.scopes);
-    assert.equal(table.metricsFor({ node: "g/0", device: "" }, order), null);
+    assert.equal(table.birthFor({ node: "g/0", device: "" }, order).metrics, null);
+  });
+});
+
+describe("the seq of a Sparkplug edge node", () => {
+  const born = (): Stream => {
+    const stream = new Stream();
+    stream.send("NBIRTH/n", sequencedPayload(0, [{ name: "a", alias: 1, type: 3, int: 0 }]));
+    return stream;
+  };
+  const data = (stream: Stream, seq: number, int = 1): unknown =>
+    stream.send("NDATA/n", sequencedPayload(seq, [{ alias: 1, int }])).values;
+
+  const harmless: Readonly<Record<string, (index: number) => number>> = {
+    "wraps after 255": (index) => index % 256,
+    "counts beyond 255": (index) => index,
+    "is always 0": () => 0,
+  };
+  for (const [name, seqOf] of Object.entries(harmless)) {
+    it(`has no gap if it ${name}`, () => {
+      const stream = born();
+      for (let index = 1; index < 600; index++) assert.deepEqual(data(stream, seqOf(index), index), { a: index });
+    });
+  }
+
+  it("has no gap if messages are redelivered, but if another message repeats a number", () => {
+    const stream = born();
+    for (const seq of [1, 2, 3, 2, 3, 4]) assert.deepEqual(data(stream, seq), { a: 1 });
+    assert.throws(() => data(stream, 4, 950), /gap in seq/);
+  });
+
+  it("may start at any number, and is not affected by the late will of an earlier connection", () => {
+    const stream = new Stream();
+    stream.send("NBIRTH/n", sequencedPayload(200, [{ name: "a", alias: 1, type: 3, int: 0 }]));
+    stream.send("NDEATH/n", sequencedPayload(0, [{ name: "bdSeq", type: 4, long: 7n }]));
+    assert.deepEqual(data(stream, 201), { a: 1 });
+  });
+
+  it("has no gap after a malformed message", () => {
+    const stream = born();
+    assert.throws(() => stream.send("NDATA/n", Buffer.from([0x12, 0x7f])), /malformed/);
+    assert.deepEqual(data(stream, 2), { a: 1 });
+  });
+
+  it("is shared with the devices, whose aliases a gap ends too", () => {
+    const stream = born();
+    const birth = (device: string, seq: number): unknown =>
+      stream.send(`DBIRTH/n/${device}`, sequencedPayload(seq, [{ name: device, alias: 1, type: 3, int: 0 }]));
+    birth("before", 1);
+    birth("after", 3);
+    assert.throws(() => stream.send("DDATA/n/before", sequencedPayload(4, [{ alias: 1, int: 1 }])), /gap in seq/);
+    assert.deepEqual(stream.send("DDATA/n/after", sequencedPayload(5, [{ alias: 1, int: 1 }])).values, { after: 1 });
+  });
+
+  it("does not matter to a metric with a name", () => {
+    assert.deepEqual(born().send("NDATA/n", sequencedPayload(9, [{ name: "a", int: -1 }])).values, { a: -1 });
+  });
+
+  it("survives a restore, and a retry from before the gap keeps its birth", () => {
+    const stream = born();
+    data(stream, 1);
+    stream.births = new BirthTable(stream.births.takeChanges());
+    assert.throws(() => data(stream, 3), /gap in seq/);
+    assert.deepEqual(stream.data("NDATA/n", 2), { a: -5 });
+  });
+});
+
+describe("a part of a Sparkplug message that cannot be read", () => {
+  const text = (hexadecimal: string): TestMetric => ({ name: "m", type: 12, string: "v", hex: hexadecimal });
+  const cases: readonly (readonly [string, TestMetric, object, RegExp])[] = [
+    [
+      "a Latin-1 property",
+      text("4a14 0a0175 0a0176 1205 080c 4201b0 1205 080c 420156"),
+      { properties: { v: "V" } },
+      /^m: property: .*UTF-8/,
+    ],
+    ["a Latin-1 key", text("4a0a 0a01b0 1205 080c 420156"), { properties: {} }, /UTF-8/],
+    ["a key without a value", text("4a03 0a0175"), { properties: {} }, /different numbers/],
+    ["a property without a type", text("4a07 0a0175 1202 1801"), { properties: {} }, /no data type/],
+    ["a repeated property", text("4a0a 0a0175 0a0175 1200 1200"), { properties: {} }, /duplicate/],
+    ["a Latin-1 description", text("4205 1807 4201b0"), { metadata: { size: 7 } }, /^m: metadata: /],
+  ];
+  for (const [name, metric, details, error] of cases) {
+    it(`is left out: ${name}`, () => {
+      const { metrics, errors } = new Stream().send("NBIRTH/n", sparkplugPayload(metric));
+      const head = { name: "m", type: "String", timestamp: Date.UTC(2026, 0, 1), value: "v", isHistorical: false };
+      assert.deepEqual(metrics, [{ ...head, ...details }]);
+      assert.match(String(errors), error);
+    });
+  }
+
+  it("is left out: a Latin-1 value, also in a template, without affecting the alias", () => {
+    const stream = new Stream();
+    const unit = { name: "unit", alias: 1, type: 12, hex: "7a02b043" };
+    const template = { name: "t", type: 19, members: [unit, { name: "m", type: 11, boolean: true }] };
+    const { metrics, errors } = stream.send("NBIRTH/n", sparkplugPayload(unit, template));
+    assert.partialDeepStrictEqual(metrics, [{ name: "t", value: { values: { m: true } } }]);
+    assert.deepEqual(errors, ["unit: a string is not UTF-8", "unit: a string is not UTF-8"]);
+    assert.deepEqual(stream.send("NDATA/n", sparkplugPayload({ alias: 1, string: "K" })).values, { unit: "K" });
   });
 });

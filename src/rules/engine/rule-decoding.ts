@@ -1,6 +1,7 @@
 import type { Message } from "../../hooks/mod.ts";
 import { BirthTable } from "../decoders/birth-table.ts";
 import type { Decoded, Decoder } from "../decoders/decoder.ts";
+import type { SparkplugProblem } from "../decoders/sparkplug-problems.ts";
 import type { NamedMessage } from "../expressions/message-names.ts";
 import { payloadOf } from "../expressions/plain-value.ts";
 import { qualified } from "../../protocol/mod.ts";
@@ -24,8 +25,20 @@ export class RuleDecoding {
     // Each tenant has its own births.
     const topic = qualified(message.tenant, message.topic);
     const context = { topic, births: this.births, number: ++this.#count, at: 0, isRetry: false, owner };
-    return decoder.decode(message.payload, context);
+    // A rule may see only some messages of an edge node, so a gap in `seq` counts only after a bridge has reconnected.
+    const sequence = { sequenceCheck, connection: message.client?.peer ?? null, isRetained: message.retain };
+    return decoder.decode(message.payload, { ...context, ...sequence, onProblems: rejectLostMetrics });
   }
+}
+
+function sequenceCheck(): "all" {
+  return "all";
+}
+
+/** A rule must not pass a message with a metric that its conditions have not seen. */
+function rejectLostMetrics(problems: readonly SparkplugProblem[]): void {
+  const lost = problems.find(({ kind }) => kind !== "detail");
+  if (lost !== undefined) throw lost.error;
 }
 
 /** The message as expressions see it after decoding. The new payload is serialized on first use. */

@@ -9,7 +9,7 @@ import { presentValue } from "./plain-value.ts";
 import { nodesOf } from "./syntax-tree.ts";
 import { TimeReader } from "./time-reader.ts";
 
-const optionNames: ReadonlySet<unknown> = new Set(["format", "unit", "zone"]);
+const optionNames: ReadonlySet<unknown> = new Set(["format", "unit", "zone", "plausible"]);
 
 /** Valid values, which stand in for computed options while the constant options are checked. */
 const placeholders: Readonly<Record<string, string>> = { unit: "s", zone: "UTC" };
@@ -53,7 +53,7 @@ export class TimeCalls {
   }
 
   #readerFor(options: object): TimeReader {
-    if (!Object.values(options).every((value) => typeof value === "string")) {
+    if (!Object.entries(options).every(([name, value]) => name === "plausible" || typeof value === "string")) {
       throw withSummary(new TypeError("time(): format, unit and zone must be strings"));
     }
     const key = JSON.stringify(options);
@@ -67,10 +67,14 @@ export class TimeCalls {
 }
 
 function checkOptions(node: ASTNode): void {
-  const expected = 'time() takes a map with format, unit or zone, such as {"zone": "Europe/Berlin"}';
+  const expected = 'time() takes a map with format, unit, zone or plausible, such as {"zone": "Europe/Berlin"}';
   if (node.op !== "map") throw new TypeError(expected);
-  const options = node.args.map(([key, value]): [string, string | undefined] => {
+  const options = node.args.map(([key, value]): [string, unknown] => {
     if (key.op !== "value" || typeof key.args !== "string" || !optionNames.has(key.args)) throw new TypeError(expected);
+    if (key.args === "plausible") {
+      if (value.op === "value" && typeof value.args === "boolean") return [key.args, value.args];
+      throw new TypeError("time(): plausible: expected true or false");
+    }
     if (value.op === "value" && typeof value.args === "string") return [key.args, value.args];
     if (value.op === "value" || key.args === "format")
       throw new TypeError(`time(): ${key.args}: expected a string in quotes`);

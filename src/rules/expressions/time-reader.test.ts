@@ -108,6 +108,14 @@ describe("a device time", () => {
     assert.throws(() => read("2026111", { format: "%Y%m%d", ...berlin }), /not a time/);
   });
 
+  it("must be between 1973 and 2286 with plausible", () => {
+    const options = { unit: "ms", plausible: true };
+    assert.equal(read(1_777_636_800_000, options), read(1_777_636_800));
+    for (const value of [0, 1_777_636_800, 1_777_636_800_000_000])
+      assert.throws(() => read(value, options), /implausible/);
+    assert.throws(() => read("1970-01-01T00:00:12", { ...berlin, plausible: true }), /implausible/);
+  });
+
   it("has options that are checked before the first value", () => {
     const cases: readonly (readonly [TimeOptions, RegExp])[] = [
       [{ zone: "Europe/Berlinn" }, /zone: expected/],

@@ -13,6 +13,8 @@ export interface TimeOptions {
   readonly unit?: string | undefined;
   /** The zone of a time without an offset: an IANA name, or an offset such as `+01:00`. */
   readonly zone?: string | undefined;
+  /** Rejects times before 1973 and after 2286, which usually have another unit or come from a clock that is not set. */
+  readonly plausible?: boolean | undefined;
 }
 
 /** The power of ten that converts each unit to nanoseconds. */
@@ -21,15 +23,20 @@ const unitExponents: ReadonlyMap<string, number> = new Map(Object.entries({ s: 9
 /** Longer values are not times. The limit bounds the work for one message. */
 const charactersMax = 100;
 
+/** The range in nanoseconds in which the digits of an epoch time identify its unit: March 1973 to November 2286. */
+const [earliestPlausible, plausibleEnd] = [10n ** 17n, 10n ** 19n];
+
 /** Converts values to timestamps. */
 export class TimeReader {
   readonly #format: TimeFormat | null;
   readonly #exponent: number | null;
   readonly #zone: TimeZone | null;
   readonly #expected: string;
+  readonly #mustBePlausible: boolean;
 
   /** @throws TypeError if an option is invalid. Its message starts with the name of the option. */
-  constructor({ format, unit, zone }: TimeOptions) {
+  constructor({ format, unit, zone, plausible = false }: TimeOptions) {
+    this.#mustBePlausible = plausible;
     this.#exponent = unitExponents.get(unit ?? "") ?? null;
     if (unit !== undefined && this.#exponent === null) throw invalid("unit: expected s, ms, us or ns");
     if (unit !== undefined && (format !== undefined || zone !== undefined)) {
@@ -66,6 +73,9 @@ export class TimeReader {
       if (this.#zone === null) throw invalid("the time has no offset; set zone, such as UTC or Europe/Berlin");
       const offset = this.#zone.offsetOfLocal(new ExactTime(parsed).getTime(), arrival);
       nanoseconds -= BigInt(offset) * nanosecondsPerMillisecond;
+    }
+    if (this.#mustBePlausible && (nanoseconds < earliestPlausible || nanoseconds >= plausibleEnd)) {
+      throw invalid("implausible time: expected the years 1973 to 2286; check the device's unit and clock");
     }
     if (!isTimestampInRange(nanoseconds)) throw invalid("the time is not in the years 1 to 9999");
     return new ExactTime({ nanoseconds, resolution: parsed.resolution });
