@@ -53,7 +53,7 @@ import { addTopicExplorerRoutes } from "./routes/topic-explorer-routes.ts";
 import { addTraceRoutes } from "./routes/trace-routes.ts";
 import { addTopicRoutes } from "./routes/topic-routes.ts";
 import { addUserRoutes } from "./routes/user-routes.ts";
-import { addTenantParameter } from "./auth/tenant-scope.ts";
+import { addTenantParameter, checkTenantParameter } from "./auth/tenant-scope.ts";
 import { addTenantRoutes } from "./routes/tenant-routes.ts";
 
 /** Dependencies of the API under /api/v1. */
@@ -108,6 +108,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       };
       api.addHook("onRequest", async (request) => {
         access.check(request);
+        checkTenantParameter(request);
         // A stopping broker would respond as if it had no clients.
         checkRunning(request);
       });
@@ -225,6 +226,7 @@ export async function addJoiningApi(
       api.addHook("onRequest", async (request) => {
         if (request.headers.authorization !== undefined) await awaitCurrentKeys();
         access.check(request);
+        checkTenantParameter(request);
       });
       api.setErrorHandler(async (error, _, reply) => sendProblem(problemOf(error, dependencies.logger), reply));
       api.setNotFoundHandler(async (_, reply) =>

@@ -88,7 +88,11 @@ export async function createHttpApp({
   // The liveness probe. A broker that is not ready may still be serving clients and must not be restarted.
   app.get("/health/live", async (_request, reply) => reply.code(204).send());
   if (metrics !== null) {
-    app.get("/metrics", async (_request, reply) => reply.type(metrics.contentType).send(await metrics.scrape()));
+    app.get<{ Querystring: { tenant?: unknown } }>("/metrics", async ({ query }, reply) => {
+      if (query.tenant === undefined) return reply.type(metrics.contentType).send(await metrics.scrape());
+      const message = "the metrics cover all tenants; remove the query parameter tenant";
+      return reply.code(400).send({ statusCode: 400, error: "Bad Request", message });
+    });
   }
   const paths = metrics === null ? "available: GET /health" : "available: GET /health and GET /metrics";
   app.setNotFoundHandler(async (_request, reply) => {

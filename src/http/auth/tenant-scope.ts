@@ -1,9 +1,11 @@
-// Limits API requests to one tenant. An account with a tenant is denied every route that does not opt in.
+// Limits API requests to one tenant. An account with a tenant is denied every route that does not opt in, and the
+// query parameter `tenant` is rejected by every route that does not declare it.
 import type { FastifyRequest, RouteOptions } from "fastify";
 import { Type } from "typebox";
 import { tenantNamePattern } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { TenantChoice } from "../../hooks/mod.ts";
+import { wrongField } from "../problem.ts";
 import type { KeyOwner } from "./api-keys.ts";
 
 type TenantRequest = Pick<FastifyRequest, "owner" | "query">;
@@ -17,6 +19,19 @@ export function tenantProblem(
   const { tenant: wanted = tenant } = query as { readonly tenant?: unknown };
   const isAllowed = routeOptions.config.tenants !== undefined && wanted === tenant;
   return isAllowed ? null : `${name} is limited to the tenant ${tenant}`;
+}
+
+/**
+ * Rejects the query parameter `tenant` on a route that would ignore it: the caller would read or change the data of all
+ * tenants while believing to address one. Call this after authentication.
+ * @throws Problem
+ */
+export function checkTenantParameter({ routeOptions, query, owner, is404 }: FastifyRequest): void {
+  const { tenant } = query as { readonly tenant?: unknown };
+  // An account with a tenant is limited to that tenant on every route.
+  if (tenant === undefined || is404 || tenant === owner?.tenant) return;
+  const { properties = {} } = (routeOptions.schema?.querystring ?? {}) as { properties?: object };
+  if (!("tenant" in properties)) throw wrongField("query.tenant", "no tenant, because this route cannot select one");
 }
 
 const tenantParameter = Type.Optional(

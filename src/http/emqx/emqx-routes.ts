@@ -5,6 +5,7 @@ import type { Broker } from "../../broker/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../../hooks/mod.ts";
 import type { ClientFilter, ResultOf } from "../../operations/mod.ts";
 import type { ApiAccess } from "../auth/api-access.ts";
+import { checkTenantParameter } from "../auth/tenant-scope.ts";
 import { timeText } from "../schemas/client-schema.ts";
 import { checkComplete, itemsOf, type NumberedPage, numberedPage, type PageQuery, sendPage } from "./emqx-pages.ts";
 import {
@@ -103,7 +104,10 @@ type ClientItem = ResultOf<"clients">["items"][number];
  */
 export async function addEmqxRoutes(api: FastifyInstance, dependencies: EmqxDependencies): Promise<void> {
   const { access, broker, problemOf } = dependencies;
-  api.addHook("onRequest", async (request) => access.check(request));
+  api.addHook("onRequest", async (request) => {
+    access.check(request);
+    checkTenantParameter(request);
+  });
   api.addHook("onRoute", (route) => {
     route.schema = { ...route.schema, hide: true };
   });

@@ -78,6 +78,7 @@ export function addRateRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     async ({ params, query, body }, reply) => {
+      checkTenant(params, query);
       const listeners = broker.listeners.map(({ name }) => name);
       if (params.scope === "listener" && !listeners.includes(params.name)) {
         throw wrongField("path.name", `one of ${listeners.join(", ")}`);
@@ -100,8 +101,15 @@ export function addRateRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     async ({ params, query }, reply) => {
+      checkTenant(params, query);
       await broker.call("setRates", { ...params, tenant: query.tenant, rates: null });
       return reply.code(204).send();
     },
   );
+}
+
+/** @throws Problem if a tenant is given for a target that cannot belong to a tenant */
+function checkTenant(target: Static<typeof targetParameters>, { tenant }: Static<typeof targetQuery>): void {
+  if (tenant === undefined || (target.scope !== "listener" && target.scope !== "tenant")) return;
+  throw wrongField("query.tenant", "no tenant, because only clients, users and groups belong to a tenant");
 }
