@@ -340,6 +340,7 @@ void UringTransport::send(int slot, const uint8_t* bytes, size_t length) {
 void UringTransport::finishSends() {
   if (sends_.empty()) return;
   submitAll();
+  // Sends never block, so each has completed by now. No completion may be left over: it would refer to a later send.
   reap(false);
   sends_.clear();
   sendRound_++;

@@ -11,7 +11,7 @@ uint32_t* fieldOf(void* base, uint32_t offset) {
   return reinterpret_cast<uint32_t*>(static_cast<uint8_t*>(base) + offset);
 }
 
-// Bounds a reap, because new completions can keep arriving while the kernel runs deferred work.
+// Bounds the deferred work of a reap, because new completions can keep arriving while the kernel runs that work.
 constexpr size_t reapedMax = 1024;
 
 uint32_t acquire(const uint32_t* value) { return __atomic_load_n(value, __ATOMIC_ACQUIRE); }
@@ -169,14 +169,17 @@ bool Uring::hasWork() const {
 }
 
 void Uring::reap(std::vector<Completion>* into, bool all) {
-  // Flags for completions that overflowed, or that are deferred until the next io_uring_enter.
-  const uint32_t waiting = IORING_SQ_CQ_OVERFLOW | (all ? IORING_SQ_TASKRUN : 0u);
   for (;;) {
     uint32_t head = *completionHead_;
     const uint32_t tail = acquire(completionTail_);
     for (; head != tail; head++) into->push_back(completions_[head & completionMask_]);
     __atomic_store_n(completionHead_, head, __ATOMIC_RELEASE);
-    if ((acquire(submissionFlags_) & waiting) == 0 || into->size() >= reapedMax) return;
+    const uint32_t flags = acquire(submissionFlags_);
+    // An overflow is always drained, because the completion of a send can be at its end. The overflow cannot keep
+    // growing: a multishot request ends when its completion overflows, and nothing is submitted here.
+    const bool overflowed = (flags & IORING_SQ_CQ_OVERFLOW) != 0;
+    const bool runsDeferred = all && (flags & IORING_SQ_TASKRUN) != 0 && into->size() < reapedMax;
+    if (!overflowed && !runsDeferred) return;
     uring::enter(fd_, 0, 0, IORING_ENTER_GETEVENTS, nullptr, 0);
     if (!hasCompletions()) return;
   }

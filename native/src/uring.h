@@ -59,7 +59,8 @@ class Uring {
   // Waits for `count` completions, a timeout completion, or the time limit (-1: no limit).
   void wait(uint32_t count, long long microseconds);
 
-  // Appends the available completions to `into`. `all` also runs deferred work, for up to about 1,000 completions.
+  // Appends every posted completion to `into`, including those that overflowed the ring. `all` also runs deferred work,
+  // for up to about 1,000 completions.
   void reap(std::vector<Completion>* into, bool all);
   // True if `reap` would find something.
   bool hasWork() const;

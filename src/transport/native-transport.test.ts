@@ -12,7 +12,7 @@ import { freePort } from "../../test/kit/free-ports.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { addonFolder, openNative, nativeSkipReason } from "./contract/native-wire.ts";
 import { fanOut, patterned } from "./contract/packets.ts";
-import { loopback, openSockets, turnOf, turnsOver } from "./contract/wire.ts";
+import { loopback, openSockets, type Stream, turnOf, turnsOver, unixPath } from "./contract/wire.ts";
 import type { Channel, ChannelOwner } from "./channel.ts";
 import type { NativeTransport } from "./native-transport.ts";
 
@@ -311,6 +311,39 @@ for (const backend of ["epoll", "io_uring"] as const) {
       await owner.until(() => owner.length === 1_000_000);
       assert.ok(owner.received.equals(patterned(1_000_000, 1)));
       assert.ok(idle.every((stream) => stream.owner.length === 0));
+    });
+
+    it("sends the rest of a partial send while 1,300 other connections receive at once", async () => {
+      // With io_uring, the completion of the send comes after more completions than the ring holds.
+      const transport = openNative({ backend, ringEntries: 16, deferredWork: false });
+      await using wire = await openSockets({ kind: "unix", path: unixPath() }, transport);
+      const others: Stream[] = [];
+      while (others.length < 1300) others.push(await wire.connect());
+      const [slow, bystander] = [await wire.connect(), await wire.connect()];
+      slow.peer.stopReading();
+      const sent: Buffer[] = [];
+      slow.owner.onReceived = () => {
+        for (const { peer } of others) peer.send(Buffer.from("x"));
+        const packet = patterned(50_000, sent.length);
+        sent.push(packet);
+        fanOut(wire.turn, [slow.channel], packet);
+        // The next output reuses the memory of the packet.
+        wire.turn.flush();
+        fanOut(wire.turn, [bystander.channel], Buffer.from("y"));
+      };
+      for (let round = 1; slow.channel.waitingBytes === 0; round++) {
+        assert.ok(round <= 200, "10 MB were sent to a peer that does not read, and none of it is pending");
+        slow.peer.send(Buffer.from("x"));
+        for (const { owner } of others) await owner.until(() => owner.length === round);
+      }
+      for (const { channel, peer } of [slow, bystander]) {
+        channel.end();
+        peer.goOnReading();
+        await peer.inbox.until(() => peer.inbox.ended);
+      }
+      assert.equal(bystander.peer.inbox.bytes.toString(), "y".repeat(sent.length));
+      assert.equal(slow.peer.inbox.length, 50_000 * sent.length);
+      assert.ok(slow.peer.inbox.bytes.equals(Buffer.concat(sent)));
     });
 
     it("reads what a peer had sent before it left, though writing to it fails", async () => {
