@@ -64,4 +64,3 @@ export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, open
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
 export { type PasswordFormat, userOfLine } from "./password-text.ts";
-export { replaceFile } from "./replace-file.ts";

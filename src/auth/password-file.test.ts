@@ -6,7 +6,7 @@ import { beforeEach, describe, it } from "node:test";
 
 import { parseEntry } from "./password-entry.ts";
 import { insertUser, removeUser } from "./password-file.ts";
-import { replaceFile } from "./replace-file.ts";
+import { replaceFile } from "../base/mod.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 
 const stored = "sha256,MDEyMzQ1Njc4OWFi,AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";

@@ -6,13 +6,13 @@ import {
   isError,
   notUtf8,
   readFileBytes,
+  replaceFile,
   systemReason,
   type TextFileOptions,
   undecodable,
   utf8BytesOf,
   AkasaError,
 } from "../base/mod.ts";
-import { replaceFile } from "./replace-file.ts";
 
 /** Enough for more than a million users. */
 const bytesMax = 256 * 1024 * 1024;
@@ -57,7 +57,7 @@ export function changeUserFile(file: UserFile, change: (text: string) => string 
   const text = change(decodeLossless(bytes));
   if (text === null) return;
   const content = keepsInvalidBytes ? encodeLossless(text) : Buffer.from(text);
-  replaceFile({ path: target ?? path, content, expected: before });
+  replaceFile({ path, content, expected: before });
 }
 
 /** Resolves symbolic links. Returns null if the file does not exist and may be created. */

@@ -33,10 +33,10 @@ export {
   contentBefore,
   contentOf,
   type FileWriter,
-  previousOf,
   replaceChecked,
   stateFolderOf,
 } from "./replace-checked.ts";
+export { previousOf, replaceFile } from "./replace-file.ts";
 export { RecentMaximum } from "./recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./redact.ts";

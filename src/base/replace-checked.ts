@@ -1,14 +1,10 @@
-import { copyFile, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
+import { readFile, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { randomToken } from "./random.ts";
+import { previousOf, replaceFileAsync } from "./replace-file.ts";
 import { systemReason } from "./system-reason.ts";
 import { AkasaError } from "./akasa-error.ts";
-
-/** Returns the path of a file's previous version. */
-export function previousOf(path: string): string {
-  return `${path}.previous`;
-}
 
 /**
  * Returns the directory in which a cluster node keeps its state for a configuration file. It is beside the file, so
@@ -51,12 +47,13 @@ export type FileWriter = (
 ) => Promise<CheckedFile>;
 
 /** Validates new content, then atomically replaces the file and keeps its previous version. */
-export const replaceChecked: FileWriter = (path, content, check) =>
-  checkOnly(path, content, async (candidate) => {
-    await check(candidate);
-    if ((await modeOf(path)) !== null) await copyFile(path, previousOf(path));
-    await rename(candidate, path);
-  });
+export const replaceChecked: FileWriter = async (path, content, check) => {
+  const checked = await checkOnly(path, content, check);
+  const previous = (await modeOf(path)) === null ? null : await contentOf(path);
+  // Only the broker reads these files, and root has often copied them into the broker's directory.
+  await replaceFileAsync({ path, content, expected: null, previous, mayTakeOwnership: true });
+  return checked;
+};
 
 /** A {@link FileWriter} that leaves the file unchanged. It still fails if the directory is read-only. */
 export async function checkOnly(
@@ -64,10 +61,10 @@ export async function checkOnly(
   content: Uint8Array,
   check: (candidate: string) => Promise<unknown>,
 ): Promise<CheckedFile> {
-  // In the same folder, because rename works only inside one file system.
+  // Beside the file, which proves that the directory is writable.
   const candidate = `${path}.${randomToken()}.new`;
   try {
-    await writeFile(candidate, content, { mode: (await modeOf(path)) ?? 0o644 });
+    await writeFile(candidate, content, { mode: 0o600 });
     await check(candidate);
     return { path, content };
   } catch (error) {

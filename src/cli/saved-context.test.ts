@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { statSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { it } from "node:test";
 import { Command } from "commander";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
@@ -33,4 +33,16 @@ it("a saved context that is broken hinders only commands that need it, so that i
   const command = addApiOptions(new Command()).action((options: typeof known) => void (found = contextOf(options)));
   await command.parseAsync(["--url", known.url, "--key", known.key], { from: "user" });
   assert.deepEqual(found, known);
+});
+
+it("a context file that is a symbolic link stays one, and its target becomes private", () => {
+  const folder = temporaryFolder("context");
+  process.env["XDG_CONFIG_HOME"] = folder;
+  const target = `${folder}/dotfile.json`;
+  writeFileSync(target, "{}", { mode: 0o644 });
+  mkdirSync(`${folder}/akasa`);
+  symlinkSync(target, contextFile());
+  writeContext({ url: "http://127.0.0.1:1", key: "k" });
+  assert.deepEqual(JSON.parse(readFileSync(target, "utf8")), { url: "http://127.0.0.1:1", key: "k" });
+  assert.equal(statSync(target).mode & 0o777, 0o600);
 });

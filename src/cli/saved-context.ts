@@ -1,7 +1,7 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { systemReason, AkasaError } from "../base/mod.ts";
+import { replaceFile, systemReason, AkasaError } from "../base/mod.ts";
 
 /** The default broker of commands that call the HTTP API. */
 export interface SavedContext {
@@ -46,12 +46,12 @@ export function writeContext({ cafile, ...context }: SavedContext): void {
   const saved = cafile === undefined ? context : { ...context, cafile: resolve(cafile) };
   try {
     mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
-    // Overwriting would keep the mode of a file that other users can read.
-    rmSync(file, { force: true });
-    writeFileSync(file, `${JSON.stringify(saved, null, 2)}\n`, { mode: 0o600, flag: "wx" });
   } catch (error) {
     throw new AkasaError("file_unwritable", `${file}: cannot be written (${systemReason(error)})`, { cause: error });
   }
+  const content = Buffer.from(`${JSON.stringify(saved, null, 2)}\n`);
+  // The file has a key, so it must not keep a mode that lets other users read it.
+  replaceFile({ path: file, content, expected: null, mode: 0o600, mayTakeOwnership: true });
 }
 
 export function removeContext(): void {

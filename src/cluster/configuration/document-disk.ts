@@ -1,10 +1,9 @@
 // File access for the replicated configuration. Each file has a hidden state directory beside it.
 import { scrypt } from "node:crypto";
-import { mkdir, readFile, realpath, rm } from "node:fs/promises";
+import { mkdir, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
-import { replaceFile } from "../../auth/mod.ts";
-import { fileSignature, isError, previousOf, stateFolderOf } from "../../base/mod.ts";
+import { fileSignature, isError, previousOf, replaceFile, stateFolderOf } from "../../base/mod.ts";
 import { digestOf, type DocumentFile } from "./document.ts";
 
 /** The file operations of one node. All methods can throw system errors and AkasaError. */
@@ -59,8 +58,7 @@ export function localDisk(node: string): DocumentDisk {
     read: ({ path }) => readIfPresent(path),
     async replace({ path, keepsPrevious }, content, before) {
       if (before === null) await mkdir(dirname(path), { recursive: true });
-      else if (keepsPrevious === true) replaceFile({ path: previousOf(path), content: before, expected: null });
-      replaceFile({ path: before === null ? path : await realpath(path), content, expected: before });
+      replaceFile({ path, content, expected: before, previous: keepsPrevious === true ? before : null });
     },
     async remove({ path }) {
       for (const each of [path, previousOf(path)]) await rm(each, { force: true });

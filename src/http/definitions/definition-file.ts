@@ -1,9 +1,8 @@
 // Reads and writes the file of a flow, connection or rule. A write fails if the file has changed since it was read.
 import { createHash } from "node:crypto";
-import { accessSync, constants, existsSync, mkdirSync, readFileSync, realpathSync, rmSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { replaceFile } from "../../auth/mod.ts";
-import { decodeText, previousOf, systemReason } from "../../base/mod.ts";
+import { decodeText, previousOf, replaceFile, systemReason } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { Problem } from "../problem.ts";
 
@@ -62,10 +61,7 @@ export async function swapFile(
   if (content === null) for (const each of [path, previousOf(path)]) rmSync(each, { force: true });
   else {
     // Connections have no rollback, and a copy would keep a replaced secret.
-    if (before !== null && !document.startsWith("connections/")) {
-      replaceFile({ path: previousOf(path), content: before, expected: null });
-    }
-    replaceFile({ path: before === null ? path : realpathSync(path), content, expected: before });
+    replaceFile({ path, content, expected: before, previous: document.startsWith("connections/") ? null : before });
   }
   await broker.reload().catch(() => {
     // Another file is invalid, which its owner logs. The broker also finds this change within a second by itself.

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import { startTestApi } from "../../../test/kit/api-under-test.ts";
@@ -247,4 +247,24 @@ it("a source flow splits messages, and shows unparsable ones to viewers without 
   assert.match(shown, /"unparsable":1,.*"topic":"uplinks","step":"steps\.1\.where","reason":"a value has/);
   assert.doesNotMatch(shown, /SECRET/);
   assert.match(await listFor("operator"), /"payload":"SECRET"/);
+});
+
+it("an upload, an edit and a rollback all write through the symbolic link of a flow file", async () => {
+  const flows_dir = temporaryFolder("flow-link");
+  const [link, target] = [join(flows_dir, "copy.yaml"), join(temporaryFolder("flow-link"), "source.yaml")];
+  const version = (topic: string): string => `from: ["in"]\nto: { topic: "'${topic}'" }\n`;
+  writeFileSync(target, version("first"));
+  symlinkSync(target, link);
+  await using api = await startTestApi({ flows_dir });
+  const assertWritten = async (response: Response, topic: string): Promise<void> => {
+    assert.ok(response.ok, await response.text());
+    assert.ok(lstatSync(link).isSymbolicLink());
+    assert.equal(readFileSync(target, "utf8"), version(topic));
+  };
+  const headers = { authorization: `Bearer ${api.keys.admin}`, "content-type": "application/octet-stream" };
+  const upload = { method: "PUT", headers, body: version("uploaded") };
+  await assertWritten(await fetch(`${api.admin.url}/api/v1/flows/copy/file`, upload), "uploaded");
+  const edit = { method: "PUT", body: { text: version("edited") } };
+  await assertWritten(await api.request("/flows/copy/definition", edit), "edited");
+  await assertWritten(await api.request("/flows/copy/rollback", { method: "POST" }), "uploaded");
 });
