@@ -1,6 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
+import { run } from "node:test";
+import { reportSkippedRun } from "./expected-skips.ts";
+import { reportTests } from "./test-report.ts";
 
 // Runs the native transport tests with AddressSanitizer and UndefinedBehaviorSanitizer. Not part of `npm run check`,
 // because it takes a minute.
@@ -22,24 +25,27 @@ function runtimeLibrary(): string | undefined {
   return file.startsWith("/") && existsSync(file) ? file : undefined;
 }
 
-function run(words: readonly string[], env: Readonly<Record<string, string>> = {}): boolean {
-  const options = { cwd: root, stdio: "inherit", env: { ...process.env, ...env } } as const;
-  return spawnSync(process.execPath, words, options).status === 0;
-}
-
-function main(library: string): boolean {
+async function main(): Promise<boolean> {
+  const library = runtimeLibrary();
+  if (library === undefined)
+    return reportSkippedRun("sanitizers", "g++ with libasan.so is missing (apt-get install g++)");
   mkdirSync(folder, { recursive: true });
-  if (!run(["native/install.js", "--sanitize", join(folder, "akasa-transport.node")])) return false;
-  return run(["--test", "--test-reporter=dot", ...tests], {
+  const build = ["native/install.js", "--sanitize", join(folder, "akasa-transport.node")];
+  if (spawnSync(process.execPath, build, { cwd: root, stdio: "inherit" }).status !== 0) return false;
+  // The test processes inherit these variables.
+  Object.assign(process.env, {
     LD_PRELOAD: library,
     TEST_ADDON_FOLDER: folder,
     // Node.js does not free all memory on exit, and its own memory use causes false positives.
     ASAN_OPTIONS: "detect_leaks=0:abort_on_error=1:halt_on_error=1",
     UBSAN_OPTIONS: "halt_on_error=1:print_stacktrace=1",
   });
+  const isClean = await reportTests(
+    run({ cwd: root, files: tests.map((file) => join(root, file)), concurrency: true }),
+    root,
+  );
+  if (isClean) process.stdout.write("\nthe native transport is clean\n");
+  return isClean;
 }
 
-const library = runtimeLibrary();
-if (library === undefined) process.stdout.write("skipped: g++ with libasan.so is missing (apt-get install g++)\n");
-else if (main(library)) process.stdout.write("\nthe native transport is clean\n");
-else process.exitCode = 1;
+if (!(await main())) process.exitCode = 1;

@@ -5,12 +5,13 @@ import { run, test } from "node:test";
 import { reportTests } from "./test-report.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
 
-/** What is reported of a test file with this text. */
-async function reportOf(text: string): Promise<{ passed: boolean; report: string }> {
+/** Runs a test file with this text, and returns its report. */
+async function reportOf(text: string, { checksSkips = false } = {}): Promise<{ passed: boolean; report: string }> {
   const folder = temporaryFolder("report");
   const file = join(folder, "sample.test.ts");
   await writeFile(file, `import test from "node:test";\n${text}\n`);
   let report = "";
+  process.env["TEST_CHECK_SKIPS"] = checksSkips ? "1" : "0";
   // A test file that node:test started refuses to start others; for the moment it forgets that it was.
   const context = process.env["NODE_TEST_CONTEXT"];
   delete process.env["NODE_TEST_CONTEXT"];
@@ -61,4 +62,27 @@ test("skipped tests are told once for each reason", async () => {
   );
   assert.equal(passed, true);
   assert.match(report, /^﹣ skipped 2: no client here$/m);
+});
+
+const skips = {
+  "a skip option": 'test("a", { skip: "no client here" }, () => {});',
+  "a skip at run time": 'test("a", (context) => context.skip("no client here"));',
+  "a skip without a reason": 'test.skip("a", () => {});',
+  "a skipped suite": 'test.describe("a", { skip: "no client here" }, () => test("b", () => {}));',
+  "a failing todo test": 'test.todo("a", () => { throw new Error("broken"); });',
+};
+
+for (const [kind, text] of Object.entries(skips)) {
+  test(`in CI, ${kind} that is not expected fails the run`, async () => {
+    const { passed, report } = await reportOf(text, { checksSkips: true });
+    assert.equal(passed, false);
+    assert.match(report, /^✖ sample\.test\.ts a was skipped for a reason that is not in /m);
+  });
+}
+
+test("in CI, an expected skip and a disabled skip option pass", async () => {
+  const text = 'test("a", { skip: "zsh is not installed" }, () => {}); test("b", { skip: false }, () => {});';
+  const { passed, report } = await reportOf(text, { checksSkips: true });
+  assert.equal(passed, true);
+  assert.match(report, /^﹣ skipped 1: zsh is not installed$/m);
 });

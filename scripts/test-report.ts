@@ -2,6 +2,7 @@ import { relative, resolve } from "node:path";
 import type { EventData } from "node:test";
 import type { TestEvent } from "node:test/reporters";
 import { inspect } from "node:util";
+import { areSkipsChecked, isExpectedSkip, unexpectedSkipLine } from "./expected-skips.ts";
 
 type Ended = EventData.TestPass | EventData.TestFail;
 type Named = Pick<Ended, "name" | "file" | "entryFile">;
@@ -19,7 +20,7 @@ interface FileResult {
 
 /**
  * Prints one line per test file and each failure in full. Ends with the failures, each distinct skip reason and Node's
- * own summary (`ℹ tests 12`). Resolves with true if all tests passed.
+ * own summary (`ℹ tests 12`). Resolves with true if all tests passed and, in CI, every skip was expected.
  */
 export async function reportTests(
   events: AsyncIterable<TestEvent>,
@@ -36,6 +37,8 @@ class Report {
   readonly #write: (text: string) => void;
   readonly #failures: string[] = [];
   readonly #skipped = new Map<string, number>();
+  readonly #checksSkips = areSkipsChecked();
+  #hasUnexpectedSkip = false;
   /** The most recently started test that is still running, by file. */
   readonly #running = new Map<string, string>();
   #current: FileResult | undefined;
@@ -49,7 +52,7 @@ class Report {
 
   /** Whether the run completed without failures. */
   get passed(): boolean {
-    return this.#success;
+    return this.#success && !this.#hasUnexpectedSkip;
   }
 
   take(event: TestEvent): void {
@@ -67,6 +70,7 @@ class Report {
       case "test:fail":
         this.#count(event.data, event.data.todo === undefined);
         this.#noteFailure(event.data);
+        this.#noteSkipped(event.data);
         break;
       case "test:stdout":
       case "test:stderr":
@@ -107,10 +111,15 @@ class Report {
     this.#current = undefined;
   }
 
-  #noteSkipped({ skip, details }: EventData.TestPass): void {
-    if (skip === undefined || skip === false || details.type === "suite") return;
+  /** A skipped suite counts once, because its tests are never declared. A `todo` test cannot fail, so it counts too. */
+  #noteSkipped(test: Ended): void {
+    const skip = test.skip ?? test.todo ?? false;
+    if (skip === false) return;
     const reason = typeof skip === "string" && skip !== "" ? skip : "no reason given";
     this.#skipped.set(reason, (this.#skipped.get(reason) ?? 0) + 1);
+    if (!this.#checksSkips || isExpectedSkip(reason)) return;
+    this.#hasUnexpectedSkip = true;
+    this.#failures.push(unexpectedSkipLine(`${this.#fileOf(test)} ${test.name}`, reason));
   }
 
   #noteFailure(test: EventData.TestFail): void {

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { join } from "node:path";
 import { silentLogger } from "../src/base/mod.ts";
 import { chooseTransport, type TransportChoice, type TransportSetting } from "../src/transport/mod.ts";
+import { reportSkippedRun } from "./expected-skips.ts";
 
 // Runs the conformance and system tests, or the named groups, on every transport that `npm test` did not use.
 
@@ -20,7 +21,7 @@ for (const wanted of ["io_uring", "epoll", "node"] as const) {
   if (wanted === usual) continue;
   const { name, reason } = choose(wanted);
   if (name !== wanted) {
-    process.stdout.write(`skipped: tests on ${wanted}: ${reason}\n`);
+    if (!reportSkippedRun(`tests on ${wanted}`, reason)) process.exitCode = 1;
     continue;
   }
   process.stdout.write(`tests on ${wanted}\n`);

@@ -10,6 +10,7 @@ import { SkipTest } from "../test/kit/skip-test.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
 import { buildDashboard } from "./build-dashboard.ts";
 import { provideDebianPrograms } from "./debian-programs.ts";
+import { reportSkippedRun } from "./expected-skips.ts";
 import { provideNativeTransport } from "./native-transport.ts";
 import { extendedGroups, isTestGroup, quickGroups, testFilesOf, testGroups } from "./test-groups.ts";
 import { reportTests } from "./test-report.ts";
@@ -181,8 +182,7 @@ async function runOnNodes(count: number, files: readonly string[], name: string 
     return await runFiles(files, name, "tcp", 1);
   } catch (error) {
     if (!(error instanceof SkipTest)) throw error;
-    process.stdout.write(`skipped: tests on the nodes of a cluster: ${error.message}\n`);
-    return true;
+    return reportSkippedRun("tests on the nodes of a cluster", error.message);
   }
 }
 

@@ -45,7 +45,7 @@ const project = `<project xmlns="http://maven.apache.org/POM/4.0.0">
 const cache = join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "akasa-tests");
 
 /** The folder with Kafka's jars: of an installed one, or fetched by Maven and kept in the user's cache. */
-function kafkaLibraries(): string {
+export function kafkaLibraries(): string {
   if (!existsSync(java)) throw new SkipTest(`${java} is not installed (Debian package default-jre-headless)`);
   const installed = join(process.env["KAFKA_HOME"] ?? "/opt/kafka", "libs");
   if (existsSync(installed)) return installed;

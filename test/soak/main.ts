@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { reportSkippedRun } from "../../scripts/expected-skips.ts";
 import { type Random, SeededRandom } from "../../src/base/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { activities, type Activity, openClient } from "./activities.ts";
@@ -126,8 +127,9 @@ async function main(): Promise<number> {
         print(`✔ ${name}`);
         return false;
       } catch (error) {
-        print(`${error instanceof SkipTest ? "skipped:" : "✖"} ${name}: ${describeError(error)}`);
-        return !(error instanceof SkipTest);
+        if (error instanceof SkipTest) return !reportSkippedRun(name, error.message);
+        print(`✖ ${name}: ${describeError(error)}`);
+        return true;
       }
     }),
   );
