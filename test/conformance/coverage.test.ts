@@ -12,7 +12,7 @@ test("tests name only statements that exist, and none that is listed as not test
   assert.deepEqual(conformanceCoverage().errors, []);
 });
 
-test("coverage.md is what the tests say; `node scripts/conformance-coverage.ts` writes it anew", () => {
+test("coverage.md matches the tests; `node scripts/conformance-coverage.ts` regenerates it", () => {
   for (const [path, content] of conformanceDocs()) {
     assert.equal(readFileSync(join(import.meta.dirname, "../..", path), "utf8"), content);
   }

@@ -29,7 +29,7 @@ for (const version of versions) {
     await watcher.expectNothing();
   });
 
-  pitfall("original 4", `${names[version]}: PUBREL for a forgotten packet id is answered, nothing ends`, async () => {
+  pitfall("original 4", `${names[version]}: PUBREL for a forgotten packet id gets PUBCOMP, nothing ends`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, version);
     client.send(packets.pubrel(99));
@@ -38,7 +38,7 @@ for (const version of versions) {
     await client.expectNothing();
   });
 
-  pitfall("original 8", `${names[version]}: a subscriber that does not read holds nobody up`, async () => {
+  pitfall("original 8", `${names[version]}: a subscriber that does not read blocks no client`, async () => {
     await using broker = await startTestBroker();
     const frozen = await RawClient.connected(broker, version);
     await frozen.subscribe("load", { qos: 0 });

@@ -48,7 +48,7 @@ function expectNowhere(lines: readonly string[], text: string): void {
   for (const line of lines) for (const form of forms) assert.ok(!line.includes(form), line);
 }
 
-pitfall("original 12", "a take-over leaves one client and one session in the counts", async () => {
+pitfall("original 12", "a takeover leaves one client and one session in the counts", async () => {
   await using target = await observed();
   for (const version of [5, 4, 3, 5, 5, 4] as const) {
     const client = await RawClient.connected(target, version, persistent("same"));

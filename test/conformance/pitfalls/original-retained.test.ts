@@ -46,7 +46,7 @@ for (const version of versions) {
 }
 
 for (const qos of [0, 1, 2]) {
-  pitfall("original 15", `a retained QoS ${qos} message is refused where there are none`, async () => {
+  pitfall("original 15", `a retained QoS ${qos} message is refused if there are none`, async () => {
     await using broker = await startTestBroker({ retain_available: false });
     const client = await RawClient.connected(broker, 5);
     client.publish("kept", "x", { qos, retain: true });
@@ -62,7 +62,7 @@ for (const [limit, qos] of [
   [0, 2],
   [1, 2],
 ] as const) {
-  pitfall("original 15", `a QoS ${qos} message is refused where QoS ${limit} is the highest`, async () => {
+  pitfall("original 15", `a QoS ${qos} message is refused if QoS ${limit} is the highest`, async () => {
     await using broker = await startTestBroker({ max_allowed_qos: limit });
     const watcher = await RawClient.connected(broker, 5);
     await watcher.subscribe("a", { qos: 2 });

@@ -72,7 +72,7 @@ for (const version of versions) {
 }
 
 for (const mode of ["Random", "HashClientId", "HashTopicName", "round_robin", "sticky", "least_inflight"] as const) {
-  pitfall("original 7", `${mode}: a shared message goes to a member who is connected`, async () => {
+  pitfall("original 7", `${mode}: a shared message goes to a connected group member`, async () => {
     await using broker = await startTestBroker({ shared_subscription_mode: mode });
     const away = await RawClient.connected(broker, 5, persistent("away"));
     const here = await RawClient.connected(broker, 5);

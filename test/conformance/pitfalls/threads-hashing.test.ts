@@ -38,7 +38,7 @@ function unpadded(bytes: Buffer): string {
 
 const quick: ConnectOptions = { userName: "quick", password: "secret" };
 
-pitfall("thread 22", "while passwords are hashed the connected clients and those who return are served", async () => {
+pitfall("thread 22", "while passwords are hashed, connected clients and returning clients are served", async () => {
   onlyAkasa("the password file is Akasa's");
   await using users = await quickAndSlow();
   await using broker = await startTestBroker({

@@ -7,7 +7,7 @@ const topic = "$SYS/not/yours";
 for (const qos of [1, 2]) {
   pitfall(
     "thread 20",
-    `5.0: a refused QoS ${qos} message is answered with the code and the reason in words`,
+    `5.0: a refused QoS ${qos} message is acknowledged with a reason code and a reason string`,
     async () => {
       onlyAkasa("mosquitto 2.0.11 gives no reason string");
       await using broker = await startTestBroker();
@@ -23,7 +23,7 @@ for (const qos of [1, 2]) {
     },
   );
 
-  pitfall("thread 20", `5.0: a refused QoS ${qos} message has its code also where no words are wanted`, async () => {
+  pitfall("thread 20", `5.0: a refused QoS ${qos} message has its code even without a reason string`, async () => {
     onlyAkasa("mosquitto 2.0.11 acknowledges what it does not take");
     await using broker = await startTestBroker();
     const properties = [[prop.requestProblemInformation, 0]] as const;

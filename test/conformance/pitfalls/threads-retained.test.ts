@@ -53,7 +53,7 @@ for (const qos of [0, 1]) {
   );
 }
 
-pitfall("thread 8", "a subscriber that stops to read amid its retained messages gets the rest later", async () => {
+pitfall("thread 8", "a subscriber that stops reading during its retained messages gets the rest later", async () => {
   await using broker = await startTestBroker({ retained_replay_batch: 8 });
   const publisher = await RawClient.connected(broker, 5);
   const topics = Array.from({ length: 200 }, (_, index) => `kept/${index}`);
@@ -95,7 +95,7 @@ for (const qos of [1, 2]) {
 
 pitfall(
   "thread 9",
-  "at the limit retained messages are still replaced and deleted, and deleting makes room",
+  "at the limit retained messages are still replaced and deleted, and deleting frees space",
   async () => {
     onlyAkasa("the limit is set by Akasa's key");
     await using broker = await startTestBroker({ max_retained_messages: 2 });

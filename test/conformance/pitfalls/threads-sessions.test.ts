@@ -51,7 +51,7 @@ pitfall("thread 4", "a forgotten session keeps no more bytes than is configured"
 
 pitfall(
   "thread 4",
-  "a 5.0 session that is to live for ever ends at the broker's limit, with what waits for it",
+  "a 5.0 session that never expires ends at the broker's limit, together with its queue",
   async () => {
     onlyAkasa("the limit is set by Akasa's key");
     await using broker = await startTestBroker({ max_session_expiry_interval: 60 }, { manualClock: true });
@@ -89,7 +89,7 @@ for (const version of [3, 4] as const) {
 
 pitfall(
   "thread 6",
-  "what is acknowledged while a session's client is away reaches it, absence after absence",
+  "messages acknowledged while a session is offline reach its client, on every reconnect",
   async () => {
     await using broker = await startTestBroker();
     const first = await RawClient.connected(broker, 5, persistent("away"));

@@ -22,7 +22,7 @@ async function publishFive(broker: TestBroker): Promise<void> {
   for (const text of five) assert.equal((await publisher.publishAcked("t", text)).reasonCode, 0);
 }
 
-pitfall("thread 24", "while a member of a shared group is connected those who are away get nothing", async () => {
+pitfall("thread 24", "while a member of a shared group is connected, the offline members get nothing", async () => {
   onlyAkasa("mosquitto 2.0.11 chooses members that are away too");
   await using broker = await startTestBroker();
   for (const clientId of ["away 1", "away 2", "away 3"]) {
@@ -49,7 +49,7 @@ pitfall("thread 24", "a member that returns has its share again", async () => {
   assert.deepEqual(texts(await receiveMany(first, 5)), five);
 });
 
-pitfall("thread 24", "what is shared while all members are away waits, and nothing is lost or doubled", async () => {
+pitfall("thread 24", "shared messages queue while all members are offline, without loss or duplicates", async () => {
   await using broker = await startTestBroker();
   for (const clientId of ["first", "second"]) await (await member(broker, clientId)).disconnect();
   await publishFive(broker);
@@ -105,7 +105,7 @@ pitfall("thread 24", "a member that unsubscribes loses nothing that was its own 
   await leaving.expectNothing();
 });
 
-pitfall("thread 24", "what waits for a member that is away goes to another when the session expires", async () => {
+pitfall("thread 24", "the queue of an offline member goes to another member when its session expires", async () => {
   onlyAkasa("mosquitto 2.0.11 drops it with the session");
   await using broker = await startTestBroker({}, { manualClock: true });
   await (await member(broker, "expiring")).disconnect();

@@ -18,7 +18,7 @@ async function subscriber(broker: Target, clientId: string, qos: number): Promis
   return client;
 }
 
-pitfall("thread 1", "a subscriber that hangs holds up neither the publisher nor the others, QoS 0", async () => {
+pitfall("thread 1", "a hung subscriber blocks neither the publisher nor other subscribers, QoS 0", async () => {
   await using broker = await startTestBroker();
   const frozen = await subscriber(broker, "frozen", 0);
   const healthy = await subscriber(broker, "healthy", 0);
@@ -32,7 +32,7 @@ pitfall("thread 1", "a subscriber that hangs holds up neither the publisher nor 
   await healthy.expectNothing();
 });
 
-pitfall("thread 1", "a subscriber that hangs holds up neither the publisher nor the others, QoS 1", async () => {
+pitfall("thread 1", "a hung subscriber blocks neither the publisher nor other subscribers, QoS 1", async () => {
   await using broker = await startTestBroker();
   const frozen = await subscriber(broker, "frozen", 1);
   const healthy = await subscriber(broker, "healthy", 1);
@@ -51,7 +51,7 @@ pitfall("thread 1", "a subscriber that hangs holds up neither the publisher nor 
   );
 });
 
-pitfall("thread 1", "many subscribers that hang at once hold up nobody", async () => {
+pitfall("thread 1", "many hung subscribers block no other client", async () => {
   await using broker = await startTestBroker();
   for (const number of numbered(20)) (await subscriber(broker, `frozen ${number}`, 1)).pauseReading();
   const healthy = await subscriber(broker, "healthy", 1);
@@ -110,31 +110,27 @@ pitfall(
   },
 );
 
-pitfall(
-  "thread 3",
-  "thousands of messages that wait for a client that is away leave the others all theirs",
-  async () => {
-    await using broker = await startTestBroker({ max_inflight_client: 65_535 });
-    const away = await subscriber(broker, "away", 1);
-    const publisher = await RawClient.connected(broker, 5);
-    const inFlight = numbered(3000);
-    for (const number of inFlight) await publisher.publishAcked("feed/a", number);
-    for (const _ of inFlight) await away.next("publish");
-    await away.cut();
-    const other = await RawClient.connected(broker, 5);
-    await other.subscribe("feed/#", { qos: 1 });
-    const queued = numbered(3000, 3000);
-    for (const number of queued) {
-      assert.equal((await publisher.publishAcked("feed/a", number)).reasonCode, 0);
-      assert.equal((await other.receive()).payload.toString(), number);
-    }
-    await other.expectNothing();
-    const back = await resumed(broker, "away", { properties: [[prop.receiveMaximum, 65_535]] });
-    const received = await receiveMany(back, 6000);
-    assert.deepEqual(texts(received), [...inFlight, ...queued]);
-    assert.deepEqual(
-      received.map(({ dup }) => dup),
-      [...inFlight.map(() => true), ...queued.map(() => false)],
-    );
-  },
-);
+pitfall("thread 3", "thousands of messages queued for an offline client cost other clients no message", async () => {
+  await using broker = await startTestBroker({ max_inflight_client: 65_535 });
+  const away = await subscriber(broker, "away", 1);
+  const publisher = await RawClient.connected(broker, 5);
+  const inFlight = numbered(3000);
+  for (const number of inFlight) await publisher.publishAcked("feed/a", number);
+  for (const _ of inFlight) await away.next("publish");
+  await away.cut();
+  const other = await RawClient.connected(broker, 5);
+  await other.subscribe("feed/#", { qos: 1 });
+  const queued = numbered(3000, 3000);
+  for (const number of queued) {
+    assert.equal((await publisher.publishAcked("feed/a", number)).reasonCode, 0);
+    assert.equal((await other.receive()).payload.toString(), number);
+  }
+  await other.expectNothing();
+  const back = await resumed(broker, "away", { properties: [[prop.receiveMaximum, 65_535]] });
+  const received = await receiveMany(back, 6000);
+  assert.deepEqual(texts(received), [...inFlight, ...queued]);
+  assert.deepEqual(
+    received.map(({ dup }) => dup),
+    [...inFlight.map(() => true), ...queued.map(() => false)],
+  );
+});

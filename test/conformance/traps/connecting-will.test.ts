@@ -45,7 +45,7 @@ const takeOvers: readonly TakeOver[] = [
 
 for (const { delay, expiry, cleanStart, sent } of takeOvers) {
   const what = `will delay ${delay}, expiry ${expiry}, then Clean Start ${Number(cleanStart)}`;
-  trap(`5.0: take-over of a client with ${what}: the will is ${sent ? "sent" : "dropped"}`, async () => {
+  trap(`5.0: takeover of a client with ${what}: the will is ${sent ? "sent" : "dropped"}`, async () => {
     onlyAkasa("mosquitto 2.0.11 has other rules for the wills of clients that are taken over");
     await using broker = await startTestBroker({}, { manualClock: process.env["TEST_TARGET"] === undefined });
     const watcher = await watching(broker, topic);
@@ -65,7 +65,7 @@ for (const { delay, expiry, cleanStart, sent } of takeOvers) {
 
 for (const version of [3, 4] as const) {
   for (const cleanStart of [true, false]) {
-    trap(`${names[version]}: take-over with clean session ${Number(cleanStart)} sends the will`, async () => {
+    trap(`${names[version]}: takeover with clean session ${Number(cleanStart)} sends the will`, async () => {
       onlyAkasa("mosquitto 2.0.11 forgets the wills of clients that are taken over");
       await using broker = await startTestBroker();
       const watcher = await watching(broker, topic);

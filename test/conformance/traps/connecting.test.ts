@@ -92,7 +92,7 @@ for (const version of [3, 4] as const) {
   });
 }
 
-trap("5.0: DISCONNECT can end a session at once", async () => {
+trap("5.0: DISCONNECT can end a session immediately", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 5, { clientId: "ended", properties: expiry(3600) });
   await client.disconnect({ reasonCode: 0, properties: expiry(0) });
@@ -165,7 +165,7 @@ for (const older of versions) {
 }
 
 for (const version of versions) {
-  trap(`${names[version]}: of two clients that connect at once with one id exactly one stays`, async () => {
+  trap(`${names[version]}: of two concurrent connections with one client id exactly one stays`, async () => {
     onlyAkasa("mosquitto 2.0.11 forgets the wills of clients that are taken over");
     await using broker = await startTestBroker();
     const watcher = await RawClient.connected(broker, 5);
@@ -224,7 +224,7 @@ for (const version of versions) {
 }
 
 for (const version of [3, 4] as const) {
-  trap(`${names[version]}: a client that cannot be told another keep alive keeps its own`, async () => {
+  trap(`${names[version]}: a client whose version has no Server Keep Alive keeps its own`, async () => {
     await using broker = await startTestBroker({ max_keep_alive: 10, min_keep_alive: 5 }, { manualClock: true });
     const patient = await RawClient.connected(broker, version, { keepAlive: 60 });
     const hasty = await RawClient.connected(broker, version, { keepAlive: 2 });
@@ -268,7 +268,7 @@ trap("a password without user name is an error in 3.1.1 and none in 5.0", async 
 });
 
 for (const version of versions) {
-  trap(`${names[version]}: what stands behind a CONNECT waits for its password check`, async () => {
+  trap(`${names[version]}: packets that follow a CONNECT wait for its password check`, async () => {
     await using users = await userFile({ anna: "secret" });
     await using broker = await startTestBroker(users.overrides);
     const tail = [

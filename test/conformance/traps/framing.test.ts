@@ -45,7 +45,7 @@ for (const version of versions) {
     await expectEnd(await sendTo(broker, version, packets.raw("30 80 80 80 80")), 0x81);
   });
 
-  trap(`${names[version]}: bytes behind the last field of a packet end the connection`, async () => {
+  trap(`${names[version]}: bytes after the last field of a packet end the connection`, async () => {
     await using broker = await startTestBroker();
     const v5 = version === 5;
     const subscription = v5 ? "82 09 00 01 00 00 01 61 00 00 01" : "82 08 00 01 00 01 61 00 00 01";
@@ -60,7 +60,7 @@ for (const version of versions) {
     }
   });
 
-  trap(`${names[version]}: bytes behind the last field of a CONNECT refuse it`, async () => {
+  trap(`${names[version]}: bytes after the last field of a CONNECT refuse it`, async () => {
     await using broker = await startTestBroker();
     for (const hex of ["00", "00 01 61", "00 00"]) {
       await refusal(broker, packets.connect({ version, clientId: "surplus", surplus: packets.raw(hex) }), version);
@@ -129,7 +129,7 @@ for (const version of versions) {
     await watcher.expectNothing();
   });
 
-  trap(`${names[version]}: a wrong password is answered with a code of the version, or not at all`, async () => {
+  trap(`${names[version]}: a wrong password gets a return code of the version, or no response`, async () => {
     await using users = await userFile({ anna: "secret" });
     await using broker = await startTestBroker(users.overrides);
     for (const who of [{ userName: "anna", password: "wrong" }, { userName: "bert", password: "secret" }, {}]) {
@@ -154,7 +154,7 @@ trap("5.0: a CONNECT above the broker's limit is refused", async () => {
   assert.ok(answer === undefined || answer.reasonCode === 0x95);
 });
 
-trap("5.0: a CONNECT that is refused is told why", async () => {
+trap("5.0: a refused CONNECT gets the reason", async () => {
   onlyAkasa("the standard leaves it to the broker");
   await using broker = await startTestBroker();
   for (const [code, packet] of [
@@ -202,7 +202,7 @@ trap("5.0: codes of failure in a client's acknowledgements do not end the connec
   }
 });
 
-trap("5.0: acknowledgements for packet ids that nobody uses do not end the connection", async () => {
+trap("5.0: acknowledgements for unused packet ids do not end the connection", async () => {
   onlyAkasa("mosquitto 2.0.11 answers them with code 0");
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 5);

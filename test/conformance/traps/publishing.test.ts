@@ -142,7 +142,7 @@ for (const version of versions) {
     await subscriber.expectNothing();
   });
 
-  trap(`${name}: PUBREC and PUBREL for unknown ids are answered, and nothing ends`, async () => {
+  trap(`${name}: PUBREC and PUBREL for unknown ids get responses, and nothing ends`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, version);
     client.send(packets.pubrec(77));
@@ -153,7 +153,7 @@ for (const version of versions) {
     await client.expectNothing();
   });
 
-  trap(`${name}: one packet id can be under way in both directions`, async () => {
+  trap(`${name}: one packet id can be in flight in both directions`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, version);
     const other = await RawClient.connected(broker, version);
@@ -205,7 +205,7 @@ for (const version of versions) {
     assert.deepEqual(texts(await receiveMany(again, 2)), ["1", "2"]);
   });
 
-  trap(`${name}: a publisher nobody listens to is answered with success`, async () => {
+  trap(`${name}: a publish without subscribers is acknowledged as success`, async () => {
     await using broker = await startTestBroker();
     const publisher = await RawClient.connected(broker, version);
     assert.ok([0x00, 0x10].includes((await publisher.publishAcked("nobody", "x")).reasonCode));
@@ -215,7 +215,7 @@ for (const version of versions) {
   });
 }
 
-trap("after 65,535 messages the broker skips the ids that are still under way", async () => {
+trap("after 65,535 messages the broker skips the ids that are still in flight", async () => {
   onlyAkasa("mosquitto 2.0.11 gives the ids out again");
   await using broker = await startTestBroker();
   const subscriber = await RawClient.connected(broker, 4);
@@ -284,7 +284,7 @@ trap("every length of an acknowledgement is understood, and so is every length o
   }
 });
 
-trap("server-only properties in a client's PUBLISH end the connection and reach nobody", async () => {
+trap("server-only properties in a client's PUBLISH end the connection, undelivered", async () => {
   onlyAkasa("mosquitto 2.0.11 takes a Subscription Identifier and ignores it");
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 5);
@@ -341,7 +341,7 @@ trap("aliases of the two directions are independent", async () => {
   assert.equal((await client.receive()).topic, "down/1");
 });
 
-trap("an alias stands although the message that set it was refused", async () => {
+trap("an alias is valid although the message that set it was refused", async () => {
   await using broker = await startTestBroker({ max_retained_messages: 0 });
   const watcher = await RawClient.connected(broker, 5);
   await watcher.subscribe("alias");

@@ -95,7 +95,7 @@ trap("acknowledgements of nothing do not raise the quota above Receive Maximum",
   await arrived(broker, client, 1);
 });
 
-trap("PUBREL sent again on resume does not keep new messages back for ever", async () => {
+trap("PUBREL sent again on resume does not hold new messages back forever", async () => {
   await using broker = await startTestBroker();
   const client = await limited(broker, prop.receiveMaximum, 1);
   await publishAll(broker, [
@@ -113,7 +113,7 @@ trap("PUBREL sent again on resume does not keep new messages back for ever", asy
   assert.equal((await again.receive()).payload.toString(), "2");
 });
 
-trap("the client's quota starts anew with each connection", async () => {
+trap("the client's quota is reset with each connection", async () => {
   await using broker = await startTestBroker({ max_inflight_server: 2 });
   const first = await RawClient.connected(broker, 5, persistent("publisher"));
   for (const packetId of [1, 2]) {
@@ -209,7 +209,7 @@ trap("an unfinished message too large for the returning client is given up, the 
   await again.expectNothing();
 });
 
-trap("a retained message too large for the client is left out, the others come", async () => {
+trap("a retained message too large for the client is skipped, the others arrive", async () => {
   onlyAkasa("in mosquitto 2.0.11 it takes a slot");
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
@@ -312,7 +312,7 @@ for (const [what, send] of [
   ],
   ["UNSUBACK", (filters: string[]) => packets.unsubscribe({ version: 5, packetId: 1, filters })],
 ] as const) {
-  trap(`a client that does not take the ${what} of its filters is told so with 0x95`, async () => {
+  trap(`a client that cannot accept the ${what} of its filters is closed with 0x95`, async () => {
     onlyAkasa("mosquitto 2.0.11 sends it");
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, 5, { properties: [[prop.maximumPacketSize, 50]] });

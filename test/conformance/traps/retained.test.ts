@@ -214,7 +214,7 @@ trap("retained messages that wait for a full window come when the client returns
   await again.expectNothing();
 });
 
-trap("10,000 retained messages all come, each once, while the subscriber's other packets are answered", async () => {
+trap("10,000 retained messages all arrive once, while the subscriber's other packets get responses", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
   const count = 10_000;

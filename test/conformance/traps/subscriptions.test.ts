@@ -94,7 +94,7 @@ for (const version of versions) {
     assert.deepEqual((await client.unsubscribe("a", "never")).reasonCodes, version === 5 ? [0x00, 0x11] : []);
   });
 
-  trap(`${name}: a delivery that has begun goes on after UNSUBSCRIBE`, async () => {
+  trap(`${name}: a delivery that has begun continues after UNSUBSCRIBE`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, version);
     const publisher = await RawClient.connected(broker, version);
@@ -136,7 +136,7 @@ for (const version of versions) {
     await client.expectNothing();
   });
 
-  trap(`${name}: members who are connected come first`, async () => {
+  trap(`${name}: connected members are preferred`, async () => {
     onlyAkasa("mosquitto 2.0.11 treats all members alike");
     await using broker = await startTestBroker();
     const away = await RawClient.connected(broker, version, persistent("away"));
@@ -153,7 +153,7 @@ for (const version of versions) {
     await back.expectNothing();
   });
 
-  trap(`${name}: with nobody connected a shared message waits for a member with a session`, async () => {
+  trap(`${name}: with no member connected, a shared message is queued in a member's session`, async () => {
     await using broker = await startTestBroker();
     const away = await RawClient.connected(broker, version, persistent("away"));
     await away.subscribe("$share/g/t", { qos: 1 });
@@ -181,7 +181,7 @@ for (const version of versions) {
     await second.expectNothing();
   });
 
-  trap(`${name}: PUBLISH to $SYS is not delivered, and the publisher is told as far as it can be`, async () => {
+  trap(`${name}: PUBLISH to $SYS is not delivered, and the publisher gets an error if possible`, async () => {
     onlyAkasa("mosquitto 2.0.11 has its own $SYS messages on the way");
     await using broker = await startTestBroker();
     const watcher = await RawClient.connected(broker, version);
@@ -226,7 +226,7 @@ for (const [version, code] of [
   });
 }
 
-trap("MQTT 3.1: a filter that is refused is answered as if granted, and delivers nothing", async () => {
+trap("MQTT 3.1: a refused filter is acknowledged as granted, and delivers nothing", async () => {
   await using broker = await startTestBroker({ shared_subscription_available: false });
   const client = await RawClient.connected(broker, 3);
   const { reasonCodes } = await client.subscribe([

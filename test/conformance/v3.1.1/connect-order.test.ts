@@ -86,7 +86,7 @@ statement("3.1.1", "MQTT-3.2.0-1", "CONNACK comes before the messages that waite
   for (let number = 0; number < 10; number += 1) assert.equal((await after.receive()).payload.toString(), `${number}`);
 });
 
-statement("3.1.1", "MQTT-3.2.0-1", "CONNACK comes before the answers to what was sent behind CONNECT", async () => {
+statement("3.1.1", "MQTT-3.2.0-1", "CONNACK precedes the responses to packets sent after CONNECT", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.open(broker, 4);
   client.send(

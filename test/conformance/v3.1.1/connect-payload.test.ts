@@ -127,7 +127,7 @@ statement("3.1.1", "MQTT-3.1.3-11", "a user name that is not UTF-8 closes the co
 statement(
   "3.1.1",
   ["MQTT-3.1.4-1", "MQTT-3.2.2-6"],
-  "a malformed CONNECT is answered with nothing but the end",
+  "a malformed CONNECT closes the connection without a response",
   async () => {
     await using broker = await startTestBroker();
     const header = packets.raw("0004 4d515454 04 02 0000");

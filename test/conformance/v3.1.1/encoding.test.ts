@@ -18,7 +18,7 @@ statement(
   },
 );
 
-statement("3.1.1", "MQTT-1.5.3-1", "a topic that is not UTF-8 closes the connection and reaches nobody", async () => {
+statement("3.1.1", "MQTT-1.5.3-1", "a topic that is not UTF-8 closes the connection and is not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 4);
   await watcher.subscribe("#");
@@ -39,7 +39,7 @@ statement("3.1.1", "MQTT-1.5.3-2", "U+0000 in a client id closes the connection"
   assert.equal(await answerUntilClosed(broker, packets.connect({ version: 4, clientId: withZero })), "");
 });
 
-statement("3.1.1", "MQTT-1.5.3-2", "U+0000 in a topic closes the connection and reaches nobody", async () => {
+statement("3.1.1", "MQTT-1.5.3-2", "U+0000 in a topic closes the connection and is not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 4);
   await watcher.subscribe("#");

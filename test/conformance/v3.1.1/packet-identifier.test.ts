@@ -42,7 +42,7 @@ statement(
   },
 );
 
-statement("3.1.1", "MQTT-2.3.1-4", "after 65,535 deliveries the id of an unacknowledged one is left out", async () => {
+statement("3.1.1", "MQTT-2.3.1-4", "after 65,535 deliveries the id of an unacknowledged one is skipped", async () => {
   onlyAkasa("mosquitto 2.0.11 counts on without looking whether the id is in use");
   await using broker = await startTestBroker();
   const subscriber = await RawClient.connected(broker, 4);

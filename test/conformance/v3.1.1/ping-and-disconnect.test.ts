@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { packets, RawClient, startTestBroker, statement } from "../../kit/mod.ts";
 
-statement("3.1.1", "MQTT-3.12.4-1", "a PINGREQ is answered with a PINGRESP", async () => {
+statement("3.1.1", "MQTT-3.12.4-1", "a PINGREQ gets a PINGRESP in response", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 4);
   client.send(packets.pingreq());
   assert.equal((await client.next("pingresp")).raw.toString("hex"), "d000");
 });
 
-statement("3.1.1", "MQTT-3.12.4-1", "each of ten PINGREQs is answered", async () => {
+statement("3.1.1", "MQTT-3.12.4-1", "each of ten PINGREQs gets a PINGRESP", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 4);
   client.send(...Array.from({ length: 10 }, () => packets.pingreq()));

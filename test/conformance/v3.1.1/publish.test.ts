@@ -33,7 +33,7 @@ statement("3.1.1", "MQTT-3.3.1-2", "a QoS 0 message with DUP ends the connection
 statement(
   "3.1.1",
   ["MQTT-3.3.1-2", "MQTT-4.3.1-1"],
-  "a QoS 0 message is sent once, without DUP, and needs no answer",
+  "a QoS 0 message is sent once, without DUP, and needs no response",
   async () => {
     await using broker = await startTestBroker();
     const stored = { clientId: "stored", cleanStart: false } as const;
@@ -65,7 +65,7 @@ statement("3.1.1", "MQTT-3.3.1-3", "DUP of the publisher is not passed on", asyn
   }
 });
 
-statement("3.1.1", "MQTT-3.3.1-4", "a PUBLISH with QoS 3 closes the connection and reaches nobody", async () => {
+statement("3.1.1", "MQTT-3.3.1-4", "a PUBLISH with QoS 3 closes the connection and is not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 4);
   await watcher.subscribe("a");
@@ -99,7 +99,7 @@ statement("3.1.1", "MQTT-3.3.2-1", "a delivery begins with the topic", async () 
 statement(
   "3.1.1",
   "MQTT-3.3.2-2",
-  "a PUBLISH with a wildcard in its topic closes the connection and reaches nobody",
+  "a PUBLISH with a wildcard in its topic closes the connection, undelivered",
   async () => {
     await using broker = await startTestBroker();
     const watcher = await RawClient.connected(broker, 4);
@@ -112,7 +112,7 @@ statement(
   },
 );
 
-statement("3.1.1", "MQTT-3.3.4-1", "a PUBLISH is answered by nothing, PUBACK or PUBREC", async () => {
+statement("3.1.1", "MQTT-3.3.4-1", "a PUBLISH gets no response, a PUBACK or a PUBREC", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 4);
   client.publish("a", "x");
@@ -141,7 +141,7 @@ statement("3.1.1", "MQTT-3.3.5-1", "overlapping subscriptions deliver at the hig
   );
 });
 
-statement("3.1.1", "MQTT-3.3.5-2", "a forbidden PUBLISH is acknowledged as usual and reaches nobody", async () => {
+statement("3.1.1", "MQTT-3.3.5-2", "a forbidden PUBLISH is acknowledged as usual and not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 4);
   await watcher.subscribe("$SYS/forbidden");
@@ -155,7 +155,7 @@ statement("3.1.1", "MQTT-3.3.5-2", "a forbidden PUBLISH is acknowledged as usual
   await watcher.expectNothing();
 });
 
-statement("3.1.1", "MQTT-3.3.5-2", "a forbidden PUBLISH closes the connection if the broker is told so", async () => {
+statement("3.1.1", "MQTT-3.3.5-2", "a forbidden PUBLISH closes the connection if so configured", async () => {
   await using broker = await startTestBroker({ denied_publish_v3: "disconnect" });
   const watcher = await RawClient.connected(broker, 4);
   await watcher.subscribe("$SYS/forbidden");

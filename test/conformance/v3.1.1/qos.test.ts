@@ -106,7 +106,7 @@ statement("3.1.1", "MQTT-4.3.3-2", "a QoS 2 message sent again after a reconnect
   assert.equal((await subscriber.receive()).payload.toString(), "second");
 });
 
-statement("3.1.1", "MQTT-4.3.3-2", "a PUBREL sent again after a reconnect is answered by PUBCOMP", async () => {
+statement("3.1.1", "MQTT-4.3.3-2", "a PUBREL sent again after a reconnect gets a PUBCOMP", async () => {
   await using broker = await startTestBroker();
   const subscriber = await RawClient.connected(broker, 4);
   await subscriber.subscribe("a", { qos: 2 });

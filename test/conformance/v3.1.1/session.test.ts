@@ -3,7 +3,7 @@ import { onlyAkasa, RawClient, settle, startTestBroker, statement, type TestBrok
 
 const stored = { clientId: "stored", cleanStart: false } as const;
 
-statement("3.1.1", ["MQTT-3.1.2-4", "MQTT-3.1.4-3"], "a stored session goes on without subscribing again", async () => {
+statement("3.1.1", ["MQTT-3.1.2-4", "MQTT-3.1.4-3"], "a stored session resumes without subscribing again", async () => {
   await using broker = await startTestBroker();
   const before = await RawClient.connected(broker, 4, stored);
   await before.subscribe("a", { qos: 1 });
@@ -113,7 +113,7 @@ statement(
 statement(
   "3.1.1",
   "MQTT-3.1.4-2",
-  "a stored session that goes on ends its first connection, will and all",
+  "resuming a stored session ends its first connection, including the will",
   async () => {
     onlyAkasa("mosquitto 2.0.11 forgets the will of a session that goes on");
     await using broker = await startTestBroker();
@@ -143,7 +143,7 @@ statement("3.1.1", "MQTT-3.1.4-3", "taking over a live session drops its state w
   await second.expectNothing();
 });
 
-statement("3.1.1", "MQTT-4.1.0-1", "subscriptions, deliveries under way and the queue survive reconnects", async () => {
+statement("3.1.1", "MQTT-4.1.0-1", "subscriptions, in-flight deliveries and the queue survive reconnects", async () => {
   await using broker = await startTestBroker();
   const first = await RawClient.connected(broker, 4, stored);
   await first.subscribe([

@@ -27,7 +27,7 @@ statement("3.1.1", "MQTT-3.8.3-2", "filters with wildcards work", async () => {
   }
 });
 
-statement("3.1.1", "MQTT-3.8.3-2", "filters with wildcards are refused where they are switched off", async () => {
+statement("3.1.1", "MQTT-3.8.3-2", "filters with wildcards are refused if they are switched off", async () => {
   await using broker = await startTestBroker({ wildcard_subscription_available: false });
   const client = await RawClient.connected(broker, 4);
   const { reasonCodes } = await client.subscribe([{ filter: "a/+" }, { filter: "a/b", qos: 1 }, { filter: "#" }]);
@@ -51,7 +51,7 @@ statement("3.1.1", "MQTT-3.8.3-4", "a requested QoS of 3 or with reserved bits c
 statement(
   "3.1.1",
   ["MQTT-3.8.4-1", "MQTT-3.8.4-2"],
-  "each SUBSCRIBE is answered by a SUBACK with its packet id",
+  "each SUBSCRIBE gets a SUBACK with the same packet id",
   async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, 4);
@@ -123,7 +123,7 @@ statement("3.1.1", ["MQTT-3.8.4-4", "MQTT-3.8.4-5"], "one SUBSCRIBE with five fi
 statement(
   "3.1.1",
   ["MQTT-3.8.4-5", "MQTT-3.9.3-2"],
-  "a forbidden filter is answered 0x80 beside granted ones",
+  "a forbidden filter gets 0x80 beside granted filters",
   async () => {
     await using broker = await startTestBroker({ shared_subscription_available: false });
     const client = await RawClient.connected(broker, 4);

@@ -50,7 +50,7 @@ statement(
 statement(
   "3.1.1",
   "MQTT-4.7.1-1",
-  "a wildcard in a topic or will topic closes the connection and reaches nobody",
+  "a wildcard in a topic or will topic closes the connection, undelivered",
   async () => {
     await using broker = await startTestBroker();
     const watcher = await RawClient.connected(broker, 4);

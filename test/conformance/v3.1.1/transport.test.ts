@@ -21,7 +21,7 @@ statement("3.1.1", "MQTT-7.0.0-2", "a whole conversation needs nothing beyond th
   assert.deepEqual(await client.expectClosed(), []);
 });
 
-statement("3.1.1", "MQTT-7.1.1-1", "packets may be cut anywhere on their way over TCP", async () => {
+statement("3.1.1", "MQTT-7.1.1-1", "packets may be split anywhere in the TCP byte stream", async () => {
   await using broker = await startTestBroker();
   const bytesOf = (clientId: string): Buffer =>
     Buffer.concat([

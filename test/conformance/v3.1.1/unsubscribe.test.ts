@@ -93,7 +93,7 @@ statement(
   },
 );
 
-statement("3.1.1", "MQTT-3.10.4-4", "UNSUBSCRIBE is answered by UNSUBACK with its packet id", async () => {
+statement("3.1.1", "MQTT-3.10.4-4", "UNSUBSCRIBE gets an UNSUBACK with the same packet id", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 4);
   await client.subscribe("a");
@@ -101,7 +101,7 @@ statement("3.1.1", "MQTT-3.10.4-4", "UNSUBSCRIBE is answered by UNSUBACK with it
   assert.equal((await client.next("unsuback")).raw.toString("hex"), "b0020102");
 });
 
-statement("3.1.1", "MQTT-3.10.4-5", "UNSUBSCRIBE from a filter that was never subscribed is answered too", async () => {
+statement("3.1.1", "MQTT-3.10.4-5", "UNSUBSCRIBE from a filter never subscribed to gets UNSUBACK too", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 4);
   await client.unsubscribe("never/seen");

@@ -64,7 +64,7 @@ difference31(3, "a client id of 24 characters is accepted by default", async () 
   await RawClient.connected(broker, 3, { clientId: "a".repeat(24) });
 });
 
-difference31(3, "a client id of 24 characters is refused with code 2 where the length is checked", async () => {
+difference31(3, "a client id of 24 characters is refused with code 2 if the length is checked", async () => {
   await using broker = await startTestBroker({ check_v310_client_id_length: true });
   const bytes = packets.connect({ version: 3, clientId: "a".repeat(24) });
   assert.equal(await answerUntilClosed(broker, bytes), "20020002");
@@ -72,7 +72,7 @@ difference31(3, "a client id of 24 characters is refused with code 2 where the l
   await RawClient.connected(broker, 4, { clientId: "a".repeat(24) });
 });
 
-difference31(4, "CONNACK never tells of a session, not even of a resumed one", async () => {
+difference31(4, "CONNACK never has Session Present, not even for a resumed session", async () => {
   await using broker = await startTestBroker();
   const session = { clientId: "stored", cleanStart: false } as const;
   const first = await RawClient.connected(broker, 3, session);
@@ -110,7 +110,7 @@ difference31(9, "Will QoS and Will Retain are ignored without the Will Flag", as
   await watcher.expectNothing();
 });
 
-difference31(14, "what a client sends straight behind CONNECT is served", async () => {
+difference31(14, "packets that a client sends directly after CONNECT are handled", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.open(broker, 3);
   client.send(

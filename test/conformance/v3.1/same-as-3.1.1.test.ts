@@ -43,7 +43,7 @@ difference31(17, "messages go at each QoS between 3.1 clients, through wildcards
   await subscriber.expectNothing();
 });
 
-difference31(17, "a session that is not clean keeps subscriptions, the queue and what was under way", async () => {
+difference31(17, "a session that is not clean keeps subscriptions, the queue and in-flight messages", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 3);
   const first = await RawClient.connected(broker, 3, session);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { difference31, fence, packets, RawClient, startTestBroker } from "../../kit/mod.ts";
 
-difference31(5, "a refused filter is answered as if it were granted", async () => {
+difference31(5, "a refused filter is acknowledged as if it were granted", async () => {
   await using broker = await startTestBroker({ wildcard_subscription_available: false });
   const client = await RawClient.connected(broker, 3);
   const filters = [
@@ -17,7 +17,7 @@ difference31(5, "a refused filter is answered as if it were granted", async () =
   await client.expectNothing();
 });
 
-difference31(6, "a refused PUBLISH is acknowledged as usual and reaches nobody", async () => {
+difference31(6, "a refused PUBLISH is acknowledged as usual and not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 4);
   await watcher.subscribe("$SYS/forbidden");
@@ -100,7 +100,7 @@ difference31(11, "messages sent again on a live connection are accepted and deli
   await watcher.expectNothing();
 });
 
-difference31(11, "SUBSCRIBE and UNSUBSCRIBE sent again on a live connection are answered again", async () => {
+difference31(11, "SUBSCRIBE and UNSUBSCRIBE resent on a live connection are acknowledged again", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 3);
   for (const firstByte of [0x82, 0x8a]) {

@@ -31,7 +31,7 @@ difference31(18, "a will with properties arrives without them", async () => {
   }
 });
 
-difference31(18, "acknowledgements have no reason code, even where 5.0 would tell one", async () => {
+difference31(18, "acknowledgements have no reason code, even if 5.0 would send one", async () => {
   await using broker = await startTestBroker();
   for (const version of versions) {
     const client = await RawClient.connected(broker, version);
@@ -61,7 +61,7 @@ difference31(18, "whatever ends the connection, no DISCONNECT is sent", async ()
   }
 });
 
-difference31(18, "whatever makes a filter fail, 3.1.1 is told 0x80", async () => {
+difference31(18, "whatever makes a filter fail, a 3.1.1 client gets 0x80", async () => {
   await using broker = await startTestBroker({
     wildcard_subscription_available: false,
     shared_subscription_available: false,

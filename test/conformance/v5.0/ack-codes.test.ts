@@ -45,7 +45,7 @@ async function receiving(broker: TestBroker, qos: number): Promise<{ client: Raw
   return { client, packetId };
 }
 
-statement("5.0", "MQTT-3.3.4-1", "a PUBLISH is answered by its QoS: not at all, by PUBACK, by PUBREC", async () => {
+statement("5.0", "MQTT-3.3.4-1", "the response to a PUBLISH depends on its QoS: none, PUBACK or PUBREC", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
   publisher.publish("topic", "x");

@@ -26,7 +26,7 @@ function useAlias(publisher: RawClient, topic: string, alias: number): void {
   publisher.publish(topic, `alias ${alias}`, { properties: [[prop.topicAlias, alias]] });
 }
 
-statement("5.0", "MQTT-3.3.2-7", "an alias ends with its connection, also if the session goes on", async () => {
+statement("5.0", "MQTT-3.3.2-7", "an alias ends with its connection, even if the session continues", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 5);
   await watcher.subscribe("a/#");
@@ -116,7 +116,7 @@ statement(
   },
 );
 
-statement("5.0", "MQTT-3.3.2-12", "every single alias can be in use at once, at any QoS", async () => {
+statement("5.0", "MQTT-3.3.2-12", "every alias can be in use at the same time, at any QoS", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 5);
   await watcher.subscribe("a/#");

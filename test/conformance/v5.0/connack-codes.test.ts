@@ -50,7 +50,7 @@ async function storeSession(broker: TestBroker, clientId: string): Promise<void>
   await client.disconnect();
 }
 
-statement("5.0", "MQTT-3.2.2-6", "a refused CONNECT is not told of the stored session", async () => {
+statement("5.0", "MQTT-3.2.2-6", "a refused CONNECT does not reveal the stored session", async () => {
   await using broker = await startTestBroker();
   await storeSession(broker, "stored");
   const which = { version, clientId: "stored", cleanStart: false } as const;

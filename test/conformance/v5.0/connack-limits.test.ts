@@ -69,7 +69,7 @@ for (const maximum of [0, 1] as const) {
   });
 }
 
-statement("5.0", "MQTT-3.2.2-14", "where nothing is retained, a retained message ends the connection", async () => {
+statement("5.0", "MQTT-3.2.2-14", "if nothing is retained, a retained message ends the connection", async () => {
   await using broker = await startTestBroker({ retain_available: false });
   const { client: watcher } = await greeted(broker);
   await watcher.subscribe("retain/#");
@@ -113,7 +113,7 @@ statement("5.0", "MQTT-3.2.2-15", "the announced maximum packet size is the one 
 });
 
 for (const maximum of [64, 128, 131, 200, 20_000]) {
-  statement("5.0", "MQTT-3.2.2-15", `a packet of ${maximum} bytes is taken where that is the maximum`, async () => {
+  statement("5.0", "MQTT-3.2.2-15", `a packet of ${maximum} bytes is taken if that is the maximum`, async () => {
     await using broker = await startTestBroker({ max_packet_size_server: maximum });
     const { connack } = await greeted(broker);
     assert.equal(property(connack, prop.maximumPacketSize), maximum);

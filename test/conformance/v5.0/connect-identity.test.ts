@@ -16,7 +16,7 @@ import { watching } from "./watching.ts";
 const version = 5;
 const hour = [[prop.sessionExpiryInterval, 3600]] as const;
 
-statement("5.0", "MQTT-3.1.3-1", "the fields of a CONNECT stand in the order of the standard", async () => {
+statement("5.0", "MQTT-3.1.3-1", "the fields of a CONNECT are in the order of the standard", async () => {
   await using broker = await startTestBroker();
   const watcher = await watching(broker, "order/will");
   const client = await RawClient.connected(broker, version, {
@@ -41,7 +41,7 @@ statement("5.0", "MQTT-3.1.3-1", "the fields of a CONNECT stand in the order of 
   assert.deepEqual(property(will, prop.userProperty), ["will name", "will value"]);
 });
 
-statement("5.0", "MQTT-3.1.3-1", "user name and password are read behind the will", async () => {
+statement("5.0", "MQTT-3.1.3-1", "user name and password are read after the will", async () => {
   await using users = await userFile({ anna: "secret" });
   await using broker = await startTestBroker(users.overrides);
   const will = { topic: "anna", payload: "secret" };
@@ -196,14 +196,14 @@ statement("5.0", "MQTT-3.2.2-16", "100 clients without client id get 100 differe
   assert.equal(new Set(assigned).size, 100);
 });
 
-statement("5.0", "MQTT-3.2.2-16", "a client that names itself is not told its client id", async () => {
+statement("5.0", "MQTT-3.2.2-16", "a client that sends its own client id is not assigned one", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.open(broker, version);
   const connack = await client.connect({ clientId: uniqueName("c") });
   assert.equal(property(connack, prop.assignedClientIdentifier), undefined);
 });
 
-statement("5.0", ["MQTT-3.2.2-6", "MQTT-3.2.2-7"], "a wrong password never tells of the stored session", async () => {
+statement("5.0", ["MQTT-3.2.2-6", "MQTT-3.2.2-7"], "a wrong password never reveals the stored session", async () => {
   await using users = await userFile({ anna: "secret" });
   await using broker = await startTestBroker(users.overrides);
   const who = { clientId: "stored", userName: "anna", properties: hour };

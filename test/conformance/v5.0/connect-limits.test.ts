@@ -58,7 +58,7 @@ statement("5.0", "MQTT-3.1.2-24", "a retained message above the maximum packet s
   await client.expectNothing();
 });
 
-statement("5.0", "MQTT-3.1.2-24", "the broker's own words count toward the packet's size", async () => {
+statement("5.0", "MQTT-3.1.2-24", "the broker's reason string counts toward the packet's size", async () => {
   onlyAkasa("mosquitto 2.0.11 does not count the fixed header");
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, version, { properties: [limit] });
@@ -72,7 +72,7 @@ statement("5.0", "MQTT-3.1.2-24", "the broker's own words count toward the packe
   await client.expectNothing();
 });
 
-statement("5.0", "MQTT-3.1.2-25", "a message that is too large leaves its place to the next", async () => {
+statement("5.0", "MQTT-3.1.2-25", "a message that is too large leaves its quota to the next", async () => {
   onlyAkasa("with mosquitto 2.0.11 a message that is too large keeps its place in the window");
   await using broker = await startTestBroker();
   const who = { clientId: "narrow", properties: [limit, hour, [prop.receiveMaximum, 1] as const] };
@@ -91,7 +91,7 @@ statement("5.0", "MQTT-3.1.2-25", "a message that is too large leaves its place 
   await again.expectNothing();
 });
 
-statement("5.0", "MQTT-3.1.2-25", "a waiting message that is too large is left out on resume", async () => {
+statement("5.0", "MQTT-3.1.2-25", "a queued message that is too large is skipped on resume", async () => {
   onlyAkasa("with mosquitto 2.0.11 a message that is too large keeps its place in the window");
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, version, { clientId: "narrow", properties: [hour] });

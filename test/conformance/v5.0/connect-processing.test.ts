@@ -16,7 +16,7 @@ const version = 5;
 const hour: readonly Property[] = [[prop.sessionExpiryInterval, 3600]];
 const unknownMethod: readonly Property[] = [[prop.authenticationMethod, "X-NONE"]];
 
-statement("5.0", "MQTT-3.1.4-3", "the older connection of a client id is told that it was taken over", async () => {
+statement("5.0", "MQTT-3.1.4-3", "the older connection of a client id is disconnected as taken over", async () => {
   await using broker = await startTestBroker();
   const older = await RawClient.connected(broker, version, { clientId: "twice" });
   const newer = await RawClient.connected(broker, version, { clientId: "twice" });
@@ -51,7 +51,7 @@ async function liveSession(broker: TestBroker, clientId: string): Promise<RawCli
   return client;
 }
 
-statement("5.0", "MQTT-3.1.4-4", "a take-over with Clean Start 0 carries the session on", async () => {
+statement("5.0", "MQTT-3.1.4-4", "a takeover with Clean Start 0 resumes the session", async () => {
   await using broker = await startTestBroker();
   const older = await liveSession(broker, "live");
   const publisher = await RawClient.connected(broker, version);
@@ -67,7 +67,7 @@ statement("5.0", "MQTT-3.1.4-4", "a take-over with Clean Start 0 carries the ses
   assert.equal((await newer.receive()).payload.toString(), "new");
 });
 
-statement("5.0", "MQTT-3.1.4-4", "a take-over with Clean Start 1 begins a new session", async () => {
+statement("5.0", "MQTT-3.1.4-4", "a takeover with Clean Start 1 begins a new session", async () => {
   await using broker = await startTestBroker();
   const older = await liveSession(broker, "live");
   const publisher = await RawClient.connected(broker, version);
@@ -93,7 +93,7 @@ statement("5.0", "MQTT-3.1.4-4", "a CONNECT that is refused does not touch the s
   assert.equal((await client.receive()).payload.toString(), "still here");
 });
 
-statement("5.0", "MQTT-3.1.4-5", "a valid CONNECT is answered with success", async () => {
+statement("5.0", "MQTT-3.1.4-5", "a valid CONNECT gets a successful CONNACK", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.open(broker, version);
   client.send(packets.connect({ version, clientId: "valid" }));
@@ -166,7 +166,7 @@ statement("5.0", "MQTT-3.2.0-1", "a resumed session's messages come after CONNAC
   for (const payload of ["1", "2", "3"]) assert.equal((await again.receive()).payload.toString(), payload);
 });
 
-statement("5.0", "MQTT-3.2.0-1", "packets right behind CONNECT are answered after CONNACK", async () => {
+statement("5.0", "MQTT-3.2.0-1", "packets right after CONNECT get their responses after CONNACK", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.open(broker, version);
   client.send(
@@ -182,7 +182,7 @@ statement("5.0", "MQTT-3.2.0-1", "packets right behind CONNECT are answered afte
   await client.expectNothing();
 });
 
-statement("5.0", "MQTT-3.2.0-1", "packets right behind CONNECT wait for the password check", async () => {
+statement("5.0", "MQTT-3.2.0-1", "packets right after CONNECT wait for the password check", async () => {
   await using users = await userFile({ anna: "secret" });
   await using broker = await startTestBroker(users.overrides);
   const client = await RawClient.open(broker, version);

@@ -69,7 +69,7 @@ statement("5.0", "MQTT-3.1.2-1", "a protocol name other than MQTT is refused", a
   }
 });
 
-statement("5.0", "MQTT-3.1.2-2", "a protocol version that nobody speaks is refused", async () => {
+statement("5.0", "MQTT-3.1.2-2", "an unknown protocol version in CONNECT is refused", async () => {
   await using broker = await startTestBroker();
   for (const protocolLevel of [0, 1, 2, 6, 7, 0x7f, 0xff]) {
     const answer = await answerTo(broker, packets.connect({ version, protocolLevel }));
@@ -211,7 +211,7 @@ for (const [name, hex, deviation] of badWillProperties) {
   });
 }
 
-statement("5.0", "MQTT-3.1.4-1", "a CONNECT with bytes behind its last field is refused", async () => {
+statement("5.0", "MQTT-3.1.4-1", "a CONNECT with bytes after its last field is refused", async () => {
   await using broker = await startTestBroker();
   await expectRefused(broker, packets.connect({ version, surplus: packets.raw("00") }), 0x81);
   const full = { version, userName: "u", password: "p", will: { topic: "w" } } as const;

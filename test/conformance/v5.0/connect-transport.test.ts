@@ -45,7 +45,7 @@ statement("5.0", "MQTT-4.2.0-1", "packets are understood byte by byte and in pie
   }
 });
 
-statement("5.0", "MQTT-4.2.0-1", "a thousand packets in one write are all answered, in order", async () => {
+statement("5.0", "MQTT-4.2.0-1", "a thousand packets in one write all get responses, in order", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.open(broker, version);
   const batch: Buffer[] = [packets.connect({ version, clientId: "batch" })];

@@ -20,7 +20,7 @@ import { watching } from "./watching.ts";
 const version = 5;
 const will = { topic: "will/a", payload: "gone" };
 
-statement("5.0", "MQTT-3.14.0-1", "no refused CONNECT is answered with DISCONNECT", async () => {
+statement("5.0", "MQTT-3.14.0-1", "a refused CONNECT never gets a DISCONNECT", async () => {
   await using broker = await startTestBroker();
   for (const first of [
     packets.connect({ version, flags: 0x03 }),
@@ -40,7 +40,7 @@ statement("5.0", "MQTT-3.14.0-1", "no refused CONNECT is answered with DISCONNEC
   }
 });
 
-statement("5.0", "MQTT-3.14.0-1", "a wrong password is not answered with DISCONNECT", async () => {
+statement("5.0", "MQTT-3.14.0-1", "a wrong password does not cause a DISCONNECT", async () => {
   await using users = await userFile({ anna: "secret" });
   await using broker = await startTestBroker(users.overrides);
   await refusal(broker, packets.connect({ version, userName: "anna", password: "wrong" }));
@@ -119,7 +119,7 @@ statement("5.0", ["MQTT-3.14.2-3", "MQTT-3.14.2-4"], "DISCONNECT keeps within th
   }
 });
 
-statement("5.0", ["MQTT-3.14.2-3", "MQTT-3.14.2-4"], "words that do not fit are left out of DISCONNECT", async () => {
+statement("5.0", ["MQTT-3.14.2-3", "MQTT-3.14.2-4"], "an oversized reason is omitted from DISCONNECT", async () => {
   onlyAkasa("mosquitto 2.0.11 never explains itself");
   await using broker = await startTestBroker();
   const roomy = await goodbyes(broker, []);
@@ -152,7 +152,7 @@ statement("5.0", "MQTT-3.14.4-1", "after the broker's DISCONNECT nothing comes, 
   if (at >= 0) assert.equal(at, rest.length - 1);
 });
 
-statement("5.0", "MQTT-3.14.4-1", "what a client sends behind its own DISCONNECT is ignored", async () => {
+statement("5.0", "MQTT-3.14.4-1", "what a client sends after its own DISCONNECT is ignored", async () => {
   await using broker = await startTestBroker();
   const watcher = await watching(broker, "after/#");
   const client = await RawClient.connected(broker, version);

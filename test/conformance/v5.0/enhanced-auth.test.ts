@@ -39,7 +39,7 @@ async function expectNotAccepted(client: RawClient, ...codes: readonly number[])
 statement(
   "5.0",
   ["MQTT-4.12.0-2", "MQTT-4.12.0-5"],
-  "a client proves itself by AUTH packets of its method",
+  "a client authenticates by AUTH packets of its method",
   async () => {
     await using broker = await startTestBroker(users);
     const { client, dialogue, final } = await challenged(broker);
@@ -56,7 +56,7 @@ statement(
 
 for (const reasonCode of [0x00, 0x19]) {
   const code = `0x${reasonCode.toString(16).padStart(2, "0")}`;
-  statement("5.0", "MQTT-4.12.0-3", `an answer to the challenge with code ${code} is not one`, async () => {
+  statement("5.0", "MQTT-4.12.0-3", `a response to the challenge with code ${code} is invalid`, async () => {
     await using broker = await startTestBroker(users);
     const { client, dialogue, final } = await challenged(broker);
     client.send(packets.auth({ reasonCode, properties: dialogue.properties(final) }));
@@ -78,7 +78,7 @@ statement("5.0", "MQTT-4.12.0-4", "a wrong proof, and an unknown user, are refus
   }
 });
 
-statement("5.0", "MQTT-4.12.0-5", "an answer by another method than that of CONNECT is refused", async () => {
+statement("5.0", "MQTT-4.12.0-5", "a response with a different method than the CONNECT is refused", async () => {
   await using broker = await startTestBroker(users);
   const { client, final } = await challenged(broker);
   const other = new ScramDialogue({ ...login, mechanism: "SCRAM-SHA-512" });
@@ -86,7 +86,7 @@ statement("5.0", "MQTT-4.12.0-5", "an answer by another method than that of CONN
   await expectNotAccepted(client, 0x82, 0x8c);
 });
 
-statement("5.0", "MQTT-4.12.1-1", "a client proves itself again by the same method, while messages flow", async () => {
+statement("5.0", "MQTT-4.12.1-1", "a client re-authenticates by the same method, while messages flow", async () => {
   await using broker = await startTestBroker(users);
   const client = await RawClient.open(broker, 5);
   await connectByScram(client, login);
@@ -109,7 +109,7 @@ statement("5.0", "MQTT-4.12.1-1", "a client proves itself again by the same meth
   await client.expectNothing();
 });
 
-statement("5.0", "MQTT-4.12.1-1", "a client that wants to prove itself by another method is disconnected", async () => {
+statement("5.0", "MQTT-4.12.1-1", "a client that re-authenticates by another method is disconnected", async () => {
   await using broker = await startTestBroker({ ...users, sasl_mechanisms: ["SCRAM-SHA-256", "SCRAM-SHA-512"] });
   const client = await RawClient.open(broker, 5);
   await connectByScram(client, login);
@@ -118,7 +118,7 @@ statement("5.0", "MQTT-4.12.1-1", "a client that wants to prove itself by anothe
   await client.expectDisconnect(0x82, 0x8c);
 });
 
-statement("5.0", "MQTT-4.12.1-2", "a client that fails to prove itself again is disconnected", async () => {
+statement("5.0", "MQTT-4.12.1-2", "a client that fails to re-authenticate is disconnected", async () => {
   await using broker = await startTestBroker(users);
   const client = await RawClient.open(broker, 5);
   await connectByScram(client, login);
@@ -164,14 +164,14 @@ trap("other packets than AUTH and DISCONNECT before CONNACK end an authenticatio
   assert.deepEqual(await client.expectClosed(), []);
 });
 
-trap("a client that never answers the challenge is closed when the time for its CONNECT is over", async () => {
+trap("a client that never responds to the challenge is closed at the CONNECT timeout", async () => {
   await using broker = await startTestBroker({ ...users, connect_timeout_seconds: 5 }, { manualClock: true });
   const { client } = await challenged(broker);
   await broker.advance(5100);
   assert.deepEqual(await client.expectClosed(), []);
 });
 
-trap("AUTH that continues an exchange which is not going on is an error", async () => {
+trap("AUTH that continues an exchange which is not in progress is an error", async () => {
   await using broker = await startTestBroker(users);
   const client = await RawClient.open(broker, 5);
   await connectByScram(client, login);

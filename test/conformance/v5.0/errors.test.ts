@@ -106,7 +106,7 @@ statement("5.0", "MQTT-4.13.1-1", "every packet that the codec refuses ends its 
   );
 });
 
-statement("5.0", "MQTT-4.13.1-1", "the packets before the bad one are done, those behind it are not", async () => {
+statement("5.0", "MQTT-4.13.1-1", "the packets before the bad one are handled, later ones are not", async () => {
   await using broker = await startTestBroker();
   const watcher = await watching(broker, "around/#");
   const client = await RawClient.connected(broker, version);

@@ -70,7 +70,7 @@ statement("5.0", "MQTT-3.3.2-5", "a retained message whose time is over is not d
   await subscriber.expectNothing();
 });
 
-statement("5.0", "MQTT-3.3.2-6", "a message delivered at once has the expiry it was sent with", async () => {
+statement("5.0", "MQTT-3.3.2-6", "a message delivered immediately has the expiry it was sent with", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
   const subscriber = await RawClient.connected(broker, 5);
@@ -120,7 +120,7 @@ statement("5.0", "MQTT-4.3.3-7", "a QoS 2 message once sent is sent again howeve
   await awake.expectNothing();
 });
 
-statement("5.0", "MQTT-4.3.3-13", "the handshake of a QoS 2 message goes on after its time is over", async () => {
+statement("5.0", "MQTT-4.3.3-13", "the handshake of a QoS 2 message continues after it has expired", async () => {
   await using broker = await startStopped();
   const publisher = await RawClient.connected(broker, 5);
   const sleeper = await RawClient.connected(broker, 5, persistent("away"));

@@ -81,26 +81,21 @@ statement("5.0", "MQTT-3.3.4-7", "a configured Receive Maximum is announced and 
   await publisher.expectDisconnect(0x93);
 });
 
-statement(
-  "5.0",
-  "MQTT-3.3.4-9",
-  "no more QoS 1 messages are on their way than the client's Receive Maximum",
-  async () => {
-    onlyAkasa("mosquitto 2.0.11 sends two new messages for one acknowledgement");
-    await using broker = await startTestBroker();
-    const subscriber = await limited(broker, 2);
-    await publishMany(broker, 10, 1);
-    const waiting = await arrived(broker, subscriber, 2);
-    for (let number = 2; number < 10; number += 1) {
-      const oldest = waiting.shift() as PublishPacket;
-      subscriber.send(packets.puback(oldest.packetId));
-      waiting.push(...(await arrived(broker, subscriber, 1)));
-      assert.equal(waiting.at(-1)?.payload.toString(), `${number}`);
-    }
-  },
-);
+statement("5.0", "MQTT-3.3.4-9", "no more QoS 1 messages are in flight than the client's Receive Maximum", async () => {
+  onlyAkasa("mosquitto 2.0.11 sends two new messages for one acknowledgement");
+  await using broker = await startTestBroker();
+  const subscriber = await limited(broker, 2);
+  await publishMany(broker, 10, 1);
+  const waiting = await arrived(broker, subscriber, 2);
+  for (let number = 2; number < 10; number += 1) {
+    const oldest = waiting.shift() as PublishPacket;
+    subscriber.send(packets.puback(oldest.packetId));
+    waiting.push(...(await arrived(broker, subscriber, 1)));
+    assert.equal(waiting.at(-1)?.payload.toString(), `${number}`);
+  }
+});
 
-statement("5.0", "MQTT-3.3.4-9", "a QoS 2 message is on its way until PUBCOMP", async () => {
+statement("5.0", "MQTT-3.3.4-9", "a QoS 2 message is in flight until PUBCOMP", async () => {
   onlyAkasa("mosquitto 2.0.11 sends two new messages for one acknowledgement");
   await using broker = await startTestBroker();
   const subscriber = await limited(broker, 2);
@@ -120,7 +115,7 @@ statement("5.0", "MQTT-3.3.4-9", "a QoS 2 message is on its way until PUBCOMP", 
 statement(
   "5.0",
   ["MQTT-3.3.4-10", "MQTT-4.9.0-3"],
-  "with a window full of QoS 1 messages the rest goes on",
+  "with a window full of QoS 1 messages other packets continue",
   async () => {
     await using broker = await startTestBroker();
     const subscriber = await limited(broker, 1);
@@ -133,7 +128,7 @@ statement(
 statement(
   "5.0",
   ["MQTT-3.3.4-10", "MQTT-4.9.0-3"],
-  "with a window full of QoS 2 messages the rest goes on",
+  "with a window full of QoS 2 messages other packets continue",
   async () => {
     await using broker = await startTestBroker();
     const subscriber = await limited(broker, 1);

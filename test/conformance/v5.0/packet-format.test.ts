@@ -78,7 +78,7 @@ statement("5.0", "MQTT-2.1.3-1", "a CONNECT with reserved bits set is refused", 
   }
 });
 
-statement("5.0", "MQTT-2.2.1-2", "a delivered QoS 0 message has its properties directly behind the topic", async () => {
+statement("5.0", "MQTT-2.2.1-2", "a delivered QoS 0 message has its properties directly after the topic", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, version);
   await client.subscribe("q", { qos: 2 });
@@ -147,7 +147,7 @@ async function publishBatch(publisher: RawClient, topic: string, count: number):
   publisher.drain();
 }
 
-statement("5.0", "MQTT-2.2.1-4", "200 deliveries without an answer have 200 packet ids, none of them 0", async () => {
+statement("5.0", "MQTT-2.2.1-4", "200 unacknowledged deliveries have 200 packet ids, none of them 0", async () => {
   await using broker = await startTestBroker();
   const subscriber = await RawClient.connected(broker, version, { properties: [[prop.receiveMaximum, 300]] });
   await subscriber.subscribe("ids", { qos: 2 });
@@ -163,7 +163,7 @@ statement("5.0", "MQTT-2.2.1-4", "200 deliveries without an answer have 200 pack
   await subscriber.expectNothing();
 });
 
-statement("5.0", "MQTT-2.2.1-4", "a packet id that is still in use is left out when the ids begin anew", async () => {
+statement("5.0", "MQTT-2.2.1-4", "a packet id that is still in use is skipped when the ids wrap around", async () => {
   onlyAkasa("mosquitto 2.0.11 gives away a packet id that is in flight");
   await using broker = await startTestBroker();
   const subscriber = await RawClient.connected(broker, version, { properties: [[prop.receiveMaximum, 1000]] });
@@ -189,7 +189,7 @@ statement("5.0", "MQTT-2.2.1-4", "a packet id that is still in use is left out w
   await subscriber.expectNothing();
 });
 
-statement("5.0", "MQTT-2.2.1-5", "every answer to a client's PUBLISH repeats its packet id", async () => {
+statement("5.0", "MQTT-2.2.1-5", "every response to a client's PUBLISH repeats its packet id", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, version);
   for (const packetId of [1, 0x1234, 0xffff]) {
@@ -202,7 +202,7 @@ statement("5.0", "MQTT-2.2.1-5", "every answer to a client's PUBLISH repeats its
   }
 });
 
-statement("5.0", "MQTT-2.2.1-5", "an answer with packet id 0, which no PUBLISH has, ends the connection", async () => {
+statement("5.0", "MQTT-2.2.1-5", "a response with packet id 0, which no PUBLISH has, ends the connection", async () => {
   onlyAkasa("mosquitto 2.0.11 does not look at the id");
   await using broker = await startTestBroker();
   for (const answer of [packets.puback, packets.pubrec, packets.pubrel, packets.pubcomp]) {

@@ -4,7 +4,7 @@ import { expectEnded } from "./expect-ended.ts";
 
 const version = 5;
 
-statement("5.0", "MQTT-3.12.4-1", "PINGREQ c0 00 is answered with PINGRESP d0 00", async () => {
+statement("5.0", "MQTT-3.12.4-1", "PINGREQ c0 00 gets the response PINGRESP d0 00", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, version);
   client.send(packets.raw("c0 00"));
@@ -12,7 +12,7 @@ statement("5.0", "MQTT-3.12.4-1", "PINGREQ c0 00 is answered with PINGRESP d0 00
   await client.expectNothing();
 });
 
-statement("5.0", "MQTT-3.12.4-1", "a PINGREQ between other packets is answered too", async () => {
+statement("5.0", "MQTT-3.12.4-1", "a PINGREQ between other packets gets a PINGRESP too", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, version);
   const subscribe = packets.subscribe({ version, packetId: 1, filters: [{ filter: "a" }] });

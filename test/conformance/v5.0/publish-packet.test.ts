@@ -81,7 +81,7 @@ statement("5.0", "MQTT-3.3.1-3", "a publisher's DUP is not passed on", async () 
   }
 });
 
-statement("5.0", "MQTT-3.3.1-4", "a PUBLISH with QoS 3 ends the connection with 0x81 and reaches nobody", async () => {
+statement("5.0", "MQTT-3.3.1-4", "a PUBLISH with QoS 3 ends the connection with 0x81, undelivered", async () => {
   await using broker = await startTestBroker();
   const subscriber = await RawClient.connected(broker, 5);
   const publisher = await RawClient.connected(broker, 5);
@@ -116,7 +116,7 @@ statement("5.0", "MQTT-3.3.2-1", "a topic that is not UTF-8 ends the connection 
   await watcher.expectNothing();
 });
 
-statement("5.0", "MQTT-3.3.2-2", "a PUBLISH to a wildcard is refused and reaches nobody", async () => {
+statement("5.0", "MQTT-3.3.2-2", "a PUBLISH to a wildcard is refused and not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 5);
   await watcher.subscribe("a/#", { qos: 2 });

@@ -3,7 +3,7 @@ import { packets, RawClient, settle, startTestBroker, statement } from "../../ki
 import { persistent, resumed } from "../persistent-session.ts";
 import { receiveMany, texts } from "../receive-many.ts";
 
-statement("5.0", "MQTT-4.3.2-1", "every QoS 1 message on its way has an id of its own", async () => {
+statement("5.0", "MQTT-4.3.2-1", "every QoS 1 message in flight has an id of its own", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
   const subscriber = await RawClient.connected(broker, 5);
@@ -65,7 +65,7 @@ statement("5.0", "MQTT-4.3.2-4", "PUBACK has the id of its message", async () =>
   await publisher.expectNothing();
 });
 
-statement("5.0", "MQTT-4.3.2-4", "a message that was acknowledged reaches a subscriber who was away", async () => {
+statement("5.0", "MQTT-4.3.2-4", "an acknowledged message reaches a subscriber that was offline", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
   const sleeper = await RawClient.connected(broker, 5, persistent("sleeper"));

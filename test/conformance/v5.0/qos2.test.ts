@@ -83,7 +83,7 @@ statement("5.0", "MQTT-4.3.3-3", "without PUBREC the PUBLISH is sent again on re
   await again.expectNothing();
 });
 
-statement("5.0", "MQTT-4.3.3-4", "PUBREC is answered by PUBREL with the same id", async () => {
+statement("5.0", "MQTT-4.3.3-4", "PUBREC gets a PUBREL with the same packet id", async () => {
   await using broker = await startTestBroker();
   const { publisher, subscriber, message } = await underWay(broker);
   subscriber.send(packets.pubrec(message.packetId));
@@ -146,7 +146,7 @@ statement("5.0", "MQTT-4.3.3-8", "PUBREC has the id of its message", async () =>
   await publisher.expectNothing();
 });
 
-statement("5.0", "MQTT-4.3.3-8", "a message answered by PUBREC reaches a subscriber who was away", async () => {
+statement("5.0", "MQTT-4.3.3-8", "a message acknowledged by PUBREC reaches an offline subscriber", async () => {
   await using broker = await startTestBroker();
   const { publisher, subscriber } = await pair(broker);
   await subscriber.disconnect();
@@ -210,7 +210,7 @@ statement("5.0", "MQTT-4.3.3-10", "a repeat on a resumed connection is not deliv
   await subscriber.expectNothing();
 });
 
-statement("5.0", "MQTT-4.3.3-11", "PUBREL is answered by PUBCOMP with the same id, every time", async () => {
+statement("5.0", "MQTT-4.3.3-11", "PUBREL gets a PUBCOMP with the same packet id, every time", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 5);
   publisher.publish("two/a", "x", { qos: 2, packetId: 9 });

@@ -25,7 +25,7 @@ statement(
 statement(
   "5.0",
   "MQTT-4.4.0-1",
-  "on a live connection nothing is sent again, however long an answer takes",
+  "on a live connection nothing is sent again, however long a response takes",
   async () => {
     await using broker = await startTestBroker({}, { manualClock: true });
     const publisher = await RawClient.connected(broker, 5);

@@ -27,7 +27,7 @@ statement("5.0", "MQTT-3.1.2-4", "Clean Start 1 drops the subscriptions and mess
   await later.expectNothing();
 });
 
-statement("5.0", "MQTT-3.1.2-4", "Clean Start 1 drops deliveries that were under way", async () => {
+statement("5.0", "MQTT-3.1.2-4", "Clean Start 1 drops deliveries that were in flight", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, version);
   const client = await RawClient.connected(broker, version, { clientId: "s", properties: minute });
@@ -93,7 +93,7 @@ statement("5.0", "MQTT-3.2.2-1", "the acknowledge flags are 0 or 1", async () =>
   assert.equal((await stored.connect({ clientId: "s", cleanStart: false })).raw[2], 0x01);
 });
 
-statement("5.0", "MQTT-3.2.2-2", "Clean Start 1 is answered without session present", async () => {
+statement("5.0", "MQTT-3.2.2-2", "Clean Start 1 gets a CONNACK without Session Present", async () => {
   await using broker = await startTestBroker();
   await leaveSession(broker, "s");
   for (const clientId of ["s", "s", "fresh"]) {
@@ -107,7 +107,7 @@ statement("5.0", "MQTT-3.2.2-2", "Clean Start 1 is answered without session pres
 statement(
   "5.0",
   "MQTT-3.2.2-3",
-  "Clean Start 0 is answered with session present where there is a session",
+  "Clean Start 0 gets a CONNACK with Session Present if there is a session",
   async () => {
     await using broker = await startTestBroker();
     await leaveSession(broker, "s");

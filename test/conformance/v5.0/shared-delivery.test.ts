@@ -95,7 +95,7 @@ statement(
   },
 );
 
-statement("5.0", "MQTT-4.8.2-5", "a QoS 2 message whose member's session has ended goes to nobody else", async () => {
+statement("5.0", "MQTT-4.8.2-5", "a QoS 2 message whose member's session has ended is not reassigned", async () => {
   await using broker = await startTestBroker({}, { manualClock: true });
   const { first, second } = await halfDelivered(broker, 2, 1);
   await first.cut();
@@ -108,7 +108,7 @@ statement("5.0", "MQTT-4.8.2-5", "a QoS 2 message whose member's session has end
   await second.expectNothing();
 });
 
-statement("5.0", "MQTT-4.8.2-5", "a QoS 2 message whose member starts anew goes to nobody else", async () => {
+statement("5.0", "MQTT-4.8.2-5", "a QoS 2 message whose member makes a clean start is not reassigned", async () => {
   await using broker = await startTestBroker();
   const { first, second } = await halfDelivered(broker, 2);
   await first.cut();
@@ -122,7 +122,7 @@ for (const [qos, answer] of [
   [1, packets.puback],
   [2, packets.pubrec],
 ] as const) {
-  statement("5.0", "MQTT-4.8.2-6", `a QoS ${qos} message that its member refused goes to nobody else`, async () => {
+  statement("5.0", "MQTT-4.8.2-6", `a QoS ${qos} message that its member refused goes to no other member`, async () => {
     await using broker = await startTestBroker();
     const { message, first, second } = await halfDelivered(broker, qos);
     first.send(answer(message.packetId, { reasonCode: 0x80 }));

@@ -70,28 +70,23 @@ statement("5.0", "MQTT-4.8.2-1", "an empty share name is refused", async () => {
   for (const filter of ["$share//t", "$share//", "$share///t"]) await expectRefused(broker, filter);
 });
 
-statement(
-  "5.0",
-  "MQTT-4.8.2-2",
-  "a share name with a wildcard, or without a filter behind it, is refused",
-  async () => {
-    onlyAkasa("mosquitto 2.0.11 grants $share/g");
-    await using broker = await startTestBroker();
-    const bad = [
-      "$share/g",
-      "$share/g/",
-      "$share/+/t",
-      "$share/g#/t",
-      "$share/#",
-      "$share/#/t",
-      "$share/g+/t",
-      "$share/",
-    ];
-    for (const filter of bad) await expectRefused(broker, filter);
-  },
-);
+statement("5.0", "MQTT-4.8.2-2", "a share name with a wildcard, or without a filter after it, is refused", async () => {
+  onlyAkasa("mosquitto 2.0.11 grants $share/g");
+  await using broker = await startTestBroker();
+  const bad = [
+    "$share/g",
+    "$share/g/",
+    "$share/+/t",
+    "$share/g#/t",
+    "$share/#",
+    "$share/#/t",
+    "$share/g+/t",
+    "$share/",
+  ];
+  for (const filter of bad) await expectRefused(broker, filter);
+});
 
-statement("5.0", "MQTT-4.8.2-2", "everything behind the share name's slash is the filter, a slash too", async () => {
+statement("5.0", "MQTT-4.8.2-2", "everything after the share name's slash is the filter, a slash too", async () => {
   await using broker = await startTestBroker();
   const clients = [await member(broker, "$share/g//t"), await member(broker, "$share/g//t")];
   const counts = await copies(broker, "/t", clients);

@@ -66,7 +66,7 @@ statement("5.0", "MQTT-3.8.4-7", "a filter that was refused delivers nothing", a
   await client.expectNothing();
 });
 
-statement("5.0", "MQTT-3.9.3-1", "the codes of a SUBACK stand in the order of the filters", async () => {
+statement("5.0", "MQTT-3.9.3-1", "the codes of a SUBACK are in the order of the filters", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 5);
   const asked = [2, 0, 1].map((qos) => ({ filter: `order/${qos}`, qos }));

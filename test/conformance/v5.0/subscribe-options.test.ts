@@ -16,7 +16,7 @@ import { receiveMany, texts } from "../receive-many.ts";
 statement(
   "5.0",
   "MQTT-3.8.3-3",
-  "with No Local a client does not get its own messages, but those of others",
+  "with No Local a client gets the messages of other clients, but not its own",
   async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.connected(broker, 5);

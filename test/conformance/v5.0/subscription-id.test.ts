@@ -136,7 +136,7 @@ statement("5.0", "MQTT-3.3.4-5", "however many copies come, none has an identifi
 statement(
   "5.0",
   "MQTT-3.3.4-6",
-  "a PUBLISH with a Subscription Identifier ends the connection and reaches nobody",
+  "a PUBLISH with a Subscription Identifier ends the connection, undelivered",
   async () => {
     onlyAkasa("mosquitto 2.0.11 takes the identifier and ignores it");
     await using broker = await startTestBroker();

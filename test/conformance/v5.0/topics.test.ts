@@ -63,7 +63,7 @@ statement("5.0", "MQTT-3.3.2-3", "only topics that match the filter are delivere
   await expectMatches(broker, "plain", { match: ["plain"], differ: ["plain/", "/plain", "plai", "plain ", "Plain"] });
 });
 
-statement("5.0", "MQTT-4.7.0-1", "a PUBLISH to a wildcard is refused and reaches nobody", async () => {
+statement("5.0", "MQTT-4.7.0-1", "a PUBLISH to a wildcard is refused and not delivered", async () => {
   await using broker = await startTestBroker();
   const watcher = await RawClient.connected(broker, 5);
   await watcher.subscribe([{ filter: "+" }, { filter: "a/#" }]);
@@ -104,7 +104,7 @@ statement("5.0", "MQTT-4.7.0-1", "a topic alias cannot stand for a wildcard", as
   await watcher.expectNothing();
 });
 
-statement("5.0", "MQTT-4.7.1-1", "'#' is refused unless it stands alone or last after '/'", async () => {
+statement("5.0", "MQTT-4.7.1-1", "'#' is refused unless it is alone or last after '/'", async () => {
   await using broker = await startTestBroker();
   for (const filter of ["a#", "a/#/b", "#a", "#/a", "a/b#", "a/#b", "##", "a/##", "a/#/"]) {
     await expectFilterRefused(broker, filter);

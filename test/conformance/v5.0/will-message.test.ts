@@ -182,7 +182,7 @@ statement("5.0", "MQTT-3.2.2-12", "a broker that knows QoS 0 only refuses wills 
   await RawClient.connected(broker, version, { will: { topic, qos: 0 } });
 });
 
-statement("5.0", "MQTT-3.2.2-13", "a retained will is refused with 0x9A where nothing is retained", async () => {
+statement("5.0", "MQTT-3.2.2-13", "a retained will is refused with 0x9A if nothing is retained", async () => {
   await using broker = await startTestBroker({ retain_available: false });
   await expectRefused(broker, packets.connect({ version, will: { topic, retain: true } }), 0x9a);
   await RawClient.connected(broker, version, { will: { topic, retain: false } });

@@ -82,7 +82,7 @@ statement("5.0", "MQTT-3.1.2-8", "a will is sent at the end of the session when 
   await expectNoWill(broker, watcher);
 });
 
-statement("5.0", "MQTT-3.1.2-8", "a delayed will of a session that ends at once is sent at once", async () => {
+statement("5.0", "MQTT-3.1.2-8", "a delayed will is sent immediately if its session ends immediately", async () => {
   onlyAkasa("mosquitto 2.0.11 waits for the whole delay");
   await using broker = await startTestBroker();
   const watcher = await watching(broker, topic);
