@@ -231,7 +231,7 @@ describe("docs/guide/limits.md", () => {
   ]);
   const rows = [...textOf("docs/guide/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm)];
 
-  it("tells the defaults that hold", () => {
+  it("states the actual defaults", () => {
     const defaults = new Map<string, unknown>(Object.entries(createConfig({})));
     for (const [row, key = "", count, unit = ""] of rows) {
       if (defaults.has(key)) assert.equal(Number(count) * (units.get(unit) ?? 0), defaults.get(key), row);

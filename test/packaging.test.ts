@@ -22,7 +22,7 @@ function readCompose(name: string): Compose {
 }
 
 describe("the configurations that come with containers", () => {
-  it("let nobody in until somebody has decided who may connect", () => {
+  it("admit no client until an operator has configured authentication", () => {
     const file = join(packaging, "container/akasa.yaml");
     assert.throws(() => loadConfig({ file, env: {} }), /auth\.enable: missing/);
     const { environment = {} } = readCompose("compose.yaml").services["akasa"] ?? {};

@@ -125,7 +125,7 @@ describe("a file is read as it was meant", () => {
     });
   }
 
-  it("with the line ends of old Macs, where all would else be one comment", () => {
+  it("with the line ends of old Macs, which would otherwise make everything one comment", () => {
     const file = join(folder, "mac.yaml");
     writeFileSync(file, "# Köln\rmax_sessions: 7\r");
     assert.equal(loadConfig({ file, env: {} }).config.max_sessions, 7);

@@ -75,7 +75,7 @@ describe("layers", () => {
     );
   });
 
-  it("load the language of rules and flows only where there are some", () => {
+  it("load the language of rules and flows only if there are some", () => {
     const loaded = new Set(["src/cli/program.ts", "src/broker/mod.ts"]);
     // A set goes on to what is added meanwhile.
     for (const path of loaded) {

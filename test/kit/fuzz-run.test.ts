@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { fuzz } from "./fuzz-run.ts";
 
-test("a broken property is told with its seed, its smallest input and the assertion that failed, with its place", () => {
+test("a failed property is reported with its seed, its smallest input, and the assertion with its location", () => {
   const property = fc.property(fc.nat(), (number) => assert.deepEqual({ small: number < 10 }, { small: true }));
   assert.throws(
     () => fuzz(property, { seed: 7, runs: 1000 }),

@@ -65,7 +65,7 @@ trap("a session of 3.1 and of 3.1.1 is resumed after a cut, and its will is sent
   await watcher.expectNothing();
 });
 
-trap("a taken over 5.0 client is told so", async () => {
+trap("a 5.0 client that is taken over gets a DISCONNECT", async () => {
   await using broker = await startTestBroker();
   onlyAkasa("mosquitto 2.0.11 closes the old connection without a DISCONNECT");
   const old = await RawClient.connected(broker, 5, { clientId: "twice" });

@@ -8,7 +8,7 @@ import { podman, provideContainers, tryPodman } from "./podman.ts";
 import { needs, released } from "./released.ts";
 
 scenario(
-  "the container image serves without root and on a read-only file system, tells its health, and stops in time",
+  "the container image serves without root and on a read-only file system, reports its health, and stops in time",
   async () => {
     needs("podman", "podman");
     needs("mmdebstrap", "mmdebstrap");

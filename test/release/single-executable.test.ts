@@ -28,7 +28,7 @@ async function carriesMessage(port: string): Promise<void> {
 }
 
 scenario(
-  "the single executable serves, with several shards too, where nothing else is installed",
+  "the single executable serves, with several shards too, if nothing else is installed",
   async () => {
     const folder = temporaryFolder("release-binary");
     const settings = ["AKASA_LISTENERS_MQTT_ADDR=127.0.0.1:0", "AKASA_SHARDS=2", `AKASA_DATA_DIR=${folder}/data`];

@@ -9,11 +9,11 @@ test(`a simulated cluster keeps its promises while links, log and nodes fail (se
   for (let history = 0; history < 3; history++) assert.ok((await runHistory({ seed: seed + history })) > 0);
 });
 
-test(`the same where nodes reach each other and not the log (seed ${seed})`, async () => {
+test(`the same if nodes reach each other and not the log (seed ${seed})`, async () => {
   assert.ok((await runHistory({ seed, faults: ["no-log"] })) > 0);
 });
 
-test(`the same where a node dies before the last one is replaced (seed ${seed})`, async () => {
+test(`the same if a node dies before the last one is replaced (seed ${seed})`, async () => {
   assert.ok((await runHistory({ seed, faults: ["apart-then-power", "kill"], deathsOverlap: true })) > 0);
 });
 

@@ -11,7 +11,7 @@ test(`nothing acknowledged is lost, doubled at QoS 2 or out of order over ${kill
   assert.ok((await runCrashHistory({ kills, seed })) > 0);
 });
 
-test(`the same where two shards share the store, over ${Math.ceil(kills / 3)} kills (seed ${seed})`, async () => {
+test(`the same if two shards share the store, over ${Math.ceil(kills / 3)} kills (seed ${seed})`, async () => {
   assert.ok((await runCrashHistory({ kills: Math.ceil(kills / 3), seed, shards: 2 })) > 0);
 });
 

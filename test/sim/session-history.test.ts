@@ -9,10 +9,10 @@ test(`random histories of three clients go as the model says (seed ${seed})`, as
   assert.equal(await run({ seed, runs: 300 }), 300);
 });
 
-test(`the same where the clients are spread over three shards (seed ${seed})`, async () => {
+test(`the same if the clients are spread over three shards (seed ${seed})`, async () => {
   assert.equal(await run({ seed, runs: 100 }, inMemory(3)), 100);
 });
 
-test(`the same where three shards share a store (seed ${seed})`, async () => {
+test(`the same if three shards share a store (seed ${seed})`, async () => {
   assert.equal(await run({ seed, runs: 40 }, onDisk(3)), 40);
 });

@@ -38,7 +38,7 @@ async function until({ broker }: RunningBroker, done: (statistics: Statistics) =
 }
 
 scenario(
-  "fifteen thousand silent or half-open connections cost little, keep nobody out, and are closed in time",
+  "fifteen thousand silent or half-open connections cost little, lock out no client, and time out",
   async () => {
     const count = Math.min(15_000, descriptors() - 1000);
     await using broker = await startRunningBroker({ connect_timeout_seconds: 20 });
@@ -64,7 +64,7 @@ scenario(
 );
 
 scenario(
-  "a million distinct topics from one client fill no memory, and the others go on",
+  "a million distinct topics from one client fill no memory, and other clients continue",
   async () => {
     await using broker = await startRunningBroker();
     const other = await RawClient.connected(broker, 5);
@@ -91,7 +91,7 @@ scenario(
   { within: 180_000 },
 );
 
-scenario("retained messages without end are refused with 0x97 where the limit is, and memory with them", async () => {
+scenario("endless retained messages are refused with 0x97 at the limit, which also bounds memory", async () => {
   const max_retained_bytes = 8 * megabyte;
   await using broker = await startRunningBroker({ max_retained_bytes });
   const client = await RawClient.connected(broker, 5);
@@ -153,7 +153,7 @@ scenario("topics as deep and as long as the standard allows are refused", async 
   await othersAreServed(broker, other);
 });
 
-scenario("where a configuration allows 65,535 levels, topics and filters that have them are served", async () => {
+scenario("if a configuration allows 65,535 levels, topics and filters that have them are served", async () => {
   await using broker = await startRunningBroker({ max_topic_levels: 65_535 });
   const subscriber = await RawClient.connected(broker, 5);
   for (const filter of ["+/".repeat(32_767), `${"/".repeat(65_000)}+`, "#"]) {
@@ -169,7 +169,7 @@ scenario("where a configuration allows 65,535 levels, topics and filters that ha
   assert.equal((await late.receive()).topic, "a/".repeat(32_767));
 });
 
-scenario("one address has so many connections; when one goes there is room for another", async () => {
+scenario("connections per address are limited, and closing one allows another", async () => {
   await using broker = await startRunningBroker({ max_connections_per_address: 3 });
   const clients: RawClient[] = [];
   for (let number = 0; number < 3; number++) clients.push(await RawClient.connected(broker, 5));

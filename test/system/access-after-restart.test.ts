@@ -40,7 +40,7 @@ const topics = ["a/open", "a/secret", "a/open/too"];
 const everything = ["allow publish a/#", "allow subscribe a/#"];
 const withoutSecret = ["deny receive a/secret client=reader", ...everything];
 
-scenario("what waits for a client that is away since before a restart is judged when it returns", async () => {
+scenario("messages queued for a client offline since before a restart are authorized when it returns", async () => {
   const { start, rules } = durable();
   rules(...everything);
   {
@@ -59,7 +59,7 @@ scenario("what waits for a client that is away since before a restart is judged 
 });
 
 scenario(
-  "of a shared group too: nobody is known to be denied before it returns, and then gets nothing denied",
+  "of a shared group too: no member counts as denied before it returns, and then it gets nothing denied",
   async () => {
     const { start, rules } = durable();
     rules(...everything);
@@ -84,7 +84,7 @@ scenario(
   },
 );
 
-scenario("messages that were queued before a restart, by rules of then, are judged by those of now", async () => {
+scenario("messages that were queued before a restart under old rules are authorized by the current rules", async () => {
   const { start, rules } = durable();
   rules(...everything);
   {

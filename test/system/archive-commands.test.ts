@@ -17,7 +17,7 @@ async function startOn(
 }
 
 scenario(
-  "inspect, export and import: what a stopped broker keeps is told, and another broker goes on with it",
+  "inspect, export and import: a stopped broker's data is reported, and another broker continues with it",
   async () => {
     const folder = temporaryFolder("archive");
     const [data, copy] = [join(folder, "data"), join(folder, "copy")];

@@ -51,7 +51,7 @@ scenario("of several password files the first that has the user decides", async 
   assert.equal(await answerTo(broker, {}), 0x86);
 });
 
-scenario("a listener asks the authenticators that it names, and lets in the nameless only if it says so", async () => {
+scenario("a listener asks its own authenticators, and admits anonymous clients only if configured", async () => {
   await using staff = await passwordFile(passwordLine("ann", "secret", "sha256"));
   await using devices = await passwordFile(passwordLine("bob", "secret", "sha256"));
   await using broker = await startRunningBroker({
@@ -150,7 +150,7 @@ scenario("a user of akasa insert-scram-user proves the password by either mechan
 });
 
 scenario(
-  "the users of the original's scram_users prove themselves, but not the one whose key everybody knows",
+  "the users of the original's scram_users authenticate, except the one whose key is publicly known",
   async () => {
     const scram_users = { user: { hashed_password: "2a2a2a", iterations: 4096, salt: "73616c74" } };
     await using broker = await startRunningBroker({

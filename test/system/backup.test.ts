@@ -61,7 +61,7 @@ scenario("backups can be kept in the data folder: the next one leaves them there
   );
 });
 
-scenario("a backup for which the disk has no room says so, and leaves nothing behind", async () => {
+scenario("a backup that does not fit on the disk reports that, and leaves nothing behind", async () => {
   const folder = temporaryFolder("backup");
   const file = join(folder, "akasa.ndjson");
   // Every write there fails as on a full disk.

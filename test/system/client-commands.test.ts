@@ -53,7 +53,7 @@ scenario("akasa pub sends lines and files, and akasa sub ends with 27 when its t
   assert.equal(waiting.exitCode, 27);
 });
 
-scenario("akasa pub and sub take properties, repeat messages, tell of packets and end subscriptions", async () => {
+scenario("akasa pub and sub take properties, repeat messages, print packets and end subscriptions", async () => {
   await using broker = await startRunningBroker();
   const where = ["-p", `${broker.port}`, "-q", "1", "-A", "127.0.0.1", "--nodelay"];
   const kept = [...where, "-i", "kept", "-c"];

@@ -37,7 +37,7 @@ class OwnNetwork implements ClusterSite {
   }
 }
 
-test("a node that reaches etcd and no other node lets go, so that clients find their sessions", async (context) => {
+test("a node that reaches etcd but no other node steps down, so that clients find their sessions", async (context) => {
   const probe = spawnSync("unshare", ["--net", "ip", "rule"], { encoding: "utf8" });
   if (probe.status !== 0) {
     context.skip(`no network namespaces here: ${probe.error ?? probe.stderr}`);

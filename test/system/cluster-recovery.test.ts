@@ -79,7 +79,7 @@ class Machines {
   }
 }
 
-test("the one machine that is left of three begins anew with all that it has", async (context) => {
+test("the only remaining node of three recovers the cluster with all its data", async (context) => {
   // Other tests want nothing stored; here the file says what is.
   delete process.env["AKASA_DURABILITY"];
   await using machines = new Machines(await freePorts(10));

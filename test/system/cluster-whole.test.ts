@@ -74,7 +74,7 @@ describe("three nodes as a whole", () => {
     return text;
   };
 
-  test("tell the sums of all in $SYS", async (nodes) => {
+  test("publish the totals of all nodes in $SYS", async (nodes) => {
     const clients = await Promise.all([0, 1, 1, 2, 2].map((node) => nodes.client(node, passing)));
     const reader = clients.at(-1) as MqttJs;
     await reader.client.subscribeAsync("$SYS/broker/clients/connected");
@@ -105,7 +105,7 @@ describe("three nodes as a whole", () => {
     for (const node of [1, 2]) await assert.rejects(connect(node), /Banned/);
   });
 
-  test("shut out on all nodes whom people have banned at one, until that ends", async (nodes) => {
+  test("apply a ban that was set on one node to all nodes, until it ends", async (nodes) => {
     await using unwanted = await nodes.client(0, { ...passing, clientId: "unwanted" });
     await Promise.all([unwanted.closed(), api("PUT", "/bans", { cause: "client", name: "unwanted" })]);
     await api("PUT", "/bans", { cause: "client", name: "for-good" });
@@ -133,7 +133,7 @@ describe("three nodes as a whole", () => {
     assert.equal((await watcher.next()).text, "end");
   });
 
-  test("go on with a flow when the node is killed that runs it", async (nodes) => {
+  test("continue a flow when the node that runs it is killed", async (nodes) => {
     await using publisher = await nodes.client(1, passing);
     const written = (): Set<string> =>
       new Set(

@@ -59,7 +59,7 @@ describe("three nodes", () => {
     await end(second);
   });
 
-  test("lose nothing that was acknowledged when one is killed: its client goes on at another", async (nodes) => {
+  test("lose nothing that was acknowledged when one is killed: its client fails over to another", async (nodes) => {
     const client = await nodes.client(0, { clientId: "survivor" });
     await client.client.subscribeAsync("before/#", { qos: 1 });
     await client.client.endAsync();
@@ -116,7 +116,7 @@ describe("three nodes", () => {
     await end(publisher, elsewhere);
   });
 
-  test("come back one by one after all were killed at once, with what was acknowledged", async (nodes) => {
+  test("come back one by one after all were killed together, with what was acknowledged", async (nodes) => {
     const client = await nodes.client(1, { clientId: "powerless" });
     await client.client.subscribeAsync("power/#", { qos: 1 });
     await client.client.endAsync();
@@ -132,7 +132,7 @@ describe("three nodes", () => {
     await end(back);
   });
 
-  test("take a fourth one in, and let one go for good, while clients lose nothing", async (nodes) => {
+  test("add a fourth node and remove one permanently, while clients lose nothing", async (nodes) => {
     const [, second = "", , fourth = ""] = site?.nodes ?? [];
     const [away, live] = [await nodes.client(1, { clientId: "away" }), await nodes.client(0)];
     await away.client.subscribeAsync("grow/#", { qos: 1 });

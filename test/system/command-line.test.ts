@@ -58,32 +58,26 @@ scenario("akasa pub and sub talk with mosquitto's clients", async () => {
   assert.equal(output, "to ours\n");
 });
 
-scenario(
-  "a user that akasa insert-password adds is let in, and no more when akasa remove-password removed it",
-  async () => {
-    await using users = await passwordFile();
-    const user = ["--path", users.path, "--username"];
-    const insert = async (name: string, password: string): Promise<void> => {
-      await using command = akasa("insert-password", ...user, name);
-      command.endInput(`${password}\n`);
-      const { exitCode, errors } = await command.finished;
-      assert.equal(exitCode, 0, errors);
-    };
-    await insert("ann", "secret");
-    await insert("ben", "hidden");
-    assert.equal((await akasa("remove-password", ...user, "ben").finished).exitCode, 0);
-    await using broker = await startAkasaProcess(`auth:\n  enable: true\n  password_file: ${users.path}\n`);
-    await using ann = await MqttJs.connected(broker, 5, { username: "ann", password: "secret" });
-    await ann.client.publishAsync("a", "x", { qos: 1 });
-    await assert.rejects(
-      MqttJs.connected(broker, 5, { username: "ben", password: "hidden" }),
-      /user ?name or password/i,
-    );
-  },
-);
+scenario("a user that akasa insert-password adds is admitted, until akasa remove-password removes it", async () => {
+  await using users = await passwordFile();
+  const user = ["--path", users.path, "--username"];
+  const insert = async (name: string, password: string): Promise<void> => {
+    await using command = akasa("insert-password", ...user, name);
+    command.endInput(`${password}\n`);
+    const { exitCode, errors } = await command.finished;
+    assert.equal(exitCode, 0, errors);
+  };
+  await insert("ann", "secret");
+  await insert("ben", "hidden");
+  assert.equal((await akasa("remove-password", ...user, "ben").finished).exitCode, 0);
+  await using broker = await startAkasaProcess(`auth:\n  enable: true\n  password_file: ${users.path}\n`);
+  await using ann = await MqttJs.connected(broker, 5, { username: "ann", password: "secret" });
+  await ann.client.publishAsync("a", "x", { qos: 1 });
+  await assert.rejects(MqttJs.connected(broker, 5, { username: "ben", password: "hidden" }), /user ?name or password/i);
+});
 
 scenario(
-  "akasa start stopped with SIGTERM tells its 5.0 clients 0x8B, closes the others, and ends with 0",
+  "akasa start stopped with SIGTERM sends its 5.0 clients 0x8B, closes the others, and exits with 0",
   async () => {
     await using broker = await startAkasaProcess();
     const clients: RawClient[] = [];
@@ -102,7 +96,7 @@ scenario(
   },
 );
 
-scenario("a client that does not read cannot hold up the end of akasa start", async () => {
+scenario("a client that does not read cannot delay the shutdown of akasa start", async () => {
   await using broker = await startAkasaProcess("shutdown_timeout_seconds: 1\n");
   const clients: RawClient[] = [];
   const where = target(broker, clients);

@@ -127,7 +127,7 @@ describe("a definition from the API", () => {
     }
   });
 
-  it("cannot use credentials that a driver finds by itself", async () => {
+  it("cannot use credentials that a driver discovers automatically", async () => {
     const { url } = other;
     for (const values of [
       { s3: { url, credentials: "environment" } },

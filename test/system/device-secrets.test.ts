@@ -17,7 +17,7 @@ function fileWith(text: string): string {
   return path;
 }
 
-scenario("devices from a list connect with their generated secrets, even with no room for slow checks", async () => {
+scenario("devices from a list connect with their generated secrets, even with no queue for slow checks", async () => {
   const path = fileWith(`${stormUsers(1, [1024, 8, 1]).join("")}\n`);
   const names = fileWith(`\uFEFFuser_name\r\n${Array.from({ length: 100 }, (_, index) => `d${index}\r\n`).join("")}`);
   const add = ["users", "add", "--from", names, "--generate", "--tenant", "acme", "--path", path];

@@ -10,7 +10,7 @@ import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
 scenario(
-  "a full disk: 0x97 for what needs it, everything else goes on, and it recovers without a restart",
+  "a full disk: 0x97 for what needs it, everything else continues, and it recovers without a restart",
   async () => {
     using disk = new SmallDisk(6);
     const ballast = join(disk.path, "ballast");
@@ -110,7 +110,7 @@ for (const megabytes of [8, 40]) {
   );
 }
 
-scenario("an import that finds no room says so, and leaves nothing behind", async () => {
+scenario("an import that runs out of space reports that, and leaves nothing behind", async () => {
   using disk = new SmallDisk(6);
   const lines = [
     { kind: "akasa-export", version: 1 },

@@ -31,7 +31,7 @@ async function startProgram(folder: string): Promise<{ readonly child: RealClien
   return { child, target: { host: "127.0.0.1", port: Number(line.split(" ")[1]), adopt: () => {} } };
 }
 
-scenario("what hooks and the embedding program publish is safe when they are told so, also from kill -9", async () => {
+scenario("what hooks and the embedding program publish is durable once confirmed, even after kill -9", async () => {
   const folder = temporaryFolder("embedded");
   try {
     const first = await startProgram(join(folder, "data"));

@@ -85,7 +85,7 @@ describe("flows between two brokers", () => {
     await mosquitto.stop();
   });
 
-  it("keep to what the other broker takes at once, and give up only the message that is too large for it", async () => {
+  it("respect the remote broker's Receive Maximum, and give up only the message that is too large for it", async () => {
     await using there = await startRunningBroker({ max_inflight_server: 5, max_packet_size_server: 1000 });
     const folder = bridgeFolder(there.port);
     rmSync(join(folder, "in.yaml"));
@@ -100,7 +100,7 @@ describe("flows between two brokers", () => {
     for (const payload of payloads.toSpliced(20, 1)) assert.equal((await reader.next()).text, payload);
   });
 
-  it("leave messages at the other broker while they are paused, and bring them when they go on", async () => {
+  it("leave messages at the remote broker while they are paused, and fetch them when they resume", async () => {
     await using there = await startRunningBroker();
     const folder = bridgeFolder(there.port);
     rmSync(join(folder, "out.yaml"));
@@ -122,7 +122,7 @@ describe("flows between two brokers", () => {
     assert.equal((await reader.next()).text, "1");
   });
 
-  it("wait while the other broker has no room, and bring everything in order then", async () => {
+  it("wait while the remote broker is over its quota, and then deliver everything in order", async () => {
     const full = temporaryFolder("full");
     mkdirSync(join(full, "connections"));
     writeFileSync(join(full, "connections/archive.yaml"), "file: { directory: out }\n");
@@ -146,7 +146,7 @@ describe("flows between two brokers", () => {
     while (latest().join() !== payloads.join()) received.push((await reader.next()).text);
   });
 
-  it("go on where the other broker retains nothing and takes no QoS 2", async () => {
+  it("continue if the remote broker supports neither retained messages nor QoS 2", async () => {
     await using there = await startRunningBroker({ retain_available: false, max_allowed_qos: 1 });
     const folder = bridgeFolder(there.port);
     rmSync(join(folder, "in.yaml"));

@@ -76,7 +76,7 @@ async function publish({ broker }: RunningBroker, ...payloads: readonly string[]
 }
 
 describe("a running flow", () => {
-  it("keeps what the other system refuses, to be looked at and written again", async () => {
+  it("keeps what the sink refuses, to be inspected and retried", async () => {
     await using server = new PickyServer();
     const { running } = await start(server);
     await using _ = running;
@@ -100,7 +100,7 @@ describe("a running flow", () => {
     assert.equal(await broker.call("deadLetters", { ...words, flow: "other" }), null);
   });
 
-  it("pauses and goes on, and says how it is", async () => {
+  it("pauses and resumes, and reports its state", async () => {
     await using server = new PickyServer();
     const { running } = await start(server);
     await using _ = running;
@@ -188,7 +188,7 @@ describe("a running flow", () => {
     assert.equal((await again.broker.publish({ topic: "orders", qos: 1 })).outcome, "unmatched");
   });
 
-  it("refuses publishers when its queue is full, and writes what was taken once its file lets it go on", async () => {
+  it("refuses publishers when its queue is full, and writes what it accepted once its file resumes it", async () => {
     await using server = new PickyServer();
     const { running, folder } = await start(server, { paused: true, queue: { messages: 3 } });
     await using _ = running;

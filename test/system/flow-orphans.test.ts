@@ -219,7 +219,7 @@ describe("moving an orphaned queue", () => {
     assert.ok(site.written("new").every(({ at }) => Date.parse(at) <= movedAt + 10));
   });
 
-  it("continues after a crash, and keeps messages that arrive meanwhile behind the moved ones", async () => {
+  it("continues after a crash, and queues messages that arrive meanwhile after the moved ones", async () => {
     await using site = new Site();
     site.write("old", { paused: true });
     await site.start();

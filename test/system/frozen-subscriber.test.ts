@@ -135,7 +135,7 @@ scenario(
   { within: 60_000 },
 );
 
-scenario("a client that asks without reading the answers is not answered without end", async () => {
+scenario("a client that sends requests without reading gets a bounded number of responses", async () => {
   await using broker = await startRunningBroker({
     max_output_bytes_per_connection: 131_072,
     max_output_bytes_hard: 262_144,
@@ -155,7 +155,7 @@ scenario("a client that asks without reading the answers is not answered without
   assert.equal((await other.publishAcked("elsewhere", "x")).type, "puback");
 });
 
-scenario("a client that subscribes a hundred thousand times without reading holds nobody up", async () => {
+scenario("a client that subscribes a hundred thousand times without reading blocks no client", async () => {
   await using broker = await startRunningBroker();
   const greedy = await RawClient.connected(broker, 5);
   await greedy.publishAcked("kept", Buffer.alloc(60_000), { retain: true });

@@ -28,7 +28,7 @@ function flushCounter(): { readonly wrapper: readonly string[]; count(): number 
   };
 }
 
-scenario("every acknowledgement of one publisher is behind a flush of its own; those of many share them", async () => {
+scenario("every acknowledgement of a single publisher follows its own fsync; many publishers share one", async () => {
   using flushes = flushCounter();
   await using akasa = await startAkasaProcess("", flushes.wrapper);
   const clients = new Set<RawClient>();

@@ -45,7 +45,7 @@ for (const version of versions) {
     const rows = malformedPackets.filter((row) => row.version === version && row.afterConnect === afterConnect);
     const when = afterConnect ? "on an established connection" : "instead of CONNECT";
     scenario(
-      `${rows.length} malformed packets ${when} end that one and touch nobody else (${versionNames[version]})`,
+      `${rows.length} malformed packets ${when} end that one and affect no other client (${versionNames[version]})`,
       async () => {
         assert.ok(rows.length > 5, "the table has lost its rows");
         await using broker = await startTestBroker();
@@ -74,7 +74,7 @@ for (const version of versions) {
   });
 
   scenario(
-    `what was sent before a malformed packet counts, what comes behind it does not (${versionNames[version]})`,
+    `packets before a malformed packet take effect, packets after it do not (${versionNames[version]})`,
     async () => {
       await using broker = await startTestBroker();
       const watcher = await RawClient.connected(broker, version);

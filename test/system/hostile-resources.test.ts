@@ -33,7 +33,7 @@ scenario("a client that sends its CONNECT byte by byte has ten seconds for all o
   assert.deepEqual(await silent.expectClosed(), []);
 });
 
-scenario("five hundred connections that say nothing keep nobody out and are closed in time", async () => {
+scenario("five hundred silent connections lock out no client and are closed at the timeout", async () => {
   await using broker = await startTestBroker({ connect_timeout_seconds: 5 }, { manualClock: true });
   const witness = await RawClient.connected(broker, 4);
   const silent = await Promise.all(Array.from({ length: 500 }, () => RawClient.open(broker, 4)));
@@ -78,7 +78,7 @@ scenario("a packet that is announced too large ends the connection before a byte
   await witness.ping();
 });
 
-scenario("announced packets of 256 MB that never come cost no memory, also where they are allowed", async () => {
+scenario("announced packets of 256 MB that never come cost no memory, even if they are allowed", async () => {
   await using broker = await startTestBroker({ max_packet_size_server: 268_435_460 });
   const before = heldBytes();
   const clients: RawClient[] = [];
@@ -120,7 +120,7 @@ scenario("a client that floods with tiny packets does not keep the others from b
 });
 
 scenario(
-  "a CONNECT with a hundred thousand user properties, or with garbage behind it, is judged quickly",
+  "a CONNECT with a hundred thousand user properties, or with garbage after it, is decided quickly",
   async () => {
     await using broker = await startTestBroker();
     const other = await RawClient.connected(broker, 5);
@@ -135,7 +135,7 @@ scenario(
   },
 );
 
-scenario("a client that subscribes to as much as one session may is told where that ends", async () => {
+scenario("a client that subscribes up to the limit of a session gets an error code beyond that limit", async () => {
   await using broker = await startRunningBroker({ max_subscriptions_per_session: 1000 });
   const client = await RawClient.connected(broker, 5);
   const filters = Array.from({ length: 1500 }, (_, index) => ({ filter: `f/${index}`, qos: 1 }));
@@ -152,7 +152,7 @@ scenario("a client that subscribes to as much as one session may is told where t
   assert.deepEqual((await client.subscribe("another", { qos: 1 })).reasonCodes, [1]);
 });
 
-scenario("filters made to be matched in many ways, and topics of many levels, do not hold up the broker", async () => {
+scenario("filters crafted to match in many ways, and topics of many levels, do not block the broker", async () => {
   await using broker = await startTestBroker();
   const client = await RawClient.connected(broker, 5);
   const levels = 16;
@@ -171,7 +171,7 @@ scenario("filters made to be matched in many ways, and topics of many levels, do
   await (await RawClient.connected(broker, 5)).ping();
 });
 
-scenario("connections beyond max_connections are refused, and one that leaves makes room", async () => {
+scenario("connections beyond max_connections are refused, and closing one allows another", async () => {
   await using broker = await startTestBroker({ max_connections: 3 });
   const clients = [];
   for (let count = 0; count < 3; count += 1) clients.push(await RawClient.connected(broker, 5));

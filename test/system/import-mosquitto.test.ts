@@ -66,7 +66,7 @@ scenario("clients of a mosquitto that is replaced notice nothing but the reconne
   for (const client of clients) client.close();
 });
 
-scenario("a bridge of a mosquitto that is replaced goes on carrying messages both ways", async () => {
+scenario("a bridge of a mosquitto that is replaced keeps carrying messages both ways", async () => {
   const other = await startMosquitto();
   const folder = temporaryFolder("import-bridge");
   const [conf, config] = [join(folder, "mosquitto.conf"), join(folder, "akasa.yaml")];
@@ -93,7 +93,7 @@ scenario("a bridge of a mosquitto that is replaced goes on carrying messages bot
   await other.stop();
 });
 
-scenario("each listener of a mosquitto that is replaced lets in whom it let in before", async () => {
+scenario("each listener of a replaced mosquitto admits the clients that it admitted before", async () => {
   const folder = temporaryFolder("import-access");
   const [conf, config, users] = ["mosquitto.conf", "akasa.yaml", "passwd"].map((name) => join(folder, name));
   assert.ok(conf !== undefined && config !== undefined && users !== undefined);

@@ -74,7 +74,7 @@ scenario("a mosquitto bridge comes back after a restart of the broker", async ()
   await expectPassage(second, mosquitto, "after-to");
 });
 
-scenario("a bridge whose access rules say nothing of its state is let in without it", async () => {
+scenario("a bridge whose access rules do not cover its state is admitted without it", async () => {
   const folder = temporaryFolder("rules");
   const file = join(folder, "acl");
   await writeFile(file, "topic readwrite #\n");

@@ -13,7 +13,7 @@ function persistent(version: Version, clientId: string): IClientOptions {
 for (const version of versions) {
   const name = versionNames[version];
 
-  scenario(`MQTT.js finds its session again, with what came while it was away, in order (${name})`, async () => {
+  scenario(`MQTT.js resumes its session, with the messages queued while offline, in order (${name})`, async () => {
     await using broker = await startTestBroker();
     const before = await MqttJs.connected(broker, version, persistent(version, "js"));
     await before.client.subscribeAsync("queue", { qos: 2 });

@@ -26,7 +26,7 @@ scenario("every property of a message that MQTT.js sends reaches MQTT.js", async
   assert.ok(Number(messageExpiryInterval) > 240 && Number(messageExpiryInterval) <= 300);
 });
 
-scenario("MQTT.js asks, and MQTT.js answers where it was asked to", async () => {
+scenario("MQTT.js sends a request, and MQTT.js responds on the response topic", async () => {
   await using broker = await startTestBroker();
   await using server = await MqttJs.connected(broker, 5);
   await using asking = await MqttJs.connected(broker, 5);
@@ -47,7 +47,7 @@ scenario("MQTT.js asks, and MQTT.js answers where it was asked to", async () => 
   assert.deepEqual([answer.text, answer.packet.properties?.correlationData], ["42", correlationData]);
 });
 
-scenario("MQTT.js uses topic aliases toward the broker and understands those of the broker", async () => {
+scenario("MQTT.js uses topic aliases toward the broker and understands the broker's aliases", async () => {
   await using broker = await startTestBroker({ topic_alias_max: 4 });
   await using reader = await MqttJs.connected(broker, 5, { properties: { topicAliasMaximum: 3 } });
   await using writer = await MqttJs.connected(broker, 5, { autoAssignTopicAlias: true, autoUseTopicAlias: true });
@@ -71,7 +71,7 @@ scenario("MQTT.js uses topic aliases toward the broker and understands those of 
 });
 
 for (const qos of [1, 2] as const) {
-  scenario(`MQTT.js publishes 5000 messages of QoS ${qos} at once, and all arrive`, async () => {
+  scenario(`MQTT.js publishes a burst of 5000 messages of QoS ${qos}, and all arrive`, async () => {
     await using broker = await startTestBroker();
     await using writer = await MqttJs.connected(broker, 5);
     await using reader = await MqttJs.connected(broker, 5);
@@ -115,7 +115,7 @@ for (const receiveMaximum of [1, 3]) {
   );
 }
 
-scenario("MQTT.js is told the identifiers of all its subscriptions that match", async () => {
+scenario("MQTT.js gets the identifiers of all its matching subscriptions", async () => {
   await using broker = await startTestBroker();
   await using client = await MqttJs.connected(broker, 5);
   await client.client.subscribeAsync("a/+", { qos: 1, properties: { subscriptionIdentifier: 7 } });
@@ -159,7 +159,7 @@ scenario("no local, retain as published and retain handling do for MQTT.js what 
   assert.deepEqual([text, packet.retain, client.left.length], ["other", true, 0]);
 });
 
-scenario("MQTT.js is told that nobody subscribes, and why a subscription is refused", async () => {
+scenario("MQTT.js gets No Matching Subscribers, and the reason for a refused subscription", async () => {
   await using broker = await startTestBroker({ shared_subscription_available: false });
   await using client = await MqttJs.connected(broker, 5);
   const codes: unknown[] = [];

@@ -7,21 +7,21 @@ import { scenario } from "./scenario.ts";
 for (const version of versions) {
   const name = versionNames[version];
 
-  scenario(`garbage instead of CONNECT ends the connection without an answer (${name})`, async () => {
+  scenario(`garbage instead of CONNECT ends the connection without a response (${name})`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.open(broker, version);
     client.send(Buffer.from("abcdefxyzxyz123123"));
     assert.deepEqual(await client.expectClosed(), []);
   });
 
-  scenario(`SUBSCRIBE before CONNECT ends the connection without an answer (${name})`, async () => {
+  scenario(`SUBSCRIBE before CONNECT ends the connection without a response (${name})`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.open(broker, version);
     client.send(packets.subscribe({ version, packetId: 23, filters: [{ filter: "abc/0" }] }));
     assert.deepEqual(await client.expectClosed(), []);
   });
 
-  scenario(`PUBLISH before CONNECT ends the connection without an answer and is not kept (${name})`, async () => {
+  scenario(`PUBLISH before CONNECT ends the connection without a response and is not kept (${name})`, async () => {
     await using broker = await startTestBroker();
     const client = await RawClient.open(broker, version);
     client.send(packets.publish({ version, topic: "xyz/1", payload: "x", retain: true }));
@@ -54,7 +54,7 @@ for (const version of versions) {
     assert.equal((await watcher.receive()).payload.toString(), "gone");
   });
 
-  scenario(`everyone may connect where no password is asked for, with a password or without (${name})`, async () => {
+  scenario(`everyone may connect if no password is asked for, with a password or without (${name})`, async () => {
     await using broker = await startTestBroker();
     await (await RawClient.connected(broker, version)).ping();
     await (await RawClient.connected(broker, version, { userName: "username", password: "password" })).ping();
@@ -67,7 +67,7 @@ for (const version of versions) {
     ["a wrong password", { userName: "user", password: "yyy" }],
     ["an empty password", { userName: "user", password: "" }],
   ] as const) {
-    scenario(`where passwords are asked for, ${who} is refused as such (${name})`, async () => {
+    scenario(`if passwords are asked for, ${who} is refused as such (${name})`, async () => {
       await using users = await passwordFile(passwordLine("user", "pass", "sha256"));
       await using broker = await startTestBroker(users.overrides);
       const client = await RawClient.open(broker, version);
@@ -80,7 +80,7 @@ for (const version of versions) {
   }
 
   for (const hash of originalHashes) {
-    scenario(`a user with the right password is let in, stored as ${hash} (${name})`, async () => {
+    scenario(`a user with the right password is admitted, stored as ${hash} (${name})`, async () => {
       await using users = await passwordFile(passwordLine("user", "pass", hash));
       await using broker = await startTestBroker(users.overrides);
       await (await RawClient.connected(broker, version, { userName: "user", password: "pass" })).ping();
@@ -88,7 +88,7 @@ for (const version of versions) {
   }
 }
 
-scenario("a 3.1 client is let in with a client identifier", async () => {
+scenario("a 3.1 client is admitted with a client identifier", async () => {
   await using broker = await startTestBroker();
   await (await RawClient.connected(broker, 3, { clientId: "client_anonymous" })).ping();
 });
@@ -115,7 +115,7 @@ scenario("a 3.1 client identifier of 24 characters is accepted unless the length
   await (await RawClient.connected(strict, 4, { clientId })).ping();
 });
 
-scenario("a 3.1.1 client without a client identifier is let in for a clean session only", async () => {
+scenario("a 3.1.1 client without a client identifier is admitted for a clean session only", async () => {
   await using broker = await startTestBroker();
   await (await RawClient.connected(broker, 4, { clientId: "" })).ping();
   const client = await RawClient.open(broker, 4);
@@ -123,7 +123,7 @@ scenario("a 3.1.1 client without a client identifier is let in for a clean sessi
   assert.deepEqual(await client.expectClosed(), []);
 });
 
-scenario("a 5.0 client without a client identifier is let in and told the one it got", async () => {
+scenario("a 5.0 client without a client identifier is admitted and gets an assigned one", async () => {
   await using broker = await startTestBroker();
   const ids = new Set<unknown>();
   for (const cleanStart of [true, false]) {

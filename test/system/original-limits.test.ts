@@ -14,7 +14,7 @@ import { persistent } from "./persistent.ts";
 import { scenario } from "./scenario.ts";
 
 scenario(
-  "a client gets no more messages at once than its Receive Maximum, whatever the broker would send",
+  "a client gets no more unacknowledged messages than its Receive Maximum, whatever the broker allows",
   async () => {
     await using broker = await startTestBroker({ max_inflight_client: 8 });
     const reader = await RawClient.connected(broker, 5, {
@@ -43,7 +43,7 @@ scenario(
   },
 );
 
-scenario("a client that sends more than the broker's Receive Maximum at once is disconnected with 0x93", async () => {
+scenario("a client that has more messages in flight than the broker's Receive Maximum gets 0x93", async () => {
   await using broker = await startTestBroker({ max_inflight_server: 4 });
   const client = await RawClient.connected(broker, 5);
   for (let packetId = 1; packetId <= 4; packetId += 1) {
@@ -78,21 +78,18 @@ scenario(
   },
 );
 
-scenario(
-  "a DISCONNECT leaves its reason string out where that would exceed the client's Maximum Packet Size",
-  async () => {
-    await using broker = await startTestBroker();
-    const tight = await RawClient.connected(broker, 5, { properties: [[prop.maximumPacketSize, 20]] });
-    tight.send(mistake);
-    const bare = await tight.next("disconnect");
-    assert.deepEqual([bare.reasonCode, bare.properties], [0x82, []]);
-    const wide = await RawClient.connected(broker, 5, { properties: [[prop.maximumPacketSize, 200]] });
-    wide.send(mistake);
-    const told = await wide.next("disconnect");
-    assert.equal(told.reasonCode, 0x82);
-    assert.ok(String(property(told, prop.reasonString)).length > 0);
-  },
-);
+scenario("a DISCONNECT omits its reason string if that would exceed the client's Maximum Packet Size", async () => {
+  await using broker = await startTestBroker();
+  const tight = await RawClient.connected(broker, 5, { properties: [[prop.maximumPacketSize, 20]] });
+  tight.send(mistake);
+  const bare = await tight.next("disconnect");
+  assert.deepEqual([bare.reasonCode, bare.properties], [0x82, []]);
+  const wide = await RawClient.connected(broker, 5, { properties: [[prop.maximumPacketSize, 200]] });
+  wide.send(mistake);
+  const told = await wide.next("disconnect");
+  assert.equal(told.reasonCode, 0x82);
+  assert.ok(String(property(told, prop.reasonString)).length > 0);
+});
 
 scenario("a client that sends a packet above max_packet_size_server is disconnected with 0x95", async () => {
   const largest = packets.publish({ version: 5, topic: "abc/1", payload: "x".repeat(40) });
@@ -106,7 +103,7 @@ scenario("a client that sends a packet above max_packet_size_server is disconnec
   await client.expectDisconnect(0x95);
 });
 
-scenario("CONNACK tells a 5.0 client every limit that the configuration sets", async () => {
+scenario("CONNACK announces to a 5.0 client every limit that the configuration sets", async () => {
   await using broker = await startTestBroker({
     max_packet_size_server: 90,
     max_keep_alive: 30,
@@ -153,7 +150,7 @@ const refusedWills: readonly [string, ConfigOverrides, object, number][] = [
   ["a will above the maximum QoS", { max_allowed_qos: 1 }, { qos: 2, retain: true }, 0x9b],
 ];
 for (const [what, overrides, fields, code] of refusedWills) {
-  scenario(`CONNECT is refused over ${what}, and nothing of the client stays behind`, async () => {
+  scenario(`CONNECT is refused over ${what}, and no state of the client remains`, async () => {
     await using broker = await startTestBroker(overrides);
     const client = await RawClient.open(broker, 5);
     const refused = await client.connect({ clientId: "id", will: { topic: "topic/1", payload: "x", ...fields } });
@@ -170,7 +167,7 @@ const refusedSubscriptions: readonly [string, ConfigOverrides, string, number][]
   ["a wildcard subscription", { wildcard_subscription_available: false }, "abc/+", 0xa2],
 ];
 for (const [what, overrides, filter, code] of refusedSubscriptions) {
-  scenario(`${what} is refused with its own code where it is switched off`, async () => {
+  scenario(`${what} is refused with its own code if it is switched off`, async () => {
     await using broker = await startTestBroker(overrides);
     const client = await RawClient.connected(broker, 5);
     const properties = code === 0xa1 ? ([[prop.subscriptionIdentifier, 33]] as const) : [];
@@ -182,7 +179,7 @@ for (const [what, overrides, filter, code] of refusedSubscriptions) {
   });
 }
 
-scenario("nothing is retained where that is switched off", async () => {
+scenario("nothing is retained if that is switched off", async () => {
   await using broker = await startTestBroker({ retain_available: false });
   const client = await RawClient.connected(broker, 5);
   client.publish("abc/0", "retained message", { retain: true });

@@ -165,7 +165,7 @@ scenario("a new retained message replaces the old one of its topic, QoS included
   assert.deepEqual(await retainedFor(reader, "abc/+"), ["abc/ijk 1", "abc/xyz 1"]);
 });
 
-scenario("an empty retained message removes that of its topic and no other", async () => {
+scenario("an empty retained message removes the retained message of its topic only", async () => {
   await using broker = await startTestBroker();
   const publisher = await RawClient.connected(broker, 4);
   const reader = await RawClient.connected(broker, 4);

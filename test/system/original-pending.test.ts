@@ -7,7 +7,7 @@ import { scenario } from "./scenario.ts";
 for (const version of versions) {
   const name = versionNames[version];
 
-  scenario(`QoS 0 messages do not wait for a client that is away (${name})`, async () => {
+  scenario(`QoS 0 messages are not queued for an offline client (${name})`, async () => {
     onlyAkasa("a broker may keep QoS 0 messages as well");
     await using broker = await startTestBroker();
     const before = await RawClient.connected(broker, version, persistent(version, "reader"));
@@ -20,7 +20,7 @@ for (const version of versions) {
     await after.expectNothing();
   });
 
-  scenario(`QoS 1 messages wait for a client that is away and come in order, once (${name})`, async () => {
+  scenario(`QoS 1 messages are queued for an offline client and arrive in order, once (${name})`, async () => {
     await using broker = await startTestBroker();
     const before = await RawClient.connected(broker, version, persistent(version, "reader"));
     await before.subscribe("xyz/1", { qos: 1 });
@@ -35,7 +35,7 @@ for (const version of versions) {
     await after.expectNothing();
   });
 
-  scenario(`no more than max_inflight_client messages are on their way to a client at once (${name})`, async () => {
+  scenario(`no more than max_inflight_client messages are in flight to a client at a time (${name})`, async () => {
     await using broker = await startTestBroker({ max_inflight_client: 8 });
     const reader = await RawClient.connected(broker, version, persistent(version, "reader"));
     await reader.subscribe("xyz/1", { qos: 1 });

@@ -36,7 +36,7 @@ scenario("a payload that is said to be text and is not is refused, or comes unch
 });
 
 scenario(
-  "messages whose time is over do not come to a client that was away, the others come with what is left",
+  "expired messages do not reach a client that was offline, and the others have their remaining time",
   async () => {
     await using broker = await startTestBroker({}, { manualClock: true });
     const before = await RawClient.connected(broker, 5, persistent(5, "reader"));
@@ -58,7 +58,7 @@ scenario(
   },
 );
 
-scenario("a request carries where and under what name to answer, and the answer carries the name back", async () => {
+scenario("a request carries a response topic and correlation data, and the response returns the data", async () => {
   await using broker = await startTestBroker();
   const asking = await RawClient.connected(broker, 5);
   const answering = await RawClient.connected(broker, 5);

@@ -35,7 +35,7 @@ scenario("all filters of one SUBSCRIBE have its identifier, and overlapping ones
   }
 });
 
-scenario("overlapping subscriptions bring a copy each where multiple_subscription_id_in_publish is off", async () => {
+scenario("overlapping subscriptions bring a copy each if multiple_subscription_id_in_publish is off", async () => {
   await using broker = await startTestBroker({ multiple_subscription_id_in_publish: false });
   const client = await overlapping(broker);
   for (const { filter } of three) {
@@ -80,7 +80,7 @@ scenario("retain handling 2 brings no retained messages", async () => {
   assert.deepEqual(await retainedFor({ retainHandling: 2 }, "abc/0", 2), [0, 0]);
 });
 
-scenario("a kept message comes with RETAIN also where retain as published is off", async () => {
+scenario("a kept message comes with RETAIN even if retain as published is off", async () => {
   assert.deepEqual(await retainedFor({ retainAsPublished: false }), [1]);
   assert.deepEqual(await retainedFor({ retainAsPublished: true }), [1]);
 });
@@ -103,17 +103,14 @@ scenario("a client that retained a message and subscribes with no local later ge
   assert.ok(count === 0 || count === 1, `${count} messages`);
 });
 
-scenario(
-  "a live message comes without RETAIN where retain as published is off, and with it where it is on",
-  async () => {
-    await using broker = await startTestBroker();
-    const publisher = await RawClient.connected(broker, 5);
-    for (const retainAsPublished of [false, true]) {
-      const client = await RawClient.connected(broker, 5);
-      await client.subscribe("abc/0", { qos: 2, retainAsPublished, retainHandling: 2 });
-      publisher.publish("abc/0", "retained message", { retain: true });
-      assert.equal((await client.receive()).retain, retainAsPublished);
-      await client.expectNothing();
-    }
-  },
-);
+scenario("a live message comes without RETAIN if retain as published is off, and with it if it is on", async () => {
+  await using broker = await startTestBroker();
+  const publisher = await RawClient.connected(broker, 5);
+  for (const retainAsPublished of [false, true]) {
+    const client = await RawClient.connected(broker, 5);
+    await client.subscribe("abc/0", { qos: 2, retainAsPublished, retainHandling: 2 });
+    publisher.publish("abc/0", "retained message", { retain: true });
+    assert.equal((await client.receive()).retain, retainAsPublished);
+    await client.expectNothing();
+  }
+});

@@ -185,7 +185,7 @@ describe("from the packed package, in an empty folder", () => {
       assert.equal(output, "offset 0: plant/7/temperature 21.5\nattempt 1: jobs/print report.pdf\n");
     }));
 
-  it("hooks in a file refuse, change and rewrite, and SIGHUP loads them anew", (t) =>
+  it("hooks in a file refuse, change and rewrite, and SIGHUP reloads them", (t) =>
     example(t, "hooks-in-a-file", async (at) => {
       const main = join(at, "../node_modules/akasa/bin/akasa.js");
       process.env["AKASA_LISTENERS_MQTT_ADDR"] = "127.0.0.1:0";

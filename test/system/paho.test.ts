@@ -137,7 +137,7 @@ for (const version of versions) {
     assert.ok((await late.receive()).retain);
   });
 
-  scenario(`paho is told by CONNACK that its password is wrong (${name})`, async () => {
+  scenario(`paho learns from CONNACK that its password is wrong (${name})`, async () => {
     await using users = await passwordFile(passwordLine("ann", "secret", "sha256"));
     await using broker = await startTestBroker(users.overrides);
     const program = `

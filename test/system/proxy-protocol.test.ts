@@ -68,7 +68,7 @@ for (const server of ["send-proxy", "send-proxy-v2"]) {
 }
 
 scenario(
-  "HAProxy with send-proxy-v2-ssl tells the host name, the version and the common name of a client",
+  "HAProxy with send-proxy-v2-ssl passes the host name, the version and the common name of a client",
   async () => {
     using authority = new TestAuthority();
     const ann = authority.issue("ann", { subject: "/CN=ann" });
@@ -129,7 +129,7 @@ scenario("a proxy's own connections (LOCAL), and clients it knows nothing of, ha
   }
 });
 
-scenario("without a header, with a bad one, or from others than trusted_proxies nobody comes in", async () => {
+scenario("connections without a header, with a bad one, or not from trusted_proxies are refused", async () => {
   using authority = new TestAuthority();
   const { certFile: cert_file, keyFile: key_file } = authority.server();
   const listeners: NonNullable<ConfigOverrides["listeners"]> = {
@@ -151,7 +151,7 @@ scenario("without a header, with a bad one, or from others than trusted_proxies 
   assert.deepEqual(await refusals(running), expected);
 });
 
-scenario("where the proxy is to end TLS, a client of whose TLS it does not tell stays outside", async () => {
+scenario("if the proxy must terminate TLS, a client without TLS details in the header is refused", async () => {
   const tcp4 = Buffer.from("c0000207c6336401dc04075b", "hex");
   const secured = sslField({ client: 0x01, verify: 0, version: "TLSv1.3", commonName: "nobody" });
   // Of the kinds of listener, one whose connections are the transport's and one whose are sockets.
@@ -191,7 +191,7 @@ scenario("a header that does not come to its end has a deadline, on every kind o
   assert.deepEqual(await refusals(running), ["timeout", "timeout", "timeout", "timeout"]);
 });
 
-scenario("a broker that stops does not wait for those who show no header", async () => {
+scenario("a stopping broker does not wait for connections that have sent no header", async () => {
   const running = await startRunningBroker({ listeners: { mqtt: { addr, proxy_mode: "Normal" } } });
   const socket = net.connect(portOf(running, "mqtt"), "127.0.0.1");
   const over = closed(socket);
@@ -202,7 +202,7 @@ scenario("a broker that stops does not wait for those who show no header", async
   assert.deepEqual(await refusals(running), []);
 });
 
-scenario("/metrics behind HAProxy: the HTTP listener takes a header as well, and nobody without one", async () => {
+scenario("/metrics behind HAProxy: the HTTP listener takes a header too, and no client without one", async () => {
   const http = { addr, proxy_mode: "Normal" } as const;
   await using running = await startRunningBroker({ listeners: { mqtt: { addr }, http } });
   const listener = running.config.listeners.http ?? assert.fail("no HTTP listener");

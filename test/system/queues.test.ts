@@ -126,7 +126,7 @@ describe("a queue", () => {
     assert.equal((await take(other)).job, "job#2");
   });
 
-  it("does not make dead letters of the jobs that wait behind a job that crashes its worker", async () => {
+  it("does not make dead letters of the jobs that are queued after a job that crashes its worker", async () => {
     await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 2 } } })();
     const publisher = await submit(broker, ["poison", "a", "b"]);
     const crashing = await worker(broker, 3);

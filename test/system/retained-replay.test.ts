@@ -85,7 +85,7 @@ for (const qos of [0, 1]) {
 }
 
 scenario(
-  "twenty clients that ask for a hundred thousand retained messages and do not read cost little and slow nobody",
+  "twenty clients that ask for a hundred thousand retained messages and do not read cost little and slow no one",
   async () => {
     await using broker = await startRunningBroker();
     const other = await retainMany(broker);

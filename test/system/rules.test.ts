@@ -88,7 +88,7 @@ function withoutNetwork(build: string): string {
 }
 
 describe("akasa rule test", () => {
-  it("shows what each rule made of a message, and fails where that is not as expected", async () => {
+  it("shows what each rule made of a message, and fails if that is not as expected", async () => {
     const folder = temporaryFolder("rules");
     const rule = (options: object): object => ({ module: "akasa:rule", options });
     const hooks = [
@@ -140,7 +140,7 @@ describe("akasa rule test with a module alone", () => {
 });
 
 describe("akasa flow test", () => {
-  it("shows what each step made of a message, and fails where that is not as expected", async () => {
+  it("shows what each step made of a message, and fails if that is not as expected", async () => {
     const folder = temporaryFolder("flows");
     writeFileSync(join(folder, "split.mjs"), splits);
     const steps = [

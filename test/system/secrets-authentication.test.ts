@@ -48,7 +48,7 @@ async function exerciseScram(broker: Parameters<typeof RawClient.open>[0]): Prom
 }
 
 scenario(
-  "no way of authentication tells the log a password, a token or a key",
+  "no authentication method logs a password, a token or a key",
   async () => {
     const folder = temporaryFolder("secrets");
     await using secret = await secretFile("token-s3cret-of-thirty-two-letters");

@@ -14,7 +14,7 @@ print("bound", flush=True)
 while True: print(s.recv(4096).decode().replace(chr(10), " "), flush=True)
 `;
 
-scenario("systemd hears when the broker is ready, that it lives, and that it stops", async () => {
+scenario("systemd is notified when the broker is ready, alive, and stopping", async () => {
   if (!existsSync("/usr/bin/python3")) throw new SkipTest("/usr/bin/python3 is not installed");
   const path = join(temporaryFolder("systemd"), "notify");
   const systemd = run("/usr/bin/python3", ["-c", listener, path]);

@@ -7,26 +7,23 @@ import { scenario } from "./scenario.ts";
 const messages = 150_000;
 const batch = 10_000;
 
-scenario(
-  "a flood of tiny messages does not end a process with little memory: it refuses what has no room",
-  async () => {
-    const little = ["env", "NODE_OPTIONS=--max-old-space-size=96"];
-    await using akasa = await startAkasaProcess("durability: memory\nshards: 1\n", little);
-    // Its connection ends with the process.
-    const client = await RawClient.connected({ host: akasa.host, port: akasa.port, adopt: () => {} }, 5);
-    for (let first = 0; first < messages; first += batch) {
-      const flood = Array.from({ length: batch }, (_, index) =>
-        packets.publish({ version: 5, topic: `t/${first + index}`, payload: "x", retain: true }),
-      );
-      client.send(Buffer.concat(flood));
-      await client.ping();
-    }
-    assert.equal((await client.publishAcked("one/more", "x", { qos: 1, retain: true })).reasonCode, 0x97);
-  },
-);
+scenario("a flood of tiny messages does not crash a process with little memory: it refuses the excess", async () => {
+  const little = ["env", "NODE_OPTIONS=--max-old-space-size=96"];
+  await using akasa = await startAkasaProcess("durability: memory\nshards: 1\n", little);
+  // Its connection ends with the process.
+  const client = await RawClient.connected({ host: akasa.host, port: akasa.port, adopt: () => {} }, 5);
+  for (let first = 0; first < messages; first += batch) {
+    const flood = Array.from({ length: batch }, (_, index) =>
+      packets.publish({ version: 5, topic: `t/${first + index}`, payload: "x", retain: true }),
+    );
+    client.send(Buffer.concat(flood));
+    await client.ping();
+  }
+  assert.equal((await client.publishAcked("one/more", "x", { qos: 1, retain: true })).reasonCode, 0x97);
+});
 
 scenario(
-  "a flood of clients that leave their sessions behind is refused while a process with little memory has room",
+  "a flood of clients that abandon their sessions is refused before a process with little memory runs out",
   async () => {
     const little = ["env", "NODE_OPTIONS=--max-old-space-size=96 --max-semi-space-size=1"];
     await using akasa = await startAkasaProcess("durability: memory\nshards: 1\n", little);

@@ -4,7 +4,7 @@ import { startBroker } from "../../src/broker/mod.ts";
 import { mosquittoSub, transportUnderTest } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 
-scenario("mosquitto_sub reads what the broker tells of itself below $SYS/broker", async () => {
+scenario("mosquitto_sub reads the broker's statistics below $SYS/broker", async () => {
   const settings = {
     durability: "memory",
     listeners: { mqtt: { addr: "127.0.0.1:0" } },

@@ -48,7 +48,7 @@ async function publishing(program: string, port: number): Promise<number> {
 for (const transport of ["io_uring", "epoll"] as const) {
   const skip = nativeSkipReason(transport) ?? noPython ?? false;
 
-  it(`one TCP acknowledgement for two messages of who publishes quickly (${transport})`, { skip }, async () => {
+  it(`one TCP acknowledgement for two messages of a fast publisher (${transport})`, { skip }, async () => {
     await using broker = await startTestBroker({ transport });
     const segments = await publishing(quick, broker.port);
     // One for each would be more than 400; where the machine pauses there are more than 200.
@@ -56,7 +56,7 @@ for (const transport of ["io_uring", "epoll"] as const) {
   });
 
   it(
-    `who waits for TCP's acknowledgements, as Nagle's algorithm does, rarely waits long (${transport})`,
+    `a client that waits for TCP acknowledgements, as with Nagle, rarely waits long (${transport})`,
     { skip },
     async () => {
       await using broker = await startTestBroker({ transport });

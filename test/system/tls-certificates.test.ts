@@ -107,7 +107,7 @@ scenario("mosquitto's clients with certificates are the users that these name, w
   }
 });
 
-scenario("with match_client_id a certificate lets in its own client identifier and no other", async () => {
+scenario("with match_client_id a certificate admits its own client identifier and no other", async () => {
   using authority = new TestAuthority();
   const ann = authority.issue("ann", { subject: "/CN=ann" });
   const nameless = authority.issue("nameless", { subject: "/O=Example" });
@@ -134,7 +134,7 @@ scenario("with match_client_id a certificate lets in its own client identifier a
   assert.equal((await running.logged()).filter(({ message }) => message === "client connected").length, 1);
 });
 
-scenario("who has no certificate, one of others, an expired or a revoked one stays outside", async () => {
+scenario("a client with no certificate, or with a foreign, expired or revoked one, is refused", async () => {
   using authority = new TestAuthority();
   using stranger = new TestAuthority("Stranger");
   const revoked = authority.issue("revoked", { subject: "/CN=bob" });
@@ -168,7 +168,7 @@ for (const [kind, maxVersion] of [
   ["mqtts", "TLSv1.3"],
   ["wss", "TLSv1.3"],
 ] as const) {
-  scenario(`a client is told by TLS what is wrong with its certificate (${kind}, ${maxVersion})`, async () => {
+  scenario(`a client gets a TLS alert that names the problem of its certificate (${kind}, ${maxVersion})`, async () => {
     using authority = new TestAuthority();
     using stranger = new TestAuthority("Stranger");
     const checking = { ...checkingKeys(authority), fail_if_no_peer_cert: true };
@@ -189,7 +189,7 @@ for (const [kind, maxVersion] of [
   });
 }
 
-scenario("where a certificate is checked but not demanded, a client without one is an ordinary client", async () => {
+scenario("if a certificate is checked but not demanded, a client without one is an ordinary client", async () => {
   using authority = new TestAuthority();
   using stranger = new TestAuthority("Stranger");
   const mqtts = { ...checkingKeys(authority), use_identity_as_username: "cn" } as const;

@@ -93,7 +93,7 @@ scenario("files that cannot be used change nothing, and the log says why", async
   assert.equal((await look(port)).name, "new");
 });
 
-scenario("files that change are noticed without being told, and at once by SIGHUP", async () => {
+scenario("changed files are reloaded automatically, and immediately on SIGHUP", async () => {
   using authority = new TestAuthority();
   const used = authority.issue("used", { subject: "/CN=first" });
   const file = `${authority.folder}/akasa.yaml`;
@@ -160,7 +160,7 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
   });
 }
 
-scenario("whoever speaks no TLS, or stops in the middle of the handshake, is closed and does no harm", async () => {
+scenario("a client that speaks no TLS, or stalls in the handshake, is closed and does no harm", async () => {
   using authority = new TestAuthority();
   await using running = await startRunningBroker(mqtts(authority.server(), { handshake_timeout_seconds: 1 }));
   const port = portOf(running, "mqtts");

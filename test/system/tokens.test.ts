@@ -48,7 +48,7 @@ async function connected(broker: TestBroker, version: Version, token: string, cl
 }
 
 for (const version of versions) {
-  scenario(`a ${version} client with a token is let in, and disconnected when the token has expired`, async () => {
+  scenario(`a ${version} client with a token is admitted, and disconnected when the token has expired`, async () => {
     await using secret = await secretFile();
     await using broker = await startTestBroker(withSecret(secret.path), { manualClock: true });
     const client = await connected(broker, version, secret.token(claims(60)));
@@ -92,7 +92,7 @@ scenario("a client that brings a new token in time stays, by OAUTHBEARER", async
   await client.expectDisconnect(0xa0);
 });
 
-scenario("a new token that does not hold, or is somebody else's, ends the connection", async () => {
+scenario("a new token that is invalid, or belongs to another user, ends the connection", async () => {
   await using secret = await secretFile();
   await using broker = await startTestBroker(withSecret(secret.path), { manualClock: true });
   for (const bad of [claims(-1), claims(60, { sub: "bob" }), claims(60, { cid: "d" })]) {
@@ -114,7 +114,7 @@ scenario("a client that left before its token expired is not disconnected afterw
   await second.ping();
 });
 
-scenario("tokens signed with a key that a URL publishes are let in, also after the key was changed", async () => {
+scenario("tokens signed with a key that a URL publishes are accepted, even after a key rotation", async () => {
   const keys = [generateKeyPairSync("ed25519"), generateKeyPairSync("ed25519")];
   let current = 0;
   await using server = await startHttpServer(() => {
@@ -139,7 +139,7 @@ scenario("tokens signed with a key that a URL publishes are let in, also after t
   assert.equal(server.requests.length, shardsUnderTest() + 1);
 });
 
-scenario("an HTTP server decides who may connect; what it is not asked about stays secret", async () => {
+scenario("an HTTP server authenticates clients; what it is not asked about stays secret", async () => {
   await using server = await startHttpServer(({ body }) => {
     const { password } = JSON.parse(body) as { password: string };
     return { body: JSON.stringify({ result: password === "s3cret" ? "allow" : "deny" }) };

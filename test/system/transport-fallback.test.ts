@@ -73,7 +73,7 @@ scenario("a broker whose memory may not be locked starts and serves", async () =
   await serves(broker);
 });
 
-scenario("a broker asked for io_uring by name where that is forbidden warns and serves", async () => {
+scenario("a broker asked for io_uring by name if that is forbidden warns and serves", async () => {
   needs("io_uring");
   await using broker = await startAkasaProcess("transport: io_uring\n", forbidding(1));
   assert.match(await transportLine(broker), /warn.*io_uring is unavailable; falling back to epoll/i);
@@ -81,7 +81,7 @@ scenario("a broker asked for io_uring by name where that is forbidden warns and 
 });
 
 for (const transport of ["io_uring", "epoll"] as const) {
-  scenario(`mqtt listeners are carried by ${transport} where it runs, and not by node:net`, async () => {
+  scenario(`mqtt listeners are carried by ${transport} if it runs, and not by node:net`, async () => {
     needs(transport);
     const servers = (): number => process.getActiveResourcesInfo().filter((name) => name === "TCPServerWrap").length;
     const before = servers();

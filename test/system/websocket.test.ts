@@ -63,7 +63,7 @@ scenario("without a limit of packets a WebSocket message may be large", async ()
 });
 
 for (const protocols of [["mqtt"], ["mqttv3.1"], ["chat", "mqttv3.1", "mqtt"]]) {
-  scenario(`the sub-protocols ${protocols.join(", ")} are answered with one of ours`, async () => {
+  scenario(`the sub-protocols ${protocols.join(", ")} get a supported one in response`, async () => {
     await using running = await start();
     const socket = await opened(running, { protocols });
     assert.equal(socket.protocol, protocols.includes("mqtt") ? "mqtt" : "mqttv3.1");
@@ -111,7 +111,7 @@ scenario("a packet may come in many frames, and many packets in one", async () =
   assert.deepEqual(answers, [...acknowledged, "d000"], "each packet is a message of its own");
 });
 
-scenario("pings are answered, and unasked pongs are none of anybody's business", async () => {
+scenario("pings get pongs, and unsolicited pongs are ignored", async () => {
   await using running = await start();
   const socket = await opened(running);
   await connect(socket);
@@ -151,7 +151,7 @@ scenario("compression is never agreed upon", async () => {
   assert.equal(socket.extensions, "");
 });
 
-scenario("X-Forwarded-For tells the client only where a trusted proxy sends it", async () => {
+scenario("X-Forwarded-For identifies the client only if a trusted proxy sends it", async () => {
   const headers = { "x-forwarded-for": "6.6.6.6, 192.0.2.7, 10.0.0.3" };
   await using trusting = await start({ addr, trusted_proxies: ["127.0.0.1", "10.0.0.0/8"] });
   const first = await connect(await opened(trusting, { headers }));
@@ -166,7 +166,7 @@ async function pick(running: RunningBroker, clientId: string): Promise<unknown[]
   return [address, proxy];
 }
 
-scenario("a flood of pings, empty frames and endless messages holds little memory, and others go on", async () => {
+scenario("a flood of pings, empty frames and endless messages holds little memory, and others continue", async () => {
   await using running = await start();
   const calm = await opened(running);
   await connect(calm);

@@ -8,7 +8,7 @@ function judged(numbers: readonly number[], { qos = 2, isGroup = false } = {}): 
   return judge;
 }
 
-test("the judge of a history finds what was lost", () => {
+test("the history checker finds lost messages", () => {
   assert.deepEqual(judged([0, 1, 2]).missing(new Map([["a", 3]])), []);
   assert.deepEqual(judged([0, 1]).missing(new Map([["a", 4]])), ["one: a 2 3 is missing"]);
   assert.deepEqual(judged([]).missing(new Map([["b", 1]])), ["one: b 0 is missing"]);
@@ -16,13 +16,13 @@ test("the judge of a history finds what was lost", () => {
   assert.deepEqual(judged([0, 1]).missing(new Map([["a", 1]])), []);
 });
 
-test("the judge of a history finds what came twice at QoS 2, and lets it pass at QoS 1", () => {
+test("the history checker finds duplicates at QoS 2, and allows them at QoS 1", () => {
   assert.deepEqual(judged([0, 1, 0]).faults, ["one: a 0 came again"]);
   assert.deepEqual(judged([0, 1, 2, 1, 2, 3], { qos: 1 }).faults, []);
   assert.deepEqual(judged([1, 0, 1], { isGroup: true }).faults, ["one: a 1 came again"]);
 });
 
-test("the judge of a history finds what came too early, but for shared groups", () => {
+test("the history checker finds reordered messages, except in shared groups", () => {
   const early = judged([0, 2, 1]);
   assert.deepEqual(early.faults, ["one: a 2 came before 1"]);
   assert.deepEqual(early.missing(new Map([["a", 3]])), []);

@@ -7,7 +7,7 @@ import { scenario } from "../scenario.ts";
 const browser = dashboardBrowser();
 
 scenario(
-  "task: add a user, who can then connect",
+  "task: add a user, and connect as that user",
   async () => {
     await using demo = await startDemo({ scale: "small" });
     await using dashboard = await browser.open(demo.url);

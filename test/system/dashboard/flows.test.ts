@@ -17,7 +17,7 @@ async function editYaml(page: Page, flow: string): Promise<Locator> {
   return page.getByRole("dialog", { name: `Edit ${flow}` }).getByLabel("Definition (YAML)");
 }
 
-scenario("the dashboard tries the connection of a flow, steers it, and deals with its dead letters", async () => {
+scenario("the dashboard tests the connection of a flow, manages it, and handles its dead letters", async () => {
   const received: string[] = [];
   let isOpen = false;
   let refusals = 0;
@@ -252,7 +252,7 @@ scenario("the draft of a new flow keeps its name and its new connection until it
   for (const label of ["Flow name", "Password"]) assert.equal(await field(label).inputValue(), "");
 });
 
-scenario("the dashboard takes a file in the place of one that is too large to be shown", async () => {
+scenario("the dashboard accepts an upload that replaces a file which is too large to be shown", async () => {
   const flows_dir = temporaryFolder("dashboard-large-flow");
   const flow = `from: ["r"]\nto: { topic: "'out'" }\n`;
   writeFileSync(join(flows_dir, "large.yaml"), `${flow}${"# long\n".repeat(160_000)}`);

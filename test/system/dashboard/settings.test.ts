@@ -5,7 +5,7 @@ import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario("a viewer who opens the URL of the Settings page sees only the reason for the refusal", async () => {
+scenario("a viewer that opens the URL of the Settings page sees only the reason for the refusal", async () => {
   await using api = await startTestApi();
   await using dashboard = await browser.open(`${api.admin.url}/#settings`);
   const { page } = dashboard;

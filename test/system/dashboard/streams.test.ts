@@ -28,7 +28,7 @@ function button(page: Page, name: string): Locator {
   return page.getByRole("button", { name, exact: true });
 }
 
-scenario("an administrator creates, edits and deletes a stream, and is told what it holds", async () => {
+scenario("an administrator creates, edits and deletes a stream, and sees what it holds", async () => {
   await using api = await startTestApi({ ...stored(), queues: { s: { filter: "jobs/#" } } });
   await using dashboard = await openAs(api, "admin", "streams");
   const { page } = dashboard;
