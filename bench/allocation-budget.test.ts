@@ -11,7 +11,7 @@ test("a measurement above tolerance and slack fails", () => {
   assert.equal(withinBudget(121, 100, 10), false);
 });
 
-test("one more object for every message fails, even where almost nothing was budgeted", () => {
+test("one more object for every message fails, even if almost nothing was budgeted", () => {
   assert.equal(withinBudget(8 + 24, 8, 10), false);
 });
 

@@ -37,7 +37,7 @@ describe("a build that fails", { skip: process.platform === "win32" && "its prog
     assert.equal(prepare("pack", cloneWith(3)), 3);
   });
 
-  it("is told where Node.js lacks a library, because then nothing runs", () => {
+  it("is explained if Node.js lacks a library, because then nothing runs", () => {
     assert.equal(prepare("ci", cloneWith(127)), 1);
   });
 });

@@ -31,7 +31,7 @@ test("a run in which all passed ends with node's own summary lines", async () =>
   assert.match(report, /^ℹ tests 2\n(?:ℹ .*\n)*ℹ pass 2\nℹ fail 0$/m);
 });
 
-test("a failure is told with its file, its name and its reason, and fails the run", async () => {
+test("a failure is reported with its file, name and reason, and fails the run", async () => {
   const { passed, report } = await reportOf('test("breaks", () => { throw new Error("because of this"); });');
   assert.equal(passed, false);
   assert.match(report, /^✖ sample\.test\.ts:2 breaks\n {4}Error: because of this$/m);
@@ -56,7 +56,7 @@ test("a file whose process is ended names the test that it was in", async () => 
   assert.match(report, /^failed:\n✖ sample\.test\.ts has ended in: stuck$/m);
 });
 
-test("skipped tests are told once for each reason", async () => {
+test("skipped tests are reported once per reason", async () => {
   const { passed, report } = await reportOf(
     'for (const name of "ab") test(name, { skip: "no client here" }, () => {});',
   );

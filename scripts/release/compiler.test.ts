@@ -11,7 +11,7 @@ import { python } from "./compiler.ts";
 
 const withoutPip = spawnSync(python(), ["-m", "pip", "--version"]).status !== 0 && "pip is missing";
 
-it("a release says what a registry has answered that does not give the compiler", { skip: withoutPip }, async () => {
+it("a release reports the response of a registry that does not serve the compiler", { skip: withoutPip }, async () => {
   const registry = createServer((_, response) => response.writeHead(403).end()).listen(0, "127.0.0.1");
   await once(registry, "listening");
   const { port } = registry.address() as AddressInfo;

@@ -15,7 +15,7 @@ await done.catch((error) => console.log(error.message));`;
   return spawnSync(process.execPath, ["--input-type=module", "--eval", script], { encoding: "utf8" });
 }
 
-it("a step of a release that takes long tells so, and says in its program's words why it fails", () => {
+it("a slow release step reports progress, and a failed step quotes its program's output", () => {
   const refused = download(process.execPath, "--eval", "console.error('403 Forbidden'); process.exitCode = 3");
   assert.match(refused.stdout, /^ +\d+ s {2}download\n +\d+ s {2}not done yet\n/);
   assert.match(refused.stdout, /\ndownload: \S+ ended with 3; the lines above say why\n$/);

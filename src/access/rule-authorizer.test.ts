@@ -49,7 +49,7 @@ describe("rules of access", () => {
     return permissions;
   }
 
-  it("do not exist without a file: nobody is asked anything, unless deny is what shall hold then", async () => {
+  it("are disabled without a file, unless the default is deny", async () => {
     const principal = { clientId: "c", identity: { userName: null }, peer, listener: "mqtt" };
     for (const fallback of [null, "allow"] as const) {
       assert.equal((await open(null, fallback)).permissionsOf(principal), null);
@@ -76,7 +76,7 @@ describe("rules of access", () => {
     }
   });
 
-  it("hold anew for connected clients when the file changed, and the log tells what changes", async () => {
+  it("are reapplied to connected clients when the file changes, and the change is logged", async () => {
     const rules = await open("allow publish a\nallow publish b\nallow publish c");
     const permissions = client(rules);
     assert.equal(permissions.mayPublish(topicName("a")), allowed);
@@ -92,7 +92,7 @@ describe("rules of access", () => {
     ]);
   });
 
-  it("stay as they are when the new file has a mistake, which is reported with its line", async () => {
+  it("stay unchanged if the new file has an error, which is reported with its line", async () => {
     const rules = await open("allow publish a");
     const permissions = client(rules);
     writeFileSync(file, "allow publish b\nalow publish a");
@@ -103,13 +103,13 @@ describe("rules of access", () => {
     assert.match(log[0] ?? "", /access file reload failed; keeping the previous rules.*line 2/);
   });
 
-  it("are an error at start when the file has a mistake or is missing", async () => {
+  it("fail the startup if the file is invalid or missing", async () => {
     await assert.rejects(open("allow publish a\nallow"), { code: "file_malformed", message: /: line 2: / });
     const options = { file: join(folder, "none"), format: "akasa", fallback: "deny" } as const;
     await assert.rejects(RuleAuthorizer.open(options, { clock: new ManualClock(), logger }), { code: "file_missing" });
   });
 
-  it("that come with a client are asked before those of the file", async () => {
+  it("that come with a client are checked before the rules of the file", async () => {
     const rules = await open("allow publish #");
     const permissions = client(rules, { acl: [{ effect: "deny", actions: ["publish"], topics: ["secret/%c"] }] });
     assert.notEqual(permissions.mayPublish(topicName("secret/c")), allowed);

@@ -24,7 +24,7 @@ describe("the format of an access file", () => {
     assert.equal(mayPublish("topic write a"), false);
   });
 
-  it("is named where another one is configured", () => {
+  it("is named if another one is configured", () => {
     const akasa = { format: "akasa", fallback: null } as const;
     assert.throws(() => mayPublish("user ann\ntopic a", akasa), /ACL file of mosquitto: set acl.format to mosquitto/);
   });

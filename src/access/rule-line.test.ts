@@ -14,14 +14,14 @@ test("empty lines and comments are no rules; a filter that is # is no comment", 
   assert.equal(rule("allow publish #").text, "allow publish #");
 });
 
-test("a rule says what, about which topics, and of whom", () => {
+test("a rule has an action, topics and subjects", () => {
   const { effect, actions, who, line } = rule('deny publish,receive "a b/#" user=ann user="b ob" group=ops client=x-*');
   assert.deepEqual([effect, actions, line], ["deny", Action.publish | Action.receive, 7]);
   assert.deepEqual([...(who.users ?? [])], ["ann", "b ob"]);
   assert.deepEqual([who.groups, who.clients], [["ops"], ["x-*"]]);
 });
 
-test("whoever may subscribe may receive what comes of it, but a denial to subscribe denies only that", () => {
+test("allowing subscribe also allows receive, but denying subscribe does not deny receive", () => {
   assert.equal(rule("allow subscribe a").actions, Action.subscribe | Action.receive);
   assert.equal(rule("deny subscribe a").actions, Action.subscribe);
   assert.equal(rule("deny all a").actions, Action.publish | Action.subscribe | Action.receive);

@@ -135,7 +135,7 @@ for (const [name, text, subject, question, expected] of cases) {
   test(`rules: ${name}`, () => assert.equal(verdict(text, subject, question), expected));
 }
 
-test("rules for everybody decide the same, however many others are in the file", () => {
+test("global rules decide the same, however many other rules the file has", () => {
   // Enough of them that they are not listed for each client, and none that speaks about what is asked.
   const others = Array.from({ length: 201 }, (_, index) => `allow all other/${index}/#`);
   const levels = ["a", "b", "+", ""];
@@ -163,7 +163,7 @@ test("rules for everybody decide the same, however many others are in the file",
   assert.ok(!found.failed, fc.defaultReportMessage(found) ?? "");
 });
 
-test("clients share a hundred thousand rules for everybody, and have none of them in their own lists", () => {
+test("clients share 100,000 global rules, and copy none of them into their own lists", () => {
   const lines = Array.from({ length: 100_000 }, (_, index) => `allow all site/${index}/#`);
   const rules = finishNow(parseRuleText(["deny connect client=x*", ...lines].join("\n"), "f"));
   assert.deepEqual(

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Bans } from "./bans.ts";
 import { TokenBucket } from "./token-bucket.ts";
 
-test("a bucket lets through as much as it holds at once, then as much as comes in", () => {
+test("a token bucket allows a burst of its capacity, then its refill rate", () => {
   const bucket = new TokenBucket(10, 0);
   for (let index = 0; index < 10; index++) assert.equal(bucket.take(1, 0), 0);
   assert.equal(bucket.take(1, 0), 100);
@@ -27,7 +27,7 @@ test("a bucket holds no more than one second's worth, however long nothing came"
 
 const options = { offencesMax: 2, windowMilliseconds: 1000, banMilliseconds: 100, banMillisecondsMax: 350 };
 
-test("offences that are far apart ban nobody", () => {
+test("offenses that are far apart cause no ban", () => {
   const bans = new Bans(options);
   assert.deepEqual([bans.offend("a", 0), bans.offend("a", 1000), bans.offend("a", 2000)], [false, false, false]);
 });
@@ -51,7 +51,7 @@ test("each ban lasts twice as long as the one before, up to the longest; a quiet
   assert.deepEqual([bans.isBanned("a", now + 99), bans.isBanned("a", now + 100)], [true, false]);
 });
 
-test("a ban that is taken over lasts as long as it does where it was made, and the next one is longer", () => {
+test("a ban that is taken over keeps its original expiry, and the next one is longer", () => {
   const [first, second] = [new Bans(options), new Bans(options)];
   first.offend("a", 0);
   first.offend("a", 0);

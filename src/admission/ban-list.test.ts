@@ -47,7 +47,7 @@ describe("the ban file", () => {
 });
 
 describe("a ban with an end", () => {
-  it("ends by itself", () => {
+  it("expires automatically", () => {
     const clock = { now: 1_000_000 };
     const list = new BanList(() => clock.now);
     const bans: OperatorBan[] = [

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Statistics } from "../session/mod.ts";
 import { ConnectionLimiter } from "./connection-limiter.ts";
 
-test("who leaves while the limit of an address is lifted does not count when there is one again", () => {
+test("a client that leaves while the per-address limit is off does not count once it is back on", () => {
   const limits = { connectionsMax: 0, connectionsPerAddressMax: 1, connectsPerSecond: 0 };
   const limiter = new ConnectionLimiter(limits, new Statistics(), 0);
   assert.ok(limiter.enter("192.0.2.1"));

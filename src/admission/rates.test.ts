@@ -4,7 +4,7 @@ import { noRates, Rate, RateLimitRegistry, RateBuckets } from "./rates.ts";
 
 const limited = { messagesIn: 10, bytesIn: 0, messagesOut: 0, bytesOut: 0 };
 
-test("other shards are told of the users who have sent something, once, and of nobody else", () => {
+test("other shards are notified once of each active user, and of no idle user", () => {
   const book = new RateLimitRegistry(() => 0);
   book.hasOthers = true;
   const [ann, bob] = ["ann", "bob"].map((name) => book.shared("user", name, limited));
@@ -23,7 +23,7 @@ test("other shards are told of the users who have sent something, once, and of n
   ]);
 });
 
-test("a look at the limits is short however many users have one, and tells of the listeners as well", () => {
+test("listing the limits is quick however many users have one, and includes the listeners", () => {
   const book = new RateLimitRegistry(() => 0);
   // Held as connections hold them.
   const held = Array.from({ length: 5000 }, (_, index) => book.shared("user", `user ${index}`, limited));
@@ -34,7 +34,7 @@ test("a look at the limits is short however many users have one, and tells of th
   assert.equal(book.inUseBy("user user 4999"), held[4999]);
 });
 
-test("limits that are lifted are gone also if those whom they held are not connected any more", () => {
+test("lifted limits are gone even if their clients are no longer connected", () => {
   const book = new RateLimitRegistry(() => 0);
   book.set("user", "ann", limited);
   // As its garbage, which may stay for long.
@@ -43,7 +43,7 @@ test("limits that are lifted are gone also if those whom they held are not conne
   assert.deepEqual(left?.rates, noRates);
 });
 
-test("whoever waits a moment for each message is held back also between two of them", () => {
+test("a client that is briefly throttled for each message is also throttled between messages", () => {
   const buckets = new RateBuckets(limited, 0);
   buckets.take(Rate.messagesIn, 10, 0);
   assert.equal(buckets.heldBackMilliseconds(0), 0);

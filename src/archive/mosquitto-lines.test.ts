@@ -23,7 +23,7 @@ function queued(number: bigint, qos: number): MosquittoQueued {
   return { clientId: "away", message: number, packetId: 0, qos, ...place };
 }
 
-it("messages of QoS 0 that mosquitto had queued do not come along: they would hold up the others for ever", () => {
+it("QoS 0 messages that mosquitto had queued are not imported: they would block the queue forever", () => {
   const database: MosquittoDatabase = {
     clients: [{ clientId: "away", expiryInterval: 0xffff_ffff, expiresAt: 0, lastPacketId: 0 }],
     subscriptions: [],

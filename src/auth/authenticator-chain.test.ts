@@ -60,12 +60,12 @@ test("a slow authenticator is waited for, and those after it still get the passw
   assert.deepEqual(last.asked, ["secret"]);
 });
 
-test("whom nobody knows is refused with 0x86", () => {
+test("an unknown user is refused with 0x86", () => {
   const verdict = new AuthenticatorChain([new Says(unknown)]).authenticate(request) as Verdict;
   assert.equal(verdict.kind === "refused" && verdict.reasonCode, ReasonCode.badUserNameOrPassword);
 });
 
-test("whom nobody knows costs one decoy, also behind authenticators that take their time, the same for one name", async () => {
+test("an unknown user costs one decoy check, even after slow authenticators, and the same decoy per name", async () => {
   const worked: string[] = [];
   const withDecoy = (name: string): Verdict => ({
     kind: "unknown",
@@ -84,7 +84,7 @@ test("whom nobody knows costs one decoy, also behind authenticators that take th
   assert.equal(worked[2], "a");
 });
 
-test("where the nameless are let in, who gives a name has to prove it", () => {
+test("if anonymous clients are allowed, a client with a user name must still authenticate", () => {
   const chain = new AuthenticatorChain([new AnonymousAuthenticator("nameless")]);
   const nameless = { ...request, userName: null, password: null };
   assert.deepEqual(chain.authenticate(nameless), { kind: "accepted", userName: null });

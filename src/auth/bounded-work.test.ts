@@ -49,7 +49,7 @@ describe("bounded work", () => {
     assert.equal(work.size, 0);
   });
 
-  it("refuses at once what would wait beyond the limit", async () => {
+  it("rejects a task immediately if the queue is full", async () => {
     const work = new BoundedWork({ concurrentMax: 1, waitingMax: 1 });
     const tasks = new Tasks();
     const kept = [done(work.run(tasks.task("a"))), done(work.run(tasks.task("b")))];
@@ -60,7 +60,7 @@ describe("bounded work", () => {
     assert.equal(work.size, 0);
   });
 
-  it("goes on after a task that fails", async () => {
+  it("continues after a failed task", async () => {
     const work = new BoundedWork({ concurrentMax: 1, waitingMax: 1 });
     const tasks = new Tasks();
     const [failing, next] = [done(work.run(tasks.task("a"))), done(work.run(tasks.task("b")))];

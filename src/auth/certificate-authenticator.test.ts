@@ -20,7 +20,7 @@ test("a client without a certificate that names a user is not known", () => {
   assert.deepEqual(authenticator.authenticate(request(null)), { kind: "unknown" });
 });
 
-test("where the client identifier has to be that name, another one is refused with 0x85", () => {
+test("if the client identifier has to be that name, another one is refused with 0x85", () => {
   const authenticator = new CertificateAuthenticator({ matchClientId: true });
   assert.equal(authenticator.authenticate(request("ann", "ann")).kind, "accepted");
   const verdict = authenticator.authenticate(request("ann", "bob"));

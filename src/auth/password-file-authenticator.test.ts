@@ -214,7 +214,7 @@ describe("no authentication", () => {
     });
   });
 
-  it("lets in who leaves user name and password empty, and nobody who claims something", () => {
+  it("admits a client with an empty user name and password, but no client with credentials", () => {
     const nameless = new AnonymousAuthenticator("nameless");
     assert.equal(nameless.authenticate(request("", "")).kind, "accepted");
     assert.equal(nameless.authenticate(request("ann", "")).kind, "unknown");

@@ -32,7 +32,7 @@ describe("changing a password file", () => {
     assert.deepEqual(readdirSync(directory), []);
   });
 
-  it("keeps the other users of a file that is there already, unless it is to start anew", () => {
+  it("keeps the other users of an existing file, unless the file is to be replaced", () => {
     insertUser(file, { userName: "ann", entry, mode: "create" });
     assert.equal(insertUser(file, { userName: "bob", entry, mode: "create" }), 1);
     assert.equal(readFileSync(file, "utf8"), `ann:${stored}\nbob:${stored}\n`);

@@ -52,7 +52,7 @@ describe("a password file", () => {
     });
   }
 
-  it("refuses a user who stands in it twice", () => {
+  it("rejects a duplicate user", () => {
     assert.throws(() => read(`ann:${stored}\nann:${stored}\n`), {
       message: "passwords: line 2: duplicate user name",
     });
@@ -67,7 +67,7 @@ describe("a password file", () => {
     assert.equal(withUser(text, "ann", entry), text);
   });
 
-  it("loses only the line of the user who is removed", () => {
+  it("loses only the line of the removed user", () => {
     assert.equal(withoutUser(`# people\nann:${stored}\nbob:${stored}\n`, "ann"), `# people\nbob:${stored}\n`);
   });
 
@@ -75,7 +75,7 @@ describe("a password file", () => {
     assert.equal(withoutUser(`ann:${stored}\n`, "bob"), null);
   });
 
-  it("has no room for names that it could not give back", () => {
+  it("rejects names that it could not read back", () => {
     for (const name of ["", " ann", "ann ", "#ann", "a\nb", "a\u0000b", "Jos\ufffd", "\ud800"]) {
       assert.notEqual(userNameProblem(name), null, name);
     }
@@ -101,7 +101,7 @@ describe("a password file of mosquitto", () => {
     assert.equal(withoutUser(mixed, "bob"), `ann:${stored}\n`);
   });
 
-  it("is named where the configuration says that it is ours", () => {
+  it("is named if the configuration says that it is ours", () => {
     const message = /line 1: this is a line of mosquitto_passwd: set format to mosquitto/;
     assert.throws(() => read(`ann:${ofMosquitto}`, "akasa"), message);
   });

@@ -20,7 +20,7 @@ function workWithClock(): { work: BackgroundWork; log: string[]; add(name: strin
   return { work, log, add };
 }
 
-test("work goes on in the time it is given, and no longer", () => {
+test("work runs for its time budget, and no longer", () => {
   const { work, log, add } = workWithClock();
   add("a", 10);
   work.run(4);

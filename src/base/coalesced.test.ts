@@ -13,7 +13,7 @@ function manualWork() {
   return { runs, ask };
 }
 
-test("who asks while the work runs gets one more run behind it, all of them the same", async () => {
+test("calls during a run share one more run after it", async () => {
   const { runs, ask } = manualWork();
   const first = ask();
   await Promise.resolve();
@@ -28,7 +28,7 @@ test("who asks while the work runs gets one more run behind it, all of them the 
   assert.equal(runs.length, 2);
 });
 
-test("work that has failed is done again for the next who asks", async () => {
+test("failed work is run again for the next caller", async () => {
   const { runs, ask } = manualWork();
   const first = ask();
   await Promise.resolve();

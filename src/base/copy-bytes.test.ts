@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { copyBytes, writeShortText } from "./copy-bytes.ts";
 
-test("bytes and texts of any length are written whole, and nothing behind them", () => {
+test("bytes and strings of any length are written completely, with nothing after them", () => {
   const source = Buffer.from(Array.from({ length: 200 }, (_, index) => index));
   for (const length of [0, 1, 47, 48, 49, 150]) {
     const target = Buffer.alloc(200);

@@ -32,7 +32,7 @@ test("denials fill no disk: a minute of a thousand per second takes fewer than 1
   assert.equal(told, 60_000);
 });
 
-test("an observer is told of every denial", () => {
+test("an observer is notified of every denial", () => {
   let count = 0;
   const observe = (told: Denial): void => void (told === denial && count++);
   const denials = new Denials(

@@ -58,7 +58,7 @@ const hashes = [
 
 const stretch = fc.record({ add: fc.boolean(), from: fc.nat(3000), count: fc.integer({ min: 1, max: 1500 }) });
 
-test("a table holds what a Map would hold while it grows and shrinks, also where the hashes are all alike", () => {
+test("a table holds what a Map would hold while it grows and shrinks, even if the hashes are all alike", () => {
   fc.assert(
     fc.property(fc.constantFrom(...hashes), fc.array(stretch, { maxLength: 8 }), (hash, stretches) => {
       const pair = new Pair(hash);

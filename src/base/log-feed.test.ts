@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { LogFeed } from "./log-feed.ts";
 import { silentLogger } from "./log.ts";
 
-test("it shows each line to those who listen, and debug lines only if they are logged", () => {
+test("it sends each line to its listeners, and debug lines only if they are logged", () => {
   const feed = new LogFeed(silentLogger);
   const seen: string[] = [];
   const listening = feed.listen(({ level, message }) => void seen.push(`${level} ${message}`));
@@ -14,7 +14,7 @@ test("it shows each line to those who listen, and debug lines only if they are l
   assert.deepEqual(seen, ["warn one"]);
 });
 
-test("it remembers the last lines, and those of level info do not drive out warnings", () => {
+test("it keeps the last lines, and info lines do not evict warnings", () => {
   const feed = new LogFeed(silentLogger, { wallTime: () => 7 });
   feed.warn("a disk is full");
   for (let number = 1; number <= 101; number++) feed.info(`line ${number}`);

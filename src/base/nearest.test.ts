@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { editDistance, nearest } from "./nearest.ts";
 
 describe("the nearest key", () => {
-  it("counts inserted, left out, exchanged and swapped characters", () => {
+  it("counts inserted, deleted, substituted and transposed characters", () => {
     assert.equal(editDistance("", "abc"), 3);
     assert.equal(editDistance("kitten", "sitting"), 3);
     assert.equal(editDistance("enabel", "enable"), 1);

@@ -15,7 +15,7 @@ test("the longest delay is remembered for a minute, and no longer", () => {
   );
 });
 
-test("a loop that stood for hours is as late as that, and what was before is forgotten", () => {
+test("a loop that stalled for hours lags by that much, and earlier samples are forgotten", () => {
   const lateness = new RecentMaximum();
   lateness.note(80, 1000);
   lateness.note(7_200_000, 7_201_100);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { Semaphore } from "./semaphore.ts";
 
-it("tasks take turns: never more than so many at once, in their order, also where some fail", async () => {
+it("tasks run in order and within the concurrency limit, even if some fail", async () => {
   const semaphore = new Semaphore(3);
   const started: number[] = [];
   let running = 0;

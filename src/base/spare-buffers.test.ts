@@ -18,7 +18,7 @@ test("a buffer has at most a quarter more than was asked for", () => {
   }
 });
 
-test("memory that was given away is not used again, also where somebody else still sends from it", () => {
+test("a buffer that was given away is not reused, even while it is still being sent", () => {
   const spare = new SpareBuffers();
   const [first, second] = [spare.make(100_000), spare.make(100_000)];
   spare.lend(second);
@@ -31,7 +31,7 @@ test("memory that was given away is not used again, also where somebody else sti
   assert.equal(spare.bytes, 0);
 });
 
-test("memory that somebody goes on reading from is not used again", () => {
+test("a buffer that is still being read is not reused", () => {
   const spare = new SpareBuffers();
   const first = spare.make(100_000);
   spare.part(first);

@@ -108,7 +108,7 @@ function stripeOf(key: string): number {
   return (hash ^ (hash >>> 16)) & 1023;
 }
 
-test("a walk from page to page comes to its end also where thousands of entries are in one stripe", () => {
+test("a walk from page to page comes to its end even if thousands of entries are in one stripe", () => {
   const map = new StripedMap<Entry>(({ key }) => key);
   for (let value = 0; map.size < 2100; value++) {
     const key = value.toString(36);

@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { systemReason } from "./system-reason.ts";
 
-it("the reason why a file cannot be read tells whether the file is missing or its folder", () => {
+it("the reason for an unreadable file distinguishes a missing file from a missing folder", () => {
   const folder = temporaryFolder("reason");
   const reasonFor = (file: string): string => {
     try {

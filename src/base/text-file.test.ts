@@ -46,12 +46,12 @@ describe("the lines of a file of users or rules", () => {
     }
   });
 
-  it("are refused where one is far longer than any that people write", () => {
+  it("are rejected if a line is implausibly long", () => {
     const long = `ann\nallow publish ${"a/".repeat(1024 * 1024)}\n`;
     assert.throws(() => lines(long), /^WorldError: f: line 2: it is too long; expected at most 1 MiB$/);
   });
 
-  it("are refused where a name is not UTF-8: it would match nobody", () => {
+  it("are rejected if a name is not UTF-8, because it could never match", () => {
     const windows1252 = Buffer.from("# Größe\nann\nJörg\n", "latin1").toString("utf8");
     assert.throws(() => lines(windows1252), {
       code: "file_malformed",

@@ -114,7 +114,7 @@ test("a callback may move an entry that is due at the same moment to a later tim
   );
 });
 
-test("an entry that schedules itself in its callback goes on, once per round", () => {
+test("an entry that reschedules itself in its callback runs once per round", () => {
   const wheel = new TimerWheel(tick, 0, rethrow);
   let now = 0;
   const alarm: Alarm = new Alarm(() => wheel.schedule(alarm, now + 1000));

@@ -28,7 +28,7 @@ function apply(broker: EmbeddedBroker, settings: ConfigSettings): Promise<unknow
 }
 
 describe("another configuration, applied while clients are connected", () => {
-  it("leaves them everything that their CONNACK has announced, and tells new clients the new values", async () => {
+  it("keeps the limits that their CONNACK announced, and sends new clients the new values", async () => {
     await using broker = await started();
     using before = await RawClient.connected(targetOf(broker), 5);
     await apply(broker, {
@@ -63,7 +63,7 @@ describe("another configuration, applied while clients are connected", () => {
     await after.expectDisconnect(ReasonCode.qosNotSupported);
   });
 
-  it("leaves a session the expiry that its CONNACK has granted, also where DISCONNECT repeats it", async () => {
+  it("leaves a session the expiry that its CONNACK has granted, even if DISCONNECT repeats it", async () => {
     await using broker = await started();
     const expiry = { properties: [[prop.sessionExpiryInterval, 100]] } as const;
     const client = await RawClient.connected(targetOf(broker), 5, { clientId: "c", ...expiry });

@@ -32,7 +32,7 @@ function targetOf(broker: EmbeddedBroker): Target {
 }
 
 describe("an embedded broker", () => {
-  it("is made, started and stopped, and says where it stands", async () => {
+  it("is created, started and stopped, and reports its state", async () => {
     const broker = createBroker(anyPort);
     assert.equal(broker.state, "created");
     assert.throws(() => broker.listeners, /not started/);
@@ -70,7 +70,7 @@ describe("an embedded broker", () => {
     assert.equal(kept.state, "stopped");
   });
 
-  it("tells its numbers by the names of older programs too, however it was started", async () => {
+  it("also reports its statistics under the old names, however it was started", async () => {
     await using made = await started();
     await using begun = await startBroker(createConfig({ ...anyPort, durability: "memory" }));
     for (const { gauges, statistics, newsDropped, eventsDropped } of [await made.read(), await begun.read()]) {
@@ -98,7 +98,7 @@ describe("an embedded broker", () => {
     client.close();
   });
 
-  it("gets a retained message once that is published right behind the subscription", async () => {
+  it("gets a retained message once if it is published right after the subscription", async () => {
     await using broker = await started();
     const got: string[] = [];
     await broker.subscribe("greetings/#", ({ payload }) => void got.push(payload.toString()));
@@ -108,7 +108,7 @@ describe("an embedded broker", () => {
     assert.deepEqual(got, ["hello", "last"]);
   });
 
-  it("subscribes inside the process, retained messages included, until it is told to stop", async () => {
+  it("subscribes in-process, including retained messages, until it is stopped", async () => {
     await using broker = await started();
     await broker.publish({ topic: "a/kept", payload: "1", retain: true });
     const seen: string[] = [];
@@ -151,7 +151,7 @@ describe("an embedded broker", () => {
     client.close();
   });
 
-  it("tells listeners of events until they are disposed of", async () => {
+  it("notifies event listeners until they are disposed of", async () => {
     await using broker = await started();
     const seen: string[] = [];
     const listening = broker.on("afterConnect", ({ client }) => void seen.push(client.id));
@@ -163,14 +163,14 @@ describe("an embedded broker", () => {
     second.close();
   });
 
-  it("throws at once what cannot be: a topic with a wildcard, a filter that is none", async () => {
+  it("throws immediately for a topic with a wildcard or an invalid filter", async () => {
     await using broker = await started();
     assert.throws(() => broker.publish({ topic: "a/+" }), TypeError);
     assert.throws(() => broker.publish({ topic: "a", qos: 3 as 2 }), TypeError);
     assert.throws(() => broker.subscribe("a/#/b", () => {}), TypeError);
   });
 
-  it("answers an action behind its end as refused", async () => {
+  it("refuses an action after it has stopped", async () => {
     const broker = await started();
     await broker.stop();
     assert.deepEqual(await broker.publish({ topic: "a" }), { outcome: "refused" });
@@ -225,7 +225,7 @@ describe("an embedded broker", () => {
     assert.equal(reasonCode, ReasonCode.connectionRateExceeded);
   });
 
-  it("holds a connected client to the Receive Maximum that it was told, whatever new clients are told", async () => {
+  it("holds a connected client to its announced Receive Maximum, whatever new clients get", async () => {
     await using broker = await started();
     const client = await RawClient.connected(targetOf(broker), 5);
     await broker.applyConfig(createConfig({ durability: "memory", ...anyPort, max_inflight_server: 1 }));

@@ -72,7 +72,7 @@ describe("a reload of hooks", () => {
     });
   }
 
-  it("loses and repeats no message that is under way, and the old module is let go behind the last", async () => {
+  it("loses and repeats no in-flight message, and releases the old module after the last one", async () => {
     // Each message waits for two turns; half of them are in the old module when the new one comes.
     const waiting = (name: string): string => `
       const turn = () => new Promise((resolve) => setImmediate(resolve));
@@ -145,7 +145,7 @@ describe("hooks of a configuration", () => {
     });
   });
 
-  it("let a message of a client pass that says good-bye at once, also where they wait", async () => {
+  it("pass the message of a client that disconnects immediately, even if they are asynchronous", async () => {
     await using scene = await sceneOf(
       "export const hooks = { beforePublish: () => new Promise((resolve) => setImmediate(resolve)) };",
     );

@@ -65,7 +65,7 @@ describe("a module of hooks", () => {
     assert.equal(await payloadBy(folder, "./typed.ts"), "with akasa");
   });
 
-  it("is loaded anew with what it imports by a relative path, each time", async () => {
+  it("is reloaded each time, together with its relative imports", async () => {
     const folder = folderWith({
       "main.mjs": `import { text } from "./inner.mjs"; export const hooks = ${sets("text")};`,
       "inner.mjs": `export const text = "before";`,
@@ -92,7 +92,7 @@ describe("a module of hooks", () => {
     ["with a hook that is no function", { "x.mjs": "export default { deliver: 7 };" }, "./x.mjs", /deliver is not a/],
     ["that Akasa does not ship", {}, "akasa:nothing", /available: audit-log, auto-subscribe/],
   ] as const) {
-    it(`${what} is told with its name`, async () => {
+    it(`${what} is reported with its name`, async () => {
       await assert.rejects(payloadBy(folderWith(files), module), { code: "hook_invalid", message: told });
     });
   }
@@ -117,7 +117,7 @@ describe("a module of hooks", () => {
     ["presence", { qos: "1" }, /qos: expected/],
     ["audit-log", { publish: 1 }, /publish: expected true or false/],
   ] as const) {
-    it(`akasa:${name} tells what is wrong in its options: ${JSON.stringify(options)}`, async () => {
+    it(`akasa:${name} reports an invalid option: ${JSON.stringify(options)}`, async () => {
       await assert.rejects(payloadBy(".", `akasa:${name}`, options), { code: "hook_invalid", message: told });
     });
   }

@@ -20,7 +20,7 @@ class FakeProcess extends EventEmitter {
 
 describe("the signal to stop", () => {
   for (const name of ["SIGTERM", "SIGINT"]) {
-    it(`is ${name}, and does not end the process by itself`, async () => {
+    it(`is ${name}, and does not terminate the process`, async () => {
       const source = new FakeProcess();
       const { stop } = new BrokerSignals(source);
       source.emit(name);

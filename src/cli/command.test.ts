@@ -49,7 +49,7 @@ describe("akasa", { concurrency: 4 }, () => {
       assert.ok(stdout.includes(words));
   });
 
-  it("tells its version", async () => {
+  it("prints its version", async () => {
     const { version } = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8"));
     assert.deepEqual(await akasa(["--version"]), { code: 0, stdout: `${version}\n`, stderr: "" });
   });
@@ -83,7 +83,7 @@ describe("akasa", { concurrency: 4 }, () => {
     assert.match(readFileSync(file, "utf8"), /^# keys\r\nann:viewer:[0-9a-f]{64}\n$/);
   });
 
-  it("says where mosquitto left no database to take over", async () => {
+  it("reports that mosquitto left no database to import", async () => {
     const folder = temporaryFolder("cli");
     const [conf, output] = [join(folder, "mosquitto.conf"), join(folder, "akasa.yaml")];
     writeFileSync(conf, `persistence true\npersistence_location ${folder}\n`);
@@ -128,7 +128,7 @@ describe("akasa", { concurrency: 4 }, () => {
 });
 
 describe("akasa default-config", { concurrency: 4 }, () => {
-  it("prints a file that akasa check-config finds no mistakes in", async () => {
+  it("prints a file that passes akasa check-config", async () => {
     const { stdout } = await akasa(["default-config"]);
     const file = temporary("akasa.yaml", stdout);
     assert.deepEqual(await akasa(["check-config", file]), { code: 0, stdout: `${file}: no errors\n`, stderr: "" });
@@ -140,7 +140,7 @@ describe("akasa default-config", { concurrency: 4 }, () => {
 });
 
 describe("akasa check-config", { concurrency: 4 }, () => {
-  it("lists every mistake on standard error and ends with 78", async () => {
+  it("lists every error on standard error and exits with 78", async () => {
     const file = temporary("akasa.yaml", "max_allowed_qos: 3\nlog_levle: info\n");
     const { code, stdout, stderr } = await akasa(["check-config", file]);
     assert.deepEqual({ code, stdout }, { code: 78, stdout: "" });
@@ -174,7 +174,7 @@ describe("akasa check-config", { concurrency: 4 }, () => {
     assert.doesNotMatch(stderr, /secret/);
   });
 
-  it("looks into the files with those who may use the HTTP API", async () => {
+  it("checks the account files of the HTTP API", async () => {
     const [keys, people] = [temporary("keys", "ann:operator\n"), temporary("people")];
     const http = `{ addr: "127.0.0.1:0", keys_file: ${keys}, users_file: ${people} }`;
     const file = temporary("akasa.yaml", `listeners:\n  mqtt: { addr: "127.0.0.1:0" }\n  http: ${http}\n`);
@@ -286,13 +286,13 @@ describe("akasa insert-password and remove-password", { concurrency: 4 }, () => 
     assert.deepEqual({ code, stderr }, { code: 1, stderr: `akasa: ${file}: there is no user "ann"\n` });
   });
 
-  it("refuse an empty password and a name that cannot stand in the file", async () => {
+  it("refuse an empty password and a name that the file cannot hold", async () => {
     const file = temporary("passwords", "");
     assert.equal((await akasa(insert(file, "ann"), "\n")).code, 64);
     assert.equal((await akasa(insert(file, "#ann"), "secret\n")).code, 64);
   });
 
-  it("say that a name cannot stand in the file before they ask for a password", async () => {
+  it("report that the file cannot hold a name before they ask for a password", async () => {
     const file = temporary("passwords", "");
     for (const command of ["insert-password", "insert-scram-user"]) {
       const { code, stderr } = await akasa([command, "--path", file, "--username", "#ann"]);
@@ -373,7 +373,7 @@ describe("akasa pub and sub", { concurrency: 4 }, () => {
     });
   }
 
-  it("say in one line that nobody listens", async () => {
+  it("report in one line that no broker is listening", async () => {
     const { code, stderr } = await akasa(["pub", "-p", "1", "-t", "a", "-m", "x"]);
     const expected = "akasa: 127.0.0.1:1: no broker listens there (connection refused)\n";
     assert.deepEqual({ code, stderr }, { code: 1, stderr: expected });
@@ -381,7 +381,7 @@ describe("akasa pub and sub", { concurrency: 4 }, () => {
 });
 
 describe("akasa pub and sub", { concurrency: 4 }, () => {
-  it("say why where the connection is closed without an answer", async () => {
+  it("report the reason if the connection closes without a response", async () => {
     await using server = createServer((socket) => socket.once("data", () => socket.destroy()).on("error", () => {}));
     await once(server.listen(0, "127.0.0.1"), "listening");
     const port = String((server.address() as AddressInfo).port);
@@ -397,7 +397,7 @@ describe("akasa pub and sub", { concurrency: 4 }, () => {
     assert.deepEqual({ code, stderr }, { code: 1, stderr: "" });
   });
 
-  it("tell that a password needs a user name", async () => {
+  it("report that a password needs a user name", async () => {
     const { code, stderr } = await akasa(["pub", "-t", "a", "-m", "x", "-P", "secret"]);
     assert.deepEqual([code, stderr], [64, "akasa: -P needs -u: a password without a user name is not sent\n"]);
   });

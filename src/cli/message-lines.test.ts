@@ -20,7 +20,7 @@ describe("a file with messages to try rules on", () => {
   });
 
   for (const wrong of [5, { userProperties: 5 }, { userProperties: { site: 5 } }, { contentType: 5 }]) {
-    it(`is told the line with properties that there are not: ${JSON.stringify(wrong)}`, () => {
+    it(`reports the line that has unknown properties: ${JSON.stringify(wrong)}`, () => {
       assert.throws(() => propertiesIn(wrong), {
         code: "usage",
         message: /line 1: properties: expected those of MQTT/,

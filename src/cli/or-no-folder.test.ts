@@ -38,7 +38,7 @@ test("a data folder in which a client has left something stays though the start 
   assert.ok(existsSync(join(path, "FORMAT")));
 });
 
-test("a folder with files of somebody else's stays as it is when the start fails", async () => {
+test("a folder with unrelated files stays unchanged if the start fails", async () => {
   const path = join(temporaryFolder("cli"), "data");
   mkdirSync(path);
   writeFileSync(join(path, "notes"), "mine");

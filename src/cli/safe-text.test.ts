@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { tableLines } from "./safe-text.ts";
 
-test("columns stay aligned behind Chinese names, whose characters take two places", () => {
+test("columns stay aligned after Chinese names, whose characters are double-width", () => {
   const lines = tableLines([
     ["CLIENT", "STATE"],
     ["线上客户端", "offline"],

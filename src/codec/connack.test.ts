@@ -12,14 +12,14 @@ function hexOf(packet: ConnackPacket, version: ProtocolVersion): string {
   return encodePacket(packet, version).toString("hex");
 }
 
-test("a 3.1.1 client is told by the return code that comes nearest", () => {
+test("a 3.1.1 client gets the closest return code", () => {
   const { serverBusy, serverShuttingDown, useAnotherServer, banned, badAuthenticationMethod } = ReasonCode;
   for (const code of [serverBusy, serverShuttingDown, useAnotherServer])
     assert.equal(hexOf(refusal(code), 4), "20020003");
   for (const code of [banned, badAuthenticationMethod]) assert.equal(hexOf(refusal(code), 4), "20020005");
 });
 
-test("a 3.1 or 3.1.1 client gets no CONNACK where no return code fits", () => {
+test("a 3.1 or 3.1.1 client gets no CONNACK if no return code fits", () => {
   const { malformedPacket, protocolError, unspecifiedError, qosNotSupported } = ReasonCode;
   for (const code of [malformedPacket, protocolError, unspecifiedError, qosNotSupported]) {
     assert.equal(connackSize(refusal(code), 4), 0);
@@ -30,11 +30,11 @@ test("a 3.1 or 3.1.1 client gets no CONNACK where no return code fits", () => {
   }
 });
 
-test("a 3.1 client is never told of a session", () => {
+test("a 3.1 client never gets Session Present", () => {
   assert.equal(hexOf({ ...refusal(ReasonCode.success), sessionPresent: true }, 3), "20020000");
 });
 
-test("a refused client is never told of a session", () => {
+test("a refused client never gets Session Present", () => {
   const refused = { ...refusal(ReasonCode.notAuthorized), sessionPresent: true };
   assert.equal(hexOf(refused, 4), "20020005");
   assert.equal(hexOf(refused, 5), "2003008700");

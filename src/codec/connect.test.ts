@@ -8,27 +8,27 @@ function sniffed(name: string, level: number): ProtocolVersion | null {
   return sniffVersion(bytes, 0, bytes.length);
 }
 
-test("a broken CONNECT of a known version is answered in that version", () => {
+test("a malformed CONNECT of a known version gets a CONNACK of that version", () => {
   assert.deepEqual([sniffed("MQIsdp", 3), sniffed("MQTT", 4), sniffed("MQTT", 5)], [3, 4, 5]);
 });
 
-test("a broken CONNECT of a bridge is answered in the version beside the bridge bit", () => {
+test("a malformed CONNECT of a bridge gets a CONNACK of its version without the bridge bit", () => {
   assert.deepEqual([sniffed("MQIsdp", 0x83), sniffed("MQTT", 0x84)], [3, 4]);
 });
 
-test("a CONNECT of a version nobody speaks is answered in the nearest one", () => {
+test("a CONNECT of an unknown version gets a CONNACK of the closest version", () => {
   assert.deepEqual([sniffed("MQTT", 0), sniffed("MQTT", 3), sniffed("MQTT", 6), sniffed("MQTT", 0x85)], [4, 4, 5, 5]);
   assert.equal(sniffed("MQIsdp", 4), 3);
 });
 
-test("what is not MQTT is not answered", () => {
+test("input that is not MQTT gets no response", () => {
   assert.deepEqual(
     [sniffed("MQTX", 5), sniffed("mqtt", 4), sniffed("", 4), sniffed("HTTP/1.1", 4)],
     [null, null, null, null],
   );
 });
 
-test("a CONNECT that ends before its level is not answered", () => {
+test("a CONNECT that ends before its protocol level gets no response", () => {
   const bytes = Buffer.from("00044d515454", "hex");
   assert.deepEqual(
     [0, 1, 2, 5, 6].map((end) => sniffVersion(bytes, 0, end)),

@@ -34,7 +34,7 @@ test("a 5.0 server sends its types with their flags and nothing else", () => {
   assert.deepEqual(taken(5, "server"), [0x20, ...publishes, ...others]);
 });
 
-test("the flags of a 3.1 client are not looked at, its types are", () => {
+test("the flags of a 3.1 client are not checked, its types are", () => {
   const types = new Set(taken(3, "client").map((first) => first >> 4));
   assert.deepEqual([...types], [1, 3, 4, 5, 6, 7, 8, 10, 12, 14]);
   assert.equal(taken(3, "client").length, types.size * 16);

@@ -57,7 +57,7 @@ for (const [header, total] of [
   });
 }
 
-test("the maximum holds also where the header comes byte by byte", () => {
+test("the maximum holds even if the header comes byte by byte", () => {
   const target = targetOf(1000);
   parseFrames(target, hex("30"), 0, 1);
   parseFrames(target, hex("ff"), 0, 1);
@@ -75,7 +75,7 @@ test("a fifth length byte is refused before it arrives", () => {
   assert.throws(() => parseFrames(target, hex("3080808080"), 0, 5), ProtocolError);
 });
 
-test("what follows the packet that parked its receiver is kept until it goes on", () => {
+test("input after the packet that parked its receiver is kept until the receiver resumes", () => {
   const seen: string[] = [];
   const target: FrameTarget = {
     partial: null,

@@ -26,7 +26,7 @@ test("a packet does not hold on to the bytes it came in", () => {
   assert.deepEqual(packet.type === "publish" && packet.payload, Uint8Array.of(0x68));
 });
 
-test("a topic longer than its field is our mistake and not sent", () => {
+test("a topic longer than its field is an internal error and not sent", () => {
   const message = {
     type: "publish",
     payload: Uint8Array.of(),

@@ -80,7 +80,7 @@ test("a property that only the other side sends in such a packet is a protocol e
   assert.equal(outcome(0x7f, "clientPublish"), 0x81);
 });
 
-test("a string of ours that is too long for its field is our mistake and not sent", () => {
+test("an outgoing string that is too long for its field is an internal error and not sent", () => {
   const properties = { reasonString: "x".repeat(65_536) };
   const packet = { type: "disconnect", reasonCode: 0x80, properties } as const;
   assert.throws(() => encodePacket(packet, 5), { name: "AssertionError" });

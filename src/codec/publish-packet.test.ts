@@ -10,7 +10,7 @@ test("a message of our own is laid out as a received one", () => {
   assert.deepEqual([body.aliasAt, body.expiryAt], [-1, -1]);
 });
 
-test("a payload that is a part of other bytes is taken by itself", () => {
+test("a payload that is a view into a larger buffer is taken without the other bytes", () => {
   const { bytes, payloadStart, payloadEnd } = publishBody({}, Uint8Array.of(9, 1, 2, 9).subarray(1, 3));
   assert.equal(bytes.toString("hex", payloadStart, payloadEnd), "0102");
 });

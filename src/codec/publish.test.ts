@@ -35,7 +35,7 @@ for (const [first, second] of orders) {
   });
 }
 
-test("alias and expiry stand at the very start and end of the properties", () => {
+test("alias and expiry are at the very start and end of the properties", () => {
   assert.equal(sent({}, received(alias + user + expiry)), `300d00016107${user}6869`);
 });
 

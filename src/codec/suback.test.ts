@@ -16,15 +16,15 @@ function hexFor(version: ProtocolVersion): string {
   return encodePacket(answer, version).toString("hex");
 }
 
-test("a 5.0 client is told why each filter failed", () => {
+test("a 5.0 client gets the reason code of each failed filter", () => {
   assert.equal(hexFor(5), "900700070001" + "8f8797");
 });
 
-test("a 3.1.1 client is told by 0x80 that a filter failed", () => {
+test("a 3.1.1 client gets 0x80 for a failed filter", () => {
   assert.equal(hexFor(4), "90060007" + "01808080");
 });
 
-test("a 3.1 client, which knows no failure, is answered as if granted", () => {
+test("a 3.1 client, which has no failure code, gets the filter as granted", () => {
   assert.equal(hexFor(3), "90060007" + "01000000");
 });
 

@@ -23,14 +23,14 @@ function isUtf8(bytes: Buffer): boolean {
   }
 }
 
-test("every sequence of two bytes is judged as by the platform's decoder", () => {
+test("every two-byte sequence is validated as by the platform's decoder", () => {
   for (let value = 0; value <= 0xffff; value++) {
     const bytes = Buffer.of(value >> 8, value & 0xff);
     assert.equal(isText(bytes), isUtf8(bytes) && !bytes.includes(0), bytes.toString("hex"));
   }
 });
 
-test("every start of three and four bytes is judged as by the platform's decoder", () => {
+test("every prefix of three- and four-byte sequences is validated as by the platform's decoder", () => {
   for (let value = 0xe000; value <= 0xffff; value++) {
     for (const rest of [[0x7f], [0x80], [0xbf], [0xc0], [0x80, 0x80], [0xbf, 0xbf], [0x80, 0xc0], [0x80, 0x80, 0x80]]) {
       const bytes = Buffer.of(value >> 8, value & 0xff, ...rest);
@@ -43,12 +43,12 @@ test("a byte order mark is a character like others", () => {
   assert.ok(isText(Buffer.from("efbbbf61", "hex")));
 });
 
-test("a sequence cut off by the end of its string is refused, whatever stands behind it", () => {
+test("a sequence truncated by the end of its string is rejected, whatever follows it", () => {
   assert.throws(() => checkText(Buffer.from("c3a9", "hex"), 0, 1), ProtocolError);
   assert.throws(() => checkString(Buffer.from("0002e282ac", "hex"), 0, 5), ProtocolError);
 });
 
-test("a field ends behind its length and bytes", () => {
+test("a field ends after its length and bytes", () => {
   assert.equal(binaryEnd(Buffer.from("ee0002ffff00", "hex"), 1, 6), 5);
   assert.equal(checkString(Buffer.from("0000", "hex"), 0, 2), 2);
 });

@@ -12,7 +12,7 @@ function limits(packetSizeMax: number, problemInformation = true): ResponseLimit
   return { packetSizeMax, problemInformation };
 }
 
-test("a packet without explanation is left as it is, even where it is too large", () => {
+test("a packet without explanation is left as it is, even if it is too large", () => {
   const plain: AckPacket = { ...puback, properties: {} };
   assert.equal(trimProperties(plain, limits(2, false)), plain);
 });
@@ -26,13 +26,13 @@ test("User Properties go first", () => {
   assert.deepEqual(trimProperties(puback, limits(whole - 1)).properties, { reasonString: "because" });
 });
 
-test("the Reason String goes where even it does not fit", () => {
+test("the Reason String is omitted if even it does not fit", () => {
   const fits = packetSize({ ...puback, properties: { reasonString: "because" } }, 5);
   assert.deepEqual(trimProperties(puback, limits(fits)).properties, { reasonString: "because" });
   assert.deepEqual(trimProperties(puback, limits(fits - 1)).properties, {});
 });
 
-test("what is no explanation stays, even where the packet is too large with it", () => {
+test("what is no explanation stays, even if the packet is too large with it", () => {
   const kept: Properties = { assignedClientIdentifier: "auto-1" };
   const packet: ConnackPacket = {
     type: "connack",

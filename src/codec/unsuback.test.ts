@@ -4,7 +4,7 @@ import { noProperties, ReasonCode } from "../protocol/mod.ts";
 import { encodePacket } from "./packet.ts";
 import { decodeUnsuback } from "./unsuback.ts";
 
-test("before 5.0 the codes are left out", () => {
+test("before 5.0 the codes are omitted", () => {
   const reasonCodes = [ReasonCode.success, ReasonCode.noSubscriptionExisted];
   const packet = { type: "unsuback", packetId: 1, reasonCodes, properties: noProperties } as const;
   assert.equal(encodePacket(packet, 4).toString("hex"), "b0020001");

@@ -29,7 +29,7 @@ describe("a range of addresses", () => {
       assert.ok(!holds(address), address);
   });
 
-  it("holds nobody where there is none", () => {
+  it("matches no address if it is empty", () => {
     assert.equal(addressMatcher([])("127.0.0.1"), false);
   });
 });

@@ -67,12 +67,12 @@ const mistakes: readonly (readonly [what: string, settings: ConfigSettings, mess
   ],
 ];
 for (const [what, settings, message] of mistakes) {
-  test(`an authenticator ${what} is a mistake in the configuration`, () => {
+  test(`an authenticator ${what} is a configuration error`, () => {
     assert.match(problemOf(settings), message);
   });
 }
 
-test("a listener cannot refuse the nameless where everyone may connect", () => {
+test("a listener cannot refuse anonymous clients if authentication is off", () => {
   const settings = { auth: { enable: false }, listeners: { mqtt: { ...local, allow_anonymous: false } } };
   assert.match(problemOf(settings), /allow_anonymous: expected auth\.enable: true/);
 });

@@ -26,7 +26,7 @@ test("a list of machines that may not speak openly is refused with what is missi
   assert.throws(() => createConfig(wrong), /cluster\.nodes: expected host or host:port in entry 2/);
 });
 
-test("nodes on one machine leave room for the ports of their etcd, unless they use another", () => {
+test("nodes on one machine must leave ports free for their etcd, unless they use an external one", () => {
   const nodes = ["127.0.0.1:7881", "127.0.0.1:7883"];
   const tooClose = /cluster\.nodes: 127\.0\.0\.1:7881 and 127\.0\.0\.1 are too close/;
   assert.throws(() => createConfig({ durability: "quorum", cluster: nodes }), tooClose);

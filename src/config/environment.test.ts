@@ -9,7 +9,7 @@ function load(env: Record<string, string>): LoadedConfig {
 }
 
 describe("an environment variable", () => {
-  it("of a Service or an image with our name does nothing, and is told where it may be a mistake", () => {
+  it("of a Service or an image with our name is ignored, and is reported if it may be an error", () => {
     const ofKubernetes = {
       AKASA_SERVICE_HOST: "10.0.0.1",
       AKASA_SERVICE_PORT: "1883",
@@ -38,7 +38,7 @@ describe("an environment variable", () => {
     ["AKASA_LISTENERS_MQTT_PORT", "1884"],
     ["AKASA_LOGLEVEL", "debug"],
   ] as const) {
-    it(`that was meant for a key and is not spelled like it is a mistake: ${name}`, () => {
+    it(`that misspells a key is an error: ${name}`, () => {
       assert.throws(() => load({ [name]: value }), /unknown variable; did you mean AKASA_/);
     });
   }
@@ -71,7 +71,7 @@ describe("an environment variable", () => {
     });
   }
 
-  it("is a mistake where a list of modules is not closed", () => {
+  it("is an error if a list of modules is not closed", () => {
     assert.throws(() => load({ AKASA_HOOKS: "[akasa:presence, mine" }), /expected a list of modules/);
   });
 

@@ -15,7 +15,7 @@ const samples: readonly unknown[] = [
   [[], ["a"], [1], [{}], {}, { a: 1 }, [{ filter: "a/#", level: "memory" }], [{ filter: "a/#" }]],
 ].flat();
 
-it("a value of the configuration is taken where JSON Schema takes it, and only there", () => {
+it("a configuration value is accepted if and only if JSON Schema accepts it", () => {
   const keys = keyPaths(configSchema).map((path) => [path.join("."), keyAt(configSchema, path)] as const);
   for (const [name, schema] of keys) {
     assert.ok(schema !== undefined);

@@ -61,7 +61,7 @@ describe("a configuration file", () => {
     assert.ok(Object.isFrozen(config) && Object.isFrozen(config.listeners.mqtt) && Object.isFrozen(config.auth.jwt));
   });
 
-  it("may have a list of listeners in the place of one, each with the defaults and a name", () => {
+  it("may have a list of listeners instead of one, each with the defaults and a name", () => {
     const yaml = "listeners:\n  mqtt:\n    - addr: 127.0.0.1:1\n    - addr: '[::1]:2'\n      reuse_port: true\n";
     const named = `${yaml}    - {addr: "unix:/x", name: local, unix_mode: "660"}\n`;
     const found = clientListeners(load(named).config.listeners).map(({ name, path, settings }) => {
@@ -83,7 +83,7 @@ describe("a configuration file", () => {
     }
   });
 
-  it("in Windows-1252 is refused for what stands in a value, not for a comment", () => {
+  it("in Windows-1252 is refused for a value, not for a comment", () => {
     const file = join(directory, "latin1.yaml");
     writeFileSync(file, "# Größe\ndata_dir: /data/Größe\n", "latin1");
     assert.deepEqual(
@@ -338,7 +338,7 @@ describe("an error in a configuration file", () => {
     });
   }
 
-  it("is found at once in a file that is something else: endless brackets, thousands of keys, many megabytes", () => {
+  it("is detected quickly in an unrelated file: endless brackets, thousands of keys, many megabytes", () => {
     assert.match(problems(() => load(`hooks: ${"[".repeat(9000)}${"]".repeat(9000)}`))[0] ?? "", /nested too deeply/);
     for (const endless of ["[", "{a: ", "- "]) {
       const found = problems(() => load(`# ${"[".repeat(1000)}\nhooks:\n  ${endless.repeat(1_000_000)}`));
@@ -350,7 +350,7 @@ describe("an error in a configuration file", () => {
     assert.throws(() => load(`# ${" ".repeat(32 * 1024 * 1024)}`), /the file has 33 MiB; expected at most 32 MiB/);
   });
 
-  it("is found where the YAML itself cannot be read", () => {
+  it("is found if the YAML itself cannot be read", () => {
     const [first] = problems(() => load("log_level: info\nauth: [\n"));
     assert.match(first ?? "", /^line [23]: /);
   });
@@ -364,7 +364,7 @@ describe("an error in a configuration file", () => {
   });
 });
 
-describe("who may connect", () => {
+describe("authentication settings", () => {
   it("must be said when a listener can be reached from other machines", () => {
     const [line] = problems(() => load("listeners:\n  mqtt:\n    addr: 0.0.0.0:1883\n"));
     assert.match(line ?? "", /^auth\.enable: missing, and listeners\.mqtt can be reached from other machines/);
@@ -440,7 +440,7 @@ describe("an environment variable", () => {
     assert.deepEqual(found, [`environment AKASA_LISTENER_MQTT_ADDR: ${expected}`]);
   });
 
-  it("is named where a listener lacks a key that only the environment has switched on", () => {
+  it("is named if a listener lacks a key that only the environment has switched on", () => {
     const yaml = "listeners:\n  mqtt:\n    addr: 127.0.0.1:0\n";
     const found = problems(() => load(yaml, { AKASA_LISTENERS_MQTTS_ADDR: "127.0.0.1:0" }));
     assert.deepEqual(found, [

@@ -46,7 +46,7 @@ describe("the schema of the configuration", () => {
       assert.ok(reference.includes(`| \`${path.join(".")}\` |`), path.join("."));
   });
 
-  it("becomes a JSON Schema without words that only we understand", () => {
+  it("becomes a JSON Schema without custom keywords", () => {
     const schema = JSON.parse(configJsonSchema());
     const words = wordsOf(schema);
     for (const word of ["noEffect", "expects", "unit", "format", "several", "secret"])

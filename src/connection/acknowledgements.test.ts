@@ -42,7 +42,7 @@ async function connected(broker: MemoryBroker, clientId: string, expiry = 0): Pr
   return client;
 }
 
-test("an acknowledgement leaves when what it promises is safe, and not before", async () => {
+test("an acknowledgement is sent when its message is durable, and not before", async () => {
   const journal = new SlowJournal();
   await using broker = new MemoryBroker({}, { journal });
   const client = await connected(broker, "c");
@@ -55,7 +55,7 @@ test("an acknowledgement leaves when what it promises is safe, and not before", 
   assert.deepEqual(client.words(), ["puback #7 0x10"]);
 });
 
-test("who publishes faster than the store writes is read no further, and goes on when it has written", async () => {
+test("a client that publishes faster than the store writes is paused until the store catches up", async () => {
   const journal = new SlowJournal();
   await using broker = new MemoryBroker({}, { journal });
   const client = await connected(broker, "c");
@@ -91,7 +91,7 @@ for (const [qos, packet] of [
   });
 }
 
-test("what else the client asks is answered meanwhile, and others are not held up", async () => {
+test("the client's other requests get responses meanwhile, and other clients are not blocked", async () => {
   const journal = new SlowJournal();
   await using broker = new MemoryBroker({}, { journal });
   const [client, other] = [await connected(broker, "c"), await connected(broker, "other")];
@@ -103,7 +103,7 @@ test("what else the client asks is answered meanwhile, and others are not held u
   assert.deepEqual(other.words(), ["suback 2", "m qos1 #1"]);
 });
 
-test("PUBACK, PUBREC and PUBCOMP leave in the order of the packets they answer", async () => {
+test("PUBACK, PUBREC and PUBCOMP are sent in the order of the packets they acknowledge", async () => {
   const journal = new SlowJournal();
   await using broker = new MemoryBroker({}, { journal });
   const client = await connected(broker, "c");
@@ -121,7 +121,7 @@ test("PUBACK, PUBREC and PUBCOMP leave in the order of the packets they answer",
   );
 });
 
-test("each commit releases what it has made safe, and no more", async () => {
+test("each commit releases what it has made durable, and no more", async () => {
   const journal = new SlowJournal();
   await using broker = new MemoryBroker({}, { journal });
   const client = await connected(broker, "c");
@@ -188,7 +188,7 @@ test("a message whose acknowledgement waits counts once against the client's quo
   assert.deepEqual(client.words(), ["disconnect 0x93"]);
 });
 
-test("a take-over while acknowledgements wait: the new connection's repeat is answered, and nothing is doubled", async () => {
+test("a takeover with pending acknowledgements: the retransmission is acknowledged, without duplicates", async () => {
   const journal = new SlowJournal();
   await using broker = new MemoryBroker({}, { journal });
   const watcher = await connected(broker, "watcher");

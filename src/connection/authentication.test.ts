@@ -35,7 +35,7 @@ function brokerWith(authenticator: Authenticator): MemoryBroker {
   return new MemoryBroker({ connect_timeout_seconds: 10 }, { authenticator });
 }
 
-test("what a client sends while it is judged is handled when it is accepted, in order", async () => {
+test("packets sent during authentication are handled in order once the client is accepted", async () => {
   const authenticator = new SlowAuthenticator();
   await using broker = brokerWith(authenticator);
   const client = broker.stream();
@@ -52,7 +52,7 @@ test("what a client sends while it is judged is handled when it is accepted, in 
   assert.deepEqual(client.words(), ["connack", "suback 2", "first qos1 #1", "puback #2", "second qos0", "pingresp"]);
 });
 
-test("of what a client sends while it is judged only a little is taken in", async () => {
+test("only a little input is buffered during authentication", async () => {
   const authenticator = new SlowAuthenticator();
   await using broker = brokerWith(authenticator);
   const client = broker.stream();
@@ -66,7 +66,7 @@ test("of what a client sends while it is judged only a little is taken in", asyn
   assert.equal(broker.shard.statistics.messagesPublished, 200);
 });
 
-test("a client that is refused is told so, and what it sent behind its CONNECT is not handled", async () => {
+test("a refused client gets a CONNACK, and its packets after CONNECT are not handled", async () => {
   const authenticator = new SlowAuthenticator();
   await using broker = brokerWith(authenticator);
   const client = broker.stream();
@@ -80,7 +80,7 @@ test("a client that is refused is told so, and what it sent behind its CONNECT i
 });
 
 for (const end of ["reset", "cut"] as const) {
-  test(`a client that is gone (${end}) before it is judged gets no session`, async () => {
+  test(`a client that is gone (${end}) before it is authenticated gets no session`, async () => {
     const authenticator = new SlowAuthenticator();
     await using broker = brokerWith(authenticator);
     const client = broker.stream();
@@ -98,7 +98,7 @@ for (const end of ["reset", "cut"] as const) {
   });
 }
 
-test("a client that is not judged in time is closed, and a late verdict changes nothing", async () => {
+test("a client whose authentication times out is closed, and a late verdict changes nothing", async () => {
   const authenticator = new SlowAuthenticator();
   await using broker = brokerWith(authenticator);
   const client = broker.stream();
@@ -110,7 +110,7 @@ test("a client that is not judged in time is closed, and a late verdict changes 
   assert.deepEqual([client.words(), broker.shard.sessions.size], [[], 0]);
 });
 
-test("two clients with one identifier that are judged at once: the one accepted last has the session", async () => {
+test("of two clients with one identifier that log in concurrently, the last accepted has the session", async () => {
   const authenticator = new SlowAuthenticator();
   await using broker = brokerWith(authenticator);
   const [one, two] = [broker.stream(), broker.stream()];

@@ -27,7 +27,7 @@ async function manyTurns(broker: MemoryBroker): Promise<void> {
   for (let turn = 0; turn < 20; turn++) await broker.settled();
 }
 
-test("thousands of filters in one SUBSCRIBE are answered by one SUBACK, and hold", async () => {
+test("thousands of filters in one SUBSCRIBE get one SUBACK, and take effect", async () => {
   await using broker = new MemoryBroker();
   const client = await connected(broker, "c");
   client.send(subscribeToAll());
@@ -52,7 +52,7 @@ test("a SUBSCRIBE, UNSUBSCRIBE or PUBACK that is too large is refused before its
   }
 });
 
-test("what stands behind a large packet is handled after it, in order", async () => {
+test("packets that follow a large packet are handled after it, in order", async () => {
   await using broker = new MemoryBroker();
   const client = await connected(broker, "c");
   client.send(subscribeToAll(), { type: "pingreq" }, unsubscribeFromAll, { type: "pingreq" });
@@ -65,7 +65,7 @@ test("what stands behind a large packet is handled after it, in order", async ()
   assert.equal(broker.shard.router.subscriptionCount, 0);
 });
 
-test("a client that ends its side behind a large SUBSCRIBE has it served, and what follows, before it is gone", async () => {
+test("a client that half-closes after a large SUBSCRIBE has all its packets handled before the close", async () => {
   await using broker = new MemoryBroker();
   const client = broker.stream();
   client.connect("c", { properties: { sessionExpiryInterval: 60 } });
@@ -132,7 +132,7 @@ test("many clients that subscribe at the same moment let others in between", asy
   for (const client of subscribers) assert.equal(client.take()[0]?.type, "suback");
 });
 
-test("a client that gives up thousands of subscriptions at once lets others in between", async () => {
+test("a client that removes thousands of subscriptions in one packet yields to other clients", async () => {
   await using broker = new MemoryBroker();
   const client = await connected(broker, "c");
   client.send(subscribeToAll());

@@ -193,7 +193,7 @@ for (const [what, settings] of [
   });
 }
 
-test("clients that connect faster than they may are told 0x9F, and may again a second later", async () => {
+test("clients over the connection rate get 0x9F, and may connect again a second later", async () => {
   await using broker = new MemoryBroker({ max_connects_per_second: 2 });
   const words: string[][] = [];
   for (const clientId of ["a", "b", "c"]) words.push((await connected(broker, clientId)).words());
@@ -222,7 +222,7 @@ test("an address with too many failed logins is banned, longer each time, also w
   assert.ok(reached(broker, "bannedAddress") >= 4);
 });
 
-test("a client that comes again and again is shut out for a while; others are not", async () => {
+test("a client that keeps reconnecting is banned temporarily; other clients are not", async () => {
   await using broker = new MemoryBroker({ max_connects_per_client: 3, ban_seconds: 10 });
   const words: (string | undefined)[] = [];
   for (let time = 0; time < 4; time++) words.push((await connected(broker, "c")).words()[0]);
@@ -233,7 +233,7 @@ test("a client that comes again and again is shut out for a while; others are no
   assert.deepEqual((await connected(broker, "c")).words(), ["connack"]);
 });
 
-test("sessions have a ceiling: who needs a new one is refused with 0x97, who has one gets it", async () => {
+test("at the session limit, a new session is refused with 0x97 and an existing one is resumed", async () => {
   await using broker = new MemoryBroker({ max_sessions: 2 });
   const first = await connected(broker, "a", persistent);
   await connected(broker, "b");
@@ -244,7 +244,7 @@ test("sessions have a ceiling: who needs a new one is refused with 0x97, who has
   assert.equal(reached(broker, "sessions"), 1);
 });
 
-test("the filters of one session have a ceiling in bytes, and one that it gives up makes room", async () => {
+test("the filters of a session have a byte limit, and unsubscribing frees capacity", async () => {
   await using broker = new MemoryBroker({ max_subscriptions_per_session: 10 });
   const client = await connected(broker, "c");
   const [first, second] = ["a", "b"].map((letter) => letter.repeat(60_000)) as [string, string];
@@ -258,7 +258,7 @@ test("the filters of one session have a ceiling in bytes, and one that it gives 
   assert.equal(reached(broker, "subscriptions"), 1);
 });
 
-test("the subscriptions of all sessions together have a ceiling, and a session that ends makes room", async () => {
+test("the subscriptions of all sessions have a total limit, and ending a session frees capacity", async () => {
   await using broker = new MemoryBroker({ max_subscription_bytes: 900 });
   const first = await connected(broker, "a");
   for (const filter of ["a", "b", "c", "d"]) first.subscribe(filter);
@@ -275,7 +275,7 @@ test("the subscriptions of all sessions together have a ceiling, and a session t
   assert.deepEqual(second.words(), ["suback 2"]);
 });
 
-test("all queues together have a ceiling, and what leaves a queue makes room", async () => {
+test("all queues have a total limit, and dequeuing a message frees capacity", async () => {
   await using broker = new MemoryBroker({ max_queued_bytes: 5500 });
   for (const clientId of ["a", "b"]) {
     const client = await connected(broker, clientId, persistent);
@@ -297,7 +297,7 @@ test("all queues together have a ceiling, and what leaves a queue makes room", a
   assert.equal(served.words().filter((word) => word.startsWith("x")).length, 2);
 });
 
-test("while the process has too much in memory new connections are refused; those that are there go on", async () => {
+test("above the memory limit new connections are refused, and existing connections continue", async () => {
   const memory = { used: 0 };
   await using broker = new MemoryBroker({ max_memory_bytes: 1000 }, { memoryUsed: () => memory.used });
   const client = await connected(broker, "c");
@@ -325,7 +325,7 @@ test("while the loop is late again and again new connections are refused; one pa
   await connected(broker, "b");
 });
 
-test("who does not send its CONNECT in the time of its listener is closed", async () => {
+test("a client that sends no CONNECT within its listener's timeout is closed", async () => {
   await using broker = new MemoryBroker(own({ connect_timeout_seconds: 2 }));
   const silent = broker.stream();
   await broker.advance(2.2);
@@ -342,7 +342,7 @@ test("a packet larger than its listener allows is refused before it is read, wit
   assert.equal(reached(broker, "packetSize"), 1);
 });
 
-test("unfinished CONNECTs of many clients keep a bounded number of bytes, and clients go on", async () => {
+test("incomplete CONNECTs of many clients use bounded memory, and other clients continue", async () => {
   await using broker = new MemoryBroker({ max_connect_bytes: 65_536 });
   const client = await connected(broker, "c");
   const { statistics } = broker.shard;
@@ -393,7 +393,7 @@ test("CONNECTs that wait for their password check count among the bytes of pendi
   );
 });
 
-test("a client that is let in does not count among pending connections any more", async () => {
+test("an admitted client no longer counts among pending connections", async () => {
   await using broker = new MemoryBroker();
   const client = broker.stream();
   client.connect("c", { userName: "u".repeat(20_000) });
@@ -403,7 +403,7 @@ test("a client that is let in does not count among pending connections any more"
   assert.equal(broker.shard.statistics.pendingConnectBytes, 0);
 });
 
-test("a client whose aliases stand for too many bytes of topics is told so, with 0x97", async () => {
+test("a client whose topic aliases exceed the byte limit is disconnected with 0x97", async () => {
   await using broker = new MemoryBroker({ topic_alias_max: 10 });
   const client = await connected(broker, "c");
   // The same alias with another topic takes the place of the first.
@@ -448,7 +448,7 @@ test("logins that wait while others from their address fail are refused unseen, 
   assert.deepEqual(answers, ["refused 134", "refused 134", "refused 138", "refused 138"]);
 });
 
-test("a client that proves itself anew has the limits that its new proof brings", async () => {
+test("a client that re-authenticates gets the limits of its new credential", async () => {
   await using broker = new MemoryBroker({}, { authenticator: new LimitsByWord() });
   const proof = (limits: object) => ({
     authenticationMethod: "M",
@@ -472,7 +472,7 @@ test("a client that proves itself anew has the limits that its new proof brings"
   assert.equal(broker.shard.statistics.messagesPublished, 23);
 });
 
-test("a client that proves itself anew gets no more messages through for it", async () => {
+test("a client cannot reset its rate limit by re-authenticating", async () => {
   await using broker = new MemoryBroker({}, { authenticator: new LimitsByWord() });
   const authenticationData = Buffer.from(JSON.stringify({ messagesPerSecond: 10 }));
   const properties = { authenticationMethod: "M", authenticationData };

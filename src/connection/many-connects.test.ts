@@ -62,7 +62,7 @@ test("many clients that connect at the same moment let others in between, and al
   for (const pending of pendingConnections) assert.deepEqual(pending.words(), ["connack"]);
 });
 
-test("what a client sends behind a CONNECT that has to wait is handled behind it, also if it goes at once", async () => {
+test("packets after a deferred CONNECT are handled after it, even if the client closes immediately", async () => {
   const { broker, pendingConnections } = await knocking();
   await using _ = broker;
   const reader = broker.stream();
@@ -82,7 +82,7 @@ test("what a client sends behind a CONNECT that has to wait is handled behind it
   );
 });
 
-test("who leaves before its CONNECT was heard is forgotten, and nothing of it is kept", async () => {
+test("a client that leaves before its CONNECT is read leaves no state", async () => {
   const { broker, manual, pendingConnections } = await knocking();
   await using _ = broker;
   for (const [index, pending] of pendingConnections.entries()) pending.connect(`c${index}`);
@@ -104,7 +104,7 @@ class QuickAuthenticator implements Authenticator {
   close(): void {}
 }
 
-test("however fast they are let in, no turn brings more of a crowd than it may", async () => {
+test("however fast clients are admitted, no turn handles more CONNECTs than its limit", async () => {
   const manual = new QuickAuthenticator();
   await using broker = new MemoryBroker({}, { authenticator: manual });
   const pendingConnections = Array.from({ length: 1000 }, () => broker.stream());
@@ -123,7 +123,7 @@ test("however fast they are let in, no turn brings more of a crowd than it may",
   for (const pending of pendingConnections) assert.deepEqual(pending.words(), ["connack"]);
 });
 
-test("a crowd that says nothing does not keep out who comes after it", async () => {
+test("a burst of silent connections does not lock out a later client", async () => {
   await using broker = new MemoryBroker();
   for (let index = 0; index < 1000; index++) broker.stream();
   const late = broker.stream();

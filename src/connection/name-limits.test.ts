@@ -35,7 +35,7 @@ test("a shared subscription with a name that is too long is refused", async () =
   assert.deepEqual(client.words(), ["connack", "suback 2", "suback 143"]);
 });
 
-test("wills have a ceiling, until they are gone; who comes back with another one needs no more room", async () => {
+test("wills have a limit until they are removed; a reconnect with a new will needs no more capacity", async () => {
   await using broker = new MemoryBroker({ max_queued_bytes: 3000 });
   const { statistics } = broker.shard;
   const first = await connected(broker, "a", { ...persistent, ...willOf("t", "x".repeat(2000)) });

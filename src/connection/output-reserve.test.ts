@@ -86,7 +86,7 @@ test("a client that is sent a burst is still listened to", async () => {
   assert.deepEqual([client.take().length, client.closed], [105, false]);
 });
 
-test("the reserve gives a client what others have been sent meanwhile, or leave behind", () => {
+test("the reserve gives a client the capacity that other clients have drained or released", () => {
   let now = 0;
   const settings = { outputBytesMax: 10, outputBurstBytesMax: 100 };
   const reserve = new OutputReserve({ settings, now: () => now });

@@ -29,7 +29,7 @@ const events: Readonly<Record<string, (connection: Connection, client: MemoryCli
 };
 
 for (const [name, happens] of Object.entries(events)) {
-  test(`a bug of ours that shows when ${name} costs one connection, and nobody else notices`, async () => {
+  test(`an internal error when ${name} closes one connection, and affects no other client`, async () => {
     await using broker = new MemoryBroker();
     const { sessions } = broker.shard;
     const { leave } = sessions;

@@ -21,7 +21,7 @@ test("sent acknowledgements take no memory, though a client always waits for ano
   assert.deepEqual([sent, acks.size, acks.pubacks], [199_999, 1, 1]);
 });
 
-test("a sent acknowledgement that is not collected yet holds none of those behind it", () => {
+test("a sent acknowledgement that is not collected yet does not block the following ones", () => {
   const acks = new PendingAcks();
   for (const ticket of [1, 2, 3]) acks.add(puback(ticket));
   const [first, second] = [acks.take(3), acks.take(3)];

@@ -53,7 +53,7 @@ test("a few pending connections are all read, and cost no turn and no timer", ()
   assert.deepEqual([crowd.heard(all), crowd.turns], [range(0, listenedMax), 0]);
 });
 
-test("of a crowd so many are listened to as one turn may bring, the others in their order when those have spoken", () => {
+test("in a burst, one turn's share of connections is read, and the others follow in order", () => {
   const crowd = new Crowd();
   const all = crowd.come(3 * listenedMax);
   assert.deepEqual(crowd.heard(all), range(0, listenedMax));
@@ -67,7 +67,7 @@ test("of a crowd so many are listened to as one turn may bring, the others in th
   );
 });
 
-test("who says nothing makes room, and is listened to again when all others were", () => {
+test("a silent connection yields its slot, and is read again after all others", () => {
   const crowd = new Crowd();
   const all = crowd.come(2 * listenedMax + 1);
   crowd.pendingConnections.endTurn();
@@ -86,7 +86,7 @@ test("who says nothing makes room, and is listened to again when all others were
   assert.deepEqual(rounds[3], [...range(0, one - 2), two - 1, last]);
 });
 
-test("who was listened to for a shorter time keeps its place", () => {
+test("a connection that has been read for a shorter time keeps its slot", () => {
   const crowd = new Crowd();
   const all = crowd.come(2 * listenedMax);
   crowd.clock.advance(silentMilliseconds - 1);
@@ -94,7 +94,7 @@ test("who was listened to for a shorter time keeps its place", () => {
   assert.deepEqual(crowd.heard(all), range(0, listenedMax));
 });
 
-test("who leaves while it waits is not paused any more, and is forgotten", () => {
+test("a connection that closes while it waits is resumed and forgotten", () => {
   const crowd = new Crowd();
   const all = crowd.come(listenedMax + 2);
   crowd.pendingConnections.leave(all[listenedMax] as PendingConnection);

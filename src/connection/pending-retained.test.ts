@@ -42,7 +42,7 @@ test("all retained messages reach a new subscriber, each once and with RETAIN", 
   );
 });
 
-test("a long replay does not hold up another client", async () => {
+test("a long replay does not block another client", async () => {
   const { broker, client } = await prepared(2000, 0, { retained_replay_batch: 10 });
   await using _ = broker;
   const other = await connected(broker, "other");
@@ -56,7 +56,7 @@ test("a long replay does not hold up another client", async () => {
 });
 
 for (const qos of [0, 1] as const) {
-  test(`new messages wait behind the retained ones that a client is owed, in their order (QoS ${qos})`, async () => {
+  test(`new messages are queued after a client's pending retained messages, in order (QoS ${qos})`, async () => {
     const { broker, client, publisher } = await prepared(500, qos, { retained_replay_batch: 10 });
     await using _ = broker;
     client.subscribe("t/#", { qos });
@@ -142,7 +142,7 @@ test("new messages wait within the memory for slow clients; beyond it they leave
   assert.equal(live, 200);
 });
 
-test("new messages are not lost behind the retained ones, however small the client's queue is", async () => {
+test("new messages are not lost during a retained replay, however small the client's queue is", async () => {
   const { broker, publisher } = await prepared(100, 1, { max_in_mem_pending_messages: 20 });
   await using _ = broker;
   const client = await connected(broker, "narrow", { receiveMaximum: 5 });
@@ -164,7 +164,7 @@ test("new messages are not lost behind the retained ones, however small the clie
   );
 });
 
-test("a replay goes on as the client acknowledges, and nothing piles up in its session", async () => {
+test("a replay advances as the client acknowledges, and nothing accumulates in its session", async () => {
   const { broker } = await prepared(300, 1);
   await using _ = broker;
   const client = await connected(broker, "narrow", { receiveMaximum: 5 });
@@ -182,7 +182,7 @@ test("a replay goes on as the client acknowledges, and nothing piles up in its s
   assert.equal(new Set(got).size, 300);
 });
 
-test("a replay to a client that does not read waits, and goes on when it reads", async () => {
+test("a replay to a client that does not read pauses, and resumes when the client reads", async () => {
   const { broker, client } = await prepared(5000, 0, { max_output_bytes_per_connection: 131_072 });
   await using _ = broker;
   const payload = "x".repeat(200);
@@ -201,7 +201,7 @@ test("a replay to a client that does not read waits, and goes on when it reads",
   assert.equal(client.take().length, 5001);
 });
 
-test("who unsubscribes is owed no more retained messages", async () => {
+test("unsubscribing cancels the pending retained messages", async () => {
   const { broker, client } = await prepared(2000, 0, { retained_replay_batch: 10 });
   await using _ = broker;
   client.subscribe("t/#");
@@ -271,7 +271,7 @@ test("many clients that are owed retained messages take turns, so that others ar
   assert.ok(Math.min(...clients.map(({ inbox }) => inbox.length)) > least, "nobody is left out");
 });
 
-test("who subscribes to many retained messages and leaves holds up nobody, and finds them all later", async () => {
+test("a client that subscribes to many retained messages and leaves blocks no one, and gets them later", async () => {
   const { broker, deliveredBeforePing } = await slowBroker(3000, { max_in_mem_pending_messages: 5000 });
   await using _ = broker;
   const properties = { sessionExpiryInterval: 100 };
@@ -304,7 +304,7 @@ test("a session that moves to another shard does not wait for the end of a long 
   assert.ok(seen.count < 2500, `${seen.count} were looked at`);
 });
 
-test("what changes while a slow client is told what is retained reaches it, also where its queue is full", async () => {
+test("changes during the retained replay to a slow client reach it, even if its queue is full", async () => {
   const topics = 50;
   const { broker, publisher } = await prepared(topics, 1, { max_in_mem_pending_messages: 10 });
   await using _ = broker;

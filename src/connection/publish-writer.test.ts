@@ -135,7 +135,7 @@ test("messages too large for the arena reach all receivers, in order among small
   }
 });
 
-test("a topic is sent once with its alias, and left out from then on", async () => {
+test("a topic is sent once with its alias, and omitted from then on", async () => {
   await using broker = new MemoryBroker();
   const client = await subscribed(broker, "c", 5, { topicAliasMaximum: 2 });
   const publisher = broker.stream();
@@ -277,6 +277,6 @@ test("receivers in step share one stretch as it is, whatever identifier the publ
   assert.equal(three?.patch, (5 << 16) | 4);
 });
 
-test("what a receiver is to get just as it came is sent from where it arrived", () => {
+test("a message that a receiver gets unchanged is sent from the receive buffer", () => {
   assert.deepEqual(fanOutTo([7]), [{ offset: 1_000_000, patch: 0 }]);
 });

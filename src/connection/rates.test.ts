@@ -48,7 +48,7 @@ test("QoS 0 messages beyond the bytes that a client may get are dropped, with a 
   assert.equal(reader.take().filter(({ type }) => type === "publish").length, 30 - dropped);
 });
 
-test("all clients of a user share its limit, and those of others do not", async () => {
+test("all clients of a user share its limit, and other users' clients do not", async () => {
   await using broker = new MemoryBroker({ max_user_messages_per_second: 10 }, { authenticator: believing });
   const clients = [await connected(broker, "a", "ann"), await connected(broker, "b", "ann")];
   const other = await connected(broker, "c", "bob");
@@ -64,7 +64,7 @@ test("all clients of a user share its limit, and those of others do not", async 
   assert.equal(statistics.messagesPublished, before + 10);
 });
 
-test("all clients of a group share its limit, whoever they are, and a limit that is set later takes its place", async () => {
+test("all clients of a group share its limit, and a limit that is set later replaces it", async () => {
   const authenticator: Authenticator = {
     ...believing,
     // A token may name a group twice.
@@ -84,7 +84,7 @@ test("all clients of a group share its limit, whoever they are, and a limit that
   assert.equal(statistics.messagesPublished, 20);
 });
 
-test("limits that people set hold for clients that are connected, and end with them", async () => {
+test("limits that an operator sets apply to connected clients, and end with them", async () => {
   await using broker = new MemoryBroker({}, { authenticator: believing });
   const client = await connected(broker, "a", "ann");
   const { rates } = broker.shard.admission;
@@ -122,7 +122,7 @@ test("limits that are set for many one after the other cost each connected clien
   assert.equal(broker.shard.statistics.clientsHeldIn, 1);
 });
 
-test("clients that have looked at their limits anew share them in memory as before", async () => {
+test("clients that have reloaded their limits still share them in memory", async () => {
   await using broker = new MemoryBroker({}, { authenticator: believing });
   await connected(broker, "a");
   broker.shard.admission.rates.set("client", "b", { messagesIn: 5, bytesIn: 0, messagesOut: 0, bytesOut: 0 });
@@ -131,7 +131,7 @@ test("clients that have looked at their limits anew share them in memory as befo
   assert.equal(connection?.limits, broker.context.limits);
 });
 
-test("the clients of a listener share its limit also where they are on different shards", async () => {
+test("the clients of a listener share its limit even if they are on different shards", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed: 3 });
   for (const shard of [0, 1]) {
     cluster.stream(shard).connect(`c${shard}`);

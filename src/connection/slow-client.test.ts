@@ -119,7 +119,7 @@ test("a burst larger than the limit reaches a client that reads, whole, at QoS 1
   assert.equal(client.take().length, 300);
 });
 
-test("a client that asks and does not read the answers is not asked for more", async () => {
+test("a client that sends requests without reading the responses is paused", async () => {
   await using broker = new MemoryBroker(narrow);
   const client = await connected(broker, "c");
   client.peer.stalled = true;
@@ -137,7 +137,7 @@ test("a client that asks and does not read the answers is not asked for more", a
   assert.equal(client.closed, false);
 });
 
-test("a flood of requests above the limit is answered whole to a client that reads", async () => {
+test("a client that reads gets all responses to a flood of requests above the limit", async () => {
   await using broker = new MemoryBroker(narrow);
   const client = await connected(broker, "c");
   const flood = Array.from({ length: 10_000 }, () => ({ type: "pingreq" }) as const);

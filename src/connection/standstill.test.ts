@@ -22,7 +22,7 @@ async function goOnAfter(broker: MemoryBroker, seconds: number): Promise<void> {
   await broker.advance(0.1);
 }
 
-test("a client that did ping while the process stood still stays, one that did not is cut", async () => {
+test("a client that pinged while the process stalled stays, and one that did not is closed", async () => {
   await using broker = new MemoryBroker();
   const alive = await connected(broker, "alive", { keepAlive: 4 });
   const lost = await connected(broker, "lost", { keepAlive: 4 });
@@ -32,7 +32,7 @@ test("a client that did ping while the process stood still stays, one that did n
   assert.deepEqual([alive.closed, alive.words(), lost.closed], [false, ["pingresp"], true]);
 });
 
-test("a client that did ping stays also where the process stands still again at once", async () => {
+test("a client that has pinged stays connected even if the process stalls again immediately", async () => {
   await using broker = new MemoryBroker();
   const alive = await connected(broker, "alive", { keepAlive: 4 });
   const lost = await connected(broker, "lost", { keepAlive: 4 });
@@ -44,14 +44,14 @@ test("a client that did ping stays also where the process stands still again at 
   assert.deepEqual([alive.closed, lost.closed], [false, true]);
 });
 
-test("a machine that is always late still cuts who is silent", async () => {
+test("a machine that always lags still disconnects silent clients", async () => {
   await using broker = new MemoryBroker();
   const lost = await connected(broker, "lost", { keepAlive: 4 });
   for (let time = 0; time < 20; time++) await goOnAfter(broker, 1);
   assert.equal(lost.closed, true);
 });
 
-test("a CONNECT that came while the process stood still is answered", async () => {
+test("a CONNECT that arrived while the process stalled gets a CONNACK", async () => {
   await using broker = new MemoryBroker();
   const client = broker.stream();
   client.connect("c");
@@ -59,7 +59,7 @@ test("a CONNECT that came while the process stood still is answered", async () =
   assert.deepEqual(client.words(), ["connack"]);
 });
 
-test("the delayed will of a client that came back while the process stood still is not published", async () => {
+test("the delayed will of a client that reconnected while the process stalled is not published", async () => {
   await using broker = new MemoryBroker();
   const watcher = await connected(broker, "watcher", {});
   watcher.subscribe("wills");

@@ -29,7 +29,7 @@ test("clients are served while a configuration with thousands of users is read a
   assert.deepEqual(changesBetween(after, after), []);
 });
 
-test("a mistake is told as at the start, and as one of whoever wrote the file", async () => {
+test("an error is reported as at startup, and as a configuration error", async () => {
   writeFileSync(file, "max_sessionss: 7\n");
   const message = /line 1: max_sessionss: unknown key; did you mean max_sessions\?/;
   await assert.rejects(readConfigInThread(file), { code: "config_invalid", message });

@@ -50,7 +50,7 @@ describe("SIGHUP", () => {
     ]);
   });
 
-  it("applies a key also where it is set back to what it was at the start", async () => {
+  it("applies a key even if it is set back to what it was at the start", async () => {
     const applied: (number | null)[] = [];
     const logged = new EventEmitter();
     const log = (message: string): void => void logged.emit("line", message);
@@ -75,7 +75,7 @@ describe("SIGHUP", () => {
     assert.deepEqual(applied, [20, 10]);
   });
 
-  it("that comes while another one is served is served behind it, several as one", async () => {
+  it("that arrives while another is being handled is handled afterwards, several as one", async () => {
     const story: string[] = [];
     const logged = new EventEmitter();
     const log = (message: string): void => void logged.emit("line", message);
@@ -109,7 +109,7 @@ describe("SIGHUP", () => {
     assert.deepEqual(story, ["begins", "ends", "begins", "ends"]);
   });
 
-  it("leaves the hooks as they were where a module cannot be used, and says so", async () => {
+  it("leaves the hooks as they were if a module cannot be used, and says so", async () => {
     const story = await afterSignal(() => Promise.reject(new AkasaError("hook_invalid", "no such module")));
     assert.equal(story.at(-1), "hook reload failed; keeping the previous hooks");
   });

@@ -27,7 +27,7 @@ async function rawSocket({ admin }: TestAdmin): Promise<Socket> {
 }
 
 describe("the HTTP listener", () => {
-  it("answers an unknown path with 404 in JSON that names the paths there are", async () => {
+  it("responds to an unknown path with a JSON 404 that lists the valid paths", async () => {
     await using admin = await startTestAdmin();
     const answer = await fetch(`${admin.url}/metric`);
     assert.equal(answer.status, 404);
@@ -42,14 +42,14 @@ describe("the HTTP listener", () => {
     assert.equal(((await answer.json()) as Failure).message, "available: GET /health");
   });
 
-  it("answers an address that cannot be read with 400 in JSON", async () => {
+  it("responds to a malformed URL with a JSON 400", async () => {
     await using admin = await startTestAdmin();
     const answer = await fetch(`${admin.url}/%zz`);
     assert.equal(answer.status, 400);
     assert.equal(((await answer.json()) as Failure).error, "Bad Request");
   });
 
-  it("answers what is not HTTP with 400 in JSON and closes", async () => {
+  it("responds to input that is not HTTP with a JSON 400, and closes", async () => {
     await using admin = await startTestAdmin();
     const socket = await rawSocket(admin);
     socket.write("\x10\x0c\x00\x04MQTT\r\n\r\n");
@@ -58,7 +58,7 @@ describe("the HTTP listener", () => {
     assert.equal((JSON.parse(answer.slice(answer.indexOf("{"))) as Failure).statusCode, 400);
   });
 
-  it("closes a connection that sends the next request before the answer, so that a crowd of them costs nothing", async () => {
+  it("closes a connection that pipelines requests, so that a flood of them costs nothing", async () => {
     await using admin = await startTestAdmin();
     const socket = await rawSocket(admin);
     socket.write("GET /health HTTP/1.1\r\nHost: akasa\r\n\r\n".repeat(1000));
@@ -78,7 +78,7 @@ describe("the HTTP listener", () => {
     assert.equal(((await answer.json()) as Failure).statusCode, 413);
   });
 
-  it("answers 500 without details, and logs them, when a scrape fails", async () => {
+  it("responds with 500 without details, and logs them, when a scrape fails", async () => {
     const lines: { message: string; fields: LogFields | undefined }[] = [];
     const note = (message: string, fields?: LogFields): void => void lines.push({ message, fields });
     const logger = { debug: note, info: note, warn: note, error: note };
@@ -95,7 +95,7 @@ describe("the HTTP listener", () => {
 });
 
 describe("opening the HTTP listener", () => {
-  it("fails with address_in_use, and says what to do, where the port is taken", async () => {
+  it("fails with address_in_use, and says what to do, if the port is taken", async () => {
     await using first = await startTestAdmin();
     const listener = httpListener({ addr: first.admin.address });
     await assert.rejects(
@@ -110,7 +110,7 @@ describe("opening the HTTP listener", () => {
     assert.equal((await fetch(`${first.url}/health`)).status, 200);
   });
 
-  it("fails with address_not_available where the address is not this machine's", async () => {
+  it("fails with address_not_available if the address is not this machine's", async () => {
     await using running = await startTestAdmin();
     const listener = httpListener({ addr: "192.0.2.1:8881" });
     await assert.rejects(startAdmin({ listener, broker: running.broker, nodeId: "n", version: "1" }), {
@@ -118,7 +118,7 @@ describe("opening the HTTP listener", () => {
     });
   });
 
-  it("shares a port where reuse_port is set", async () => {
+  it("shares a port if reuse_port is set", async () => {
     await using first = await startTestAdmin({ listeners: { http: { reuse_port: true } } });
     const listener = httpListener({ addr: first.admin.address, reuse_port: true });
     const second = await startAdmin({ listener, broker: first.broker, nodeId: "n", version: "1" });
@@ -126,7 +126,7 @@ describe("opening the HTTP listener", () => {
     await second.stop();
   });
 
-  it("warns where other machines reach it, since it asks for no password", async () => {
+  it("warns if other machines reach it, since it asks for no password", async () => {
     const warnings: string[] = [];
     const ignore = (): void => {};
     const logger = { debug: ignore, info: ignore, warn: (line: string) => void warnings.push(line), error: ignore };
@@ -157,7 +157,7 @@ describe("closing the HTTP listener", () => {
     agent.destroy();
   });
 
-  it("cuts who is still sending a request when the time is over", async () => {
+  it("closes a connection that is still sending its request at the timeout", async () => {
     await using admin = await startTestAdmin({}, { manualClock: true });
     const socket = await rawSocket(admin);
     socket.on("error", () => {});

@@ -17,8 +17,8 @@ async function problem(answer: Response, status: number): Promise<Problem> {
   return (await answer.json()) as Problem;
 }
 
-describe("who may use the API", () => {
-  it("nobody while the configuration names no key file", async () => {
+describe("access to the API", () => {
+  it("is disabled while the configuration has no key file", async () => {
     await using admin = await startTestAdmin();
     assert.equal((await fetch(`${admin.url}/api/v1/node`)).status, 404);
   });
@@ -180,7 +180,7 @@ describe("a message whose topic has more levels than max_topic_levels allows", (
 });
 
 describe("/api/v1/retained", () => {
-  it("lists them with payloads for operators, and deletes those of a filter", async () => {
+  it("lists them with payloads for operators, and deletes them by filter", async () => {
     await using api = await startTestApi();
     for (const topic of ["t/1", "t/2", "u"]) await api.admin.broker.publish({ topic, payload: "x", retain: true });
     const { items } = (await api.json("/retained?filter=t/%2B&payloads=true")) as { items: { payload: string }[] };
@@ -207,7 +207,7 @@ describe("/api/v1/retained/TOPIC", () => {
 });
 
 describe("DELETE /api/v1/retained", () => {
-  it("leaves what the broker tells of itself, and deletes what clients do", async () => {
+  it("keeps the broker's system topics, and deletes the messages of clients", async () => {
     await using api = await startTestApi();
     const topics = ["$SYS/broker/version", "$SYS/broker/connection/hall/state"];
     for (const topic of topics) await api.admin.broker.publish({ topic, payload: "1", retain: true });
@@ -220,7 +220,7 @@ describe("DELETE /api/v1/retained", () => {
     );
   });
 
-  it("fails where the broker cannot store that the messages are gone", async (context) => {
+  it("fails if the broker cannot store that the messages are gone", async (context) => {
     await using api = await startTestApi();
     const { broker } = api.admin;
     await broker.publish({ topic: "t", payload: "x", retain: true });
@@ -231,7 +231,7 @@ describe("DELETE /api/v1/retained", () => {
 });
 
 describe("/api/v1/subscriptions, /explain and what belongs to a client", () => {
-  it("tell who gets a topic, and why somebody does not", async () => {
+  it("show which clients get a topic, and why a client does not", async () => {
     await using api = await startTestApi();
     const client = await RawClient.connected(api.admin, 5, { clientId: "a/b" });
     await client.subscribe("t/+", { qos: 1 });
@@ -249,7 +249,7 @@ describe("/api/v1/subscriptions, /explain and what belongs to a client", () => {
 });
 
 describe("the API of a broker that stops", () => {
-  it("says so, and does not answer as if there were no clients", async () => {
+  it("reports that, instead of responding as if there were no clients", async () => {
     await using api = await startTestApi();
     await api.admin.broker.stop();
     assert.match((await problem(await api.request("/clients"), 503)).type, /#not-running$/);
@@ -274,7 +274,7 @@ describe("/api/v1/bans", () => {
 });
 
 describe("/api/v1/metrics", () => {
-  it("tells what the metrics were, by names that /metrics has", async () => {
+  it("returns the history of the metrics, under their names in /metrics", async () => {
     await using api = await startTestApi();
     const { values } = (await api.json("/metrics?step=60")) as { values: Record<string, (number | null)[]> };
     const scraped = await api.admin.scrape();
@@ -318,7 +318,7 @@ describe("/api/v1/rates", () => {
 });
 
 describe("/api/v1/events", () => {
-  it("tells every second what the metrics say, and who comes and goes", async () => {
+  it("sends the metrics every second, and reports connects and disconnects", async () => {
     await using api = await startTestApi();
     const events = await openEvents(api, "metrics,clients");
     const metrics = await events.next("metrics");
@@ -332,7 +332,7 @@ describe("/api/v1/events", () => {
     events.close();
   });
 
-  it("tells all that /metrics has, but for histograms", async () => {
+  it("sends everything that /metrics has, except histograms", async () => {
     await using api = await startTestApi();
     const scraped = await api.admin.scrape();
     const events = await openEvents(api, "metrics");
@@ -347,7 +347,7 @@ describe("/api/v1/events", () => {
     events.close();
   });
 
-  it("tells what was denied to whom, and why", async () => {
+  it("reports each denial with its client and reason", async () => {
     await using api = await startTestApi();
     const events = await openEvents(api, "denied");
     const client = await RawClient.connected(api.admin, 5, { clientId: "a" });
@@ -357,7 +357,7 @@ describe("/api/v1/events", () => {
     events.close();
   });
 
-  it("goes on where GET /log ends, which has the last lines", async () => {
+  it("continues where GET /log ends, which has the last lines", async () => {
     await using api = await startTestApi();
     const events = await openEvents(api, "log");
     await RawClient.connected(api.admin, 5, { clientId: "a" });
@@ -368,7 +368,7 @@ describe("/api/v1/events", () => {
     events.close();
   });
 
-  it("tells of a client that somebody has disconnected as that, and not as something denied", async () => {
+  it("reports a client that an operator disconnected as disconnected, not as denied", async () => {
     await using api = await startTestApi();
     const events = await openEvents(api, "", "&client=a");
     await RawClient.connected(api.admin, 5, { clientId: "a" });
@@ -379,7 +379,7 @@ describe("/api/v1/events", () => {
     events.close();
   });
 
-  it("traces one client, with its messages and nobody else's", async () => {
+  it("traces one client, with only its own messages", async () => {
     await using api = await startTestApi();
     const traced = await RawClient.connected(api.admin, 5, { clientId: "a" });
     const other = await RawClient.connected(api.admin, 5, { clientId: "b" });

@@ -4,7 +4,7 @@ import { startTestAdmin } from "../../test/kit/admin-under-test.ts";
 import { RawClient } from "../../test/kit/mod.ts";
 
 describe("GET /health", () => {
-  it("answers 200 and who it is while the broker serves clients", async () => {
+  it("returns 200 and the node's identity while the broker serves clients", async () => {
     await using admin = await startTestAdmin({ node_id: "n7" }, { manualClock: true });
     await admin.advance(90_500);
     const answer = await fetch(`${admin.url}/health`);
@@ -13,7 +13,7 @@ describe("GET /health", () => {
     assert.deepEqual(await answer.json(), { status: "ok", version: "1.2.3", node_id: "n7", uptime_seconds: 90.5 });
   });
 
-  it("answers 503 and why while the broker stops", async () => {
+  it("returns 503 and the reason while the broker stops", async () => {
     await using admin = await startTestAdmin({}, { manualClock: true });
     const slow = await RawClient.connected(admin, 4);
     await slow.subscribe("big");
@@ -37,7 +37,7 @@ describe("GET /health", () => {
     await stopped;
   });
 
-  it("still answers 503 when the broker has stopped and the listener has not", async () => {
+  it("still returns 503 when the broker has stopped and the listener has not", async () => {
     await using admin = await startTestAdmin();
     await admin.broker.stop();
     const answer = await fetch(`${admin.url}/health`);
@@ -45,7 +45,7 @@ describe("GET /health", () => {
     assert.equal(((await answer.json()) as { status: string }).status, "stopped");
   });
 
-  it("is not what tells a broker that hangs from one that should get no new clients", async () => {
+  it("does not distinguish a hung broker from a broker that should get no new clients", async () => {
     await using admin = await startTestAdmin();
     await admin.broker.stop();
     assert.equal((await fetch(`${admin.url}/health`)).status, 503);
@@ -57,7 +57,7 @@ describe("GET /health", () => {
     assert.equal((await fetch(`${admin.url}/health`)).headers.get("cache-control"), "no-store");
   });
 
-  it("answers a HEAD request, as balancers send it", async () => {
+  it("responds to a HEAD request, as load balancers send it", async () => {
     await using admin = await startTestAdmin();
     assert.equal((await fetch(`${admin.url}/health`, { method: "HEAD" })).status, 200);
   });

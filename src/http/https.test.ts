@@ -91,7 +91,7 @@ describe("a listener on loopback", () => {
     return answer.statusCode;
   };
 
-  it("answers no web page that has its own name lead to this machine", async () => {
+  it("rejects a web page that rebinds its own host name to this machine", async () => {
     await using admin = await startTestAdmin({ listeners: { http: { allowed_hosts: ["Mine.example"] } } });
     const { port } = admin.admin;
     assert.equal(await statusOf(admin, { host: `page.example:${port}`, ...browser }), 421);
@@ -100,7 +100,7 @@ describe("a listener on loopback", () => {
     }
   });
 
-  it("answers programs by any name, and browsers through a proxy", async () => {
+  it("serves programs under any host name, and browsers through a proxy", async () => {
     await using admin = await startTestAdmin();
     assert.equal(await statusOf(admin, { host: `metrics.example:${admin.admin.port}` }), 200);
     assert.equal(await statusOf(admin, { host: "metrics.example", ...browser }), 200);

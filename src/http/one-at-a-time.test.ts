@@ -24,7 +24,7 @@ async function withServer(
   }
 }
 
-it("closes a connection with a request before the last one is answered", async () => {
+it("closes a connection that sends a request before the previous response", async () => {
   let requests = 0;
   const handle: RequestListener = () => void requests++;
   await withServer(handle, async (client) => {
@@ -34,7 +34,7 @@ it("closes a connection with a request before the last one is answered", async (
   });
 });
 
-it("closes a connection with several requests in one piece, also where each is answered at once", async () => {
+it("closes a connection with several requests in one write, even if each responds immediately", async () => {
   let requests = 0;
   const handle: RequestListener = (_request, response) => {
     requests++;
@@ -47,7 +47,7 @@ it("closes a connection with several requests in one piece, also where each is a
   });
 });
 
-it("takes a request while the last answer is still on its way", async () => {
+it("accepts a request while the previous response is still in flight", async () => {
   // More than the buffers between two sockets hold.
   const answer = "x".repeat(32 * 1024 * 1024);
   const answered = Promise.withResolvers<void>();

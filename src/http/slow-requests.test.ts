@@ -46,8 +46,8 @@ describe("a body that takes longer than ten seconds", () => {
   });
 });
 
-describe("an answer that takes longer than ten seconds", () => {
-  it("is waited for by whoever has a key", async (context) => {
+describe("a response that takes longer than ten seconds", () => {
+  it("does not time out for an authenticated caller", async (context) => {
     await using api = await startTestApi();
     const { broker } = api.admin;
     let socket: Socket | null = null;

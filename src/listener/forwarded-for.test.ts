@@ -19,7 +19,7 @@ const cases: readonly (readonly [header: string, client: string | null])[] = [
   ["", null],
 ];
 for (const [header, client] of cases) {
-  test(`X-Forwarded-For "${header}" tells ${client ?? "nothing"}`, () => {
+  test(`X-Forwarded-For "${header}" yields ${client ?? "nothing"}`, () => {
     assert.equal(forwardedFor(header, trusted), client);
   });
 }

@@ -81,7 +81,7 @@ test("a client that exceeds the CONNECT budget releases its bytes before the car
   assert.deepEqual({ isClosing: channel.ending, reserved }, { isClosing: true, reserved: 0 });
 });
 
-test("a Close comes behind what was sent before, and nothing behind it", () => {
+test("a Close frame follows earlier output, and nothing follows the Close frame", () => {
   const { turn, over, carriers, channels } = framedChannels(1);
   const [channel] = channels as readonly [FramedChannel];
   const packets = [10, 20].map(patterned) as [Buffer, Buffer];
@@ -95,7 +95,7 @@ test("a Close comes behind what was sent before, and nothing behind it", () => {
   assert.equal(carriers[0]?.ends, 1);
 });
 
-test("each client gets its own messages, also where a turn has more output than fits its memory", () => {
+test("each client gets its own messages, even if a turn has more output than fits its memory", () => {
   const { turn, over, carriers, channels } = framedChannels(4);
   // One chunk is left, which has room for the packets and the frames of the first one.
   for (let chunk = 0; chunk < 63; chunk++) turn.reserve(chunkBytes);
@@ -113,7 +113,7 @@ function clientFrame(first: number, payload: Buffer = Buffer.alloc(0)): Buffer {
   return Buffer.concat([Buffer.of(first, 0x80 | payload.length, 0, 0, 0, 0), payload]);
 }
 
-test("a large packet leaves in one frame, a piece at a time, and nothing comes amid it", () => {
+test("a large packet is sent in one frame, a piece at a time, with nothing in between", () => {
   const { turn, over, carriers, channels } = framedChannels(1);
   const [channel] = channels as readonly [FramedChannel];
   const packets = [5_000_000, 100_000, 10].map(patterned);
@@ -132,7 +132,7 @@ test("a large packet leaves in one frame, a piece at a time, and nothing comes a
   assert.equal(written.at(-1)?.toString("latin1"), "\x8a\x06there?");
 });
 
-test("who closes a WebSocket amid a large packet gets no more of it", () => {
+test("a client that closes its WebSocket during a large packet gets no more of it", () => {
   const { turn, over, carriers, channels } = framedChannels(1);
   const [channel] = channels as readonly [FramedChannel];
   fanOut(turn, channels, patterned(5_000_000, 1));
@@ -146,7 +146,7 @@ test("who closes a WebSocket amid a large packet gets no more of it", () => {
   assert.deepEqual([written.length, carriers[0]?.ends, channel.waitingBytes], [before, 1, 0]);
 });
 
-test("a CONNECT whose last frame is empty is heard when that comes", () => {
+test("a CONNECT whose last frame is empty is handled when that frame arrives", () => {
   const [channel] = framedChannels(1).channels as readonly [FramedChannel];
   const owner = new RecordingOwner();
   channel.owner = owner;

@@ -68,7 +68,7 @@ describe("TLS of the native addon", { skip: nativeSkipReason("epoll") ?? false }
     };
   }
 
-  test("of a crowd that shakes hands at once each turn takes what it has time for", async () => {
+  test("in a burst of handshakes, each turn handles as many as its time budget allows", async () => {
     const turns: number[] = [];
     const all = Promise.withResolvers<void>();
     let time = 0;
@@ -85,7 +85,7 @@ describe("TLS of the native addon", { skip: nativeSkipReason("epoll") ?? false }
     assert.ok(new Set(turns).size >= 10, `accepted in turns ${turns.join(" ")}`);
   });
 
-  test("who speaks no TLS is told so, refused and counted", async () => {
+  test("a client that does not speak TLS gets an alert, and is refused and counted", async () => {
     await using opened = await open(() => assert.fail("nobody should come in"));
     const socket = connectTcp(opened.listener.port, "127.0.0.1");
     const told: Buffer[] = [];
@@ -99,7 +99,7 @@ describe("TLS of the native addon", { skip: nativeSkipReason("epoll") ?? false }
     assert.deepEqual([opened.counters.failed.tls, opened.counters.pending], [1, 0]);
   });
 
-  test("a certificate chain that is larger than what is sent at once arrives whole", async () => {
+  test("a certificate chain that is larger than one write arrives complete", async () => {
     await using opened = await open(() => {});
     // Base64 in the file; OpenSSL's own clients take 100 KB at most.
     for (const { certFile } of tls.files.certificates) appendFileSync(certFile, authority.caPem.repeat(150));
@@ -131,7 +131,7 @@ describe("TLS of the native addon", { skip: nativeSkipReason("epoll") ?? false }
     assert.equal(opened.counters.failed.certificate, 1);
   });
 
-  test("a client that changes its keys without end is closed before it holds up the others", async () => {
+  test("a client that updates its keys endlessly is closed before it blocks other clients", async () => {
     await using opened = await open(() => {});
     using client = await RecordClient.connect(opened.listener.port, authority.caPem);
     const records: Buffer[] = [];

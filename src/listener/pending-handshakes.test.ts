@@ -28,7 +28,7 @@ function handshakes(pendingMax = 2, pendingOf = (_address: string): number => In
   return { clock, counters, step, closed, enter };
 }
 
-test("who is not through in time is closed, once, and counted", () => {
+test("a handshake that times out is closed and counted once", () => {
   const { clock, counters, closed, enter } = handshakes();
   enter();
   clock.advance(9999);
@@ -37,7 +37,7 @@ test("who is not through in time is closed, once, and counted", () => {
   assert.deepEqual([closed, counters.pending, counters.failed.timeout], [[1], 0, 1]);
 });
 
-test("who was through while the process stood still is not refused, nor where it does so twice", () => {
+test("a handshake that completed while the process stalled is not refused, even after two stalls", () => {
   const { clock, closed, enter } = handshakes();
   const [handshake] = [enter(), enter()];
   for (let time = 0; time < 2; time++) {
@@ -50,7 +50,7 @@ test("who was through while the process stood still is not refused, nor where it
   assert.deepEqual(closed, [2]);
 });
 
-test("who is through has all the time of the world", () => {
+test("a completed handshake has no timeout", () => {
   const { clock, counters, closed, enter } = handshakes();
   const handshake = enter();
   handshake?.over();
@@ -60,7 +60,7 @@ test("who is through has all the time of the world", () => {
   assert.deepEqual([closed, counters.pending, counters.failed.timeout, counters.failed.tls], [[], 0, 0, 0]);
 });
 
-test("more than the limit are closed at once, until somebody is through", () => {
+test("handshakes beyond the limit are closed immediately, until one completes", () => {
   const { counters, closed, enter } = handshakes(2);
   const [first] = [enter(), enter()];
   assert.equal(enter(), null);
@@ -69,7 +69,7 @@ test("more than the limit are closed at once, until somebody is through", () => 
   assert.notEqual(enter(), null);
 });
 
-test("an address has no more than its share, and gets a place back when one of its own is through", () => {
+test("an address has no more than its share, and gets a slot back when one of its handshakes completes", () => {
   const { counters, closed, enter } = handshakes(5, (address) => (address === "192.0.2.9" ? Infinity : 1));
   const first = enter();
   assert.equal(first?.comesFrom("2001:db8::1"), true);
@@ -86,7 +86,7 @@ test("a refusal closes and counts why", () => {
   assert.deepEqual([closed, counters.failed.certificate, counters.pending], [[1], 1, 0]);
 });
 
-test("a listener that closes ends the handshakes that wait, and nobody is blamed", () => {
+test("a closing listener ends pending handshakes without counting them as refused", () => {
   const { clock, counters, step, closed, enter } = handshakes();
   enter();
   enter();

@@ -33,13 +33,13 @@ describe("a PROXY header of version 1", () => {
     ["PROXY TCP6 ::ffff:192.0.2.7 ::ffff:198.51.100.1 56324 1883", "192.0.2.7", 56324],
   ];
   for (const [line, address, port] of cases) {
-    it(`tells the client: ${line}`, () => {
+    it(`yields the client: ${line}`, () => {
       assert.deepEqual(read(Buffer.from(`${line}\r\n`)), { ...nothing, source: { address, port } });
     });
   }
 
   for (const line of ["PROXY UNKNOWN", `PROXY UNKNOWN ${"f".repeat(90)}`]) {
-    it(`tells nothing where the proxy does not know: ${line.slice(0, 30)}`, () => {
+    it(`yields nothing if the proxy does not know the client: ${line.slice(0, 30)}`, () => {
       assert.deepEqual(read(Buffer.from(`${line}\r\n`)), nothing);
     });
   }
@@ -70,31 +70,31 @@ describe("a PROXY header of version 2", () => {
     Buffer.from("dc04075b", "hex"),
   ]);
 
-  it("tells the client of TCP over IPv4, IPv6 and of a Unix socket", () => {
+  it("yields the client of TCP over IPv4, IPv6 and of a Unix socket", () => {
     assert.deepEqual(read(binaryHeader(0x21, 0x11, tcp4))?.source, { address: "192.0.2.7", port: 56324 });
     assert.deepEqual(read(binaryHeader(0x21, 0x21, tcp6))?.source, { address: "2001:db8::7", port: 56324 });
     assert.deepEqual(read(binaryHeader(0x21, 0x31, Buffer.alloc(216)))?.source, { address: "unix", port: 0 });
   });
 
-  it("tells IPv4 addresses as such where they are written as IPv6", () => {
+  it("yields IPv4-mapped IPv6 addresses as IPv4 addresses", () => {
     const mapped = Buffer.from(tcp6);
     Buffer.from("00000000000000000000ffffc0000207", "hex").copy(mapped);
     assert.deepEqual(read(binaryHeader(0x21, 0x21, mapped))?.source, { address: "192.0.2.7", port: 56324 });
   });
 
-  it("tells nothing where the proxy speaks for itself, whatever else it contains", () => {
+  it("yields nothing for the proxy's own connection, whatever else it contains", () => {
     for (const rest of [Buffer.alloc(0), tcp4, Buffer.alloc(1000, 0xff)]) {
       assert.deepEqual(read(binaryHeader(0x20, 0x11, rest)), nothing);
     }
   });
 
-  it("tells nothing where the family is unspecified", () => {
+  it("yields nothing if the family is unspecified", () => {
     for (const rest of [Buffer.alloc(0), Buffer.alloc(20, 0xff)]) {
       assert.deepEqual(read(binaryHeader(0x21, 0x00, rest)), nothing);
     }
   });
 
-  it("tells of the client's TLS: host name, version, and the common name of a certificate that was verified", () => {
+  it("yields the client's TLS host name and version, and the common name of a verified certificate", () => {
     const ssl = sslField({ client: 0x07, verify: 0, version: "TLSv1.3", commonName: "ann" });
     const header = read(binaryHeader(0x21, 0x11, tcp4, field(0x02, "broker.example"), ssl));
     assert.equal(header?.authority, "broker.example");
@@ -106,13 +106,13 @@ describe("a PROXY header of version 2", () => {
     { client: 0x01, verify: 0, why: "no certificate was sent" },
   ];
   for (const { client, verify, why } of unproven) {
-    it(`believes no common name where ${why}`, () => {
+    it(`trusts no common name if ${why}`, () => {
       const ssl = sslField({ client, verify, version: "TLSv1.2", commonName: "root" });
       assert.deepEqual(read(binaryHeader(0x21, 0x11, tcp4, ssl))?.tls, { version: "TLSv1.2", commonName: null });
     });
   }
 
-  it("knows no TLS where the client did not use any", () => {
+  it("knows no TLS if the client did not use any", () => {
     const ssl = sslField({ client: 0, verify: 0, version: "TLSv1.2", commonName: "root" });
     assert.equal(read(binaryHeader(0x21, 0x11, tcp4, ssl))?.tls, null);
   });

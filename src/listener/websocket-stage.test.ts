@@ -16,7 +16,7 @@ function stage(): Stage {
   return webSocketStage(options as WebSocketOptions);
 }
 
-test("a connection is cut where more requests come with one that was refused: they would all be worked on", async () => {
+test("a connection is cut if more requests come with one that was refused: they would all be worked on", async () => {
   const socket = unread();
   const handshake = { over: () => {}, refuse: () => {}, comesFrom: () => true };
   stage()({ socket: socket as Socket, handshake } as unknown as IncomingConnection);

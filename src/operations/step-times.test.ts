@@ -3,7 +3,7 @@ import { it } from "node:test";
 import { ManualClock } from "../base/mod.ts";
 import { StepTimes } from "./step-times.ts";
 
-it("the longest step of each kind is known for a minute, and long ones are counted for ever", () => {
+it("the longest step of each kind is kept for a minute, and long steps are counted permanently", () => {
   const clock = new ManualClock();
   const times = new StepTimes(() => clock.now());
   const step = (name: string, milliseconds: number): void => times.time(name, () => clock.advance(milliseconds));

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { filterCovers } from "./filter-covers.ts";
 import { isTopicFilter, isTopicName, topicMatches } from "./topic.ts";
 
-it("a filter covers a topic exactly where the standard says that they match", () => {
+it("a filter covers a topic exactly if the standard says that they match", () => {
   const text = (...letters: string[]): fc.Arbitrary<string> =>
     fc.array(fc.constantFrom(...letters), { minLength: 1, maxLength: 7 }).map((list) => list.join(""));
   let matches = 0;

@@ -118,7 +118,7 @@ test("malformed shared filters are no filters", () => {
   }
 });
 
-test("a wildcard is seen wherever it stands", () => {
+test("a wildcard is detected at any position", () => {
   for (const filter of ["#", "+", "a/#", "a/+/b", "+/a"])
     assert.equal(hasWildcard(filter as TopicFilter), true, filter);
   for (const filter of ["a", "a/b", "/", "$SYS/x"]) assert.equal(hasWildcard(filter as TopicFilter), false, filter);

@@ -11,7 +11,7 @@ function newRouter(separateCopies = false): Router {
   return new Router({ topicCacheEntries: 64, topicLevelsMax: 20, separateCopies });
 }
 
-test("a topic without subscribers has an empty route, until somebody subscribes", () => {
+test("a topic without subscribers has an empty route, until a client subscribes", () => {
   const router = newRouter();
   assert.deepEqual(receivers(router, "a/b"), []);
   const subscription = subscribe(router, new TestSubscriber("s"), "a/+");
@@ -20,7 +20,7 @@ test("a topic without subscribers has an empty route, until somebody subscribes"
   assert.deepEqual(receivers(router, "a/b"), []);
 });
 
-test("one who subscribes several times gets one copy, with the highest QoS and all identifiers", () => {
+test("a client with several matching filters gets one copy, with the highest QoS and all identifiers", () => {
   const router = newRouter();
   const client = new TestSubscriber("s");
   subscribe(router, client, "a/b", { qos: 0, identifier: 7 });
@@ -34,7 +34,7 @@ test("one who subscribes several times gets one copy, with the highest QoS and a
   assert.deepEqual(direct[0]?.identifiers?.toSorted(), [7, 8, 9]);
 });
 
-test("overlapping subscriptions of one client do not touch those of others", () => {
+test("overlapping subscriptions of one client do not affect other clients", () => {
   const router = newRouter();
   const [one, two] = [new TestSubscriber("1"), new TestSubscriber("2")];
   subscribe(router, one, "a/b", { qos: 1, identifier: 1 });
@@ -48,7 +48,7 @@ test("overlapping subscriptions of one client do not touch those of others", () 
   ]);
 });
 
-test("one copy for each subscription where that is configured", () => {
+test("one copy for each subscription if that is configured", () => {
   const router = newRouter(true);
   const client = new TestSubscriber("s");
   subscribe(router, client, "a/b", { qos: 0, identifier: 1 });
@@ -100,7 +100,7 @@ test("No Local on all of a client's subscriptions leaves nothing for itself", ()
   assert.equal(withoutNoLocal(merged), null);
 });
 
-test("one subscription's merged copy does not grow when the route is made anew", () => {
+test("one subscription's merged copy does not grow when the route is rebuilt", () => {
   const router = newRouter();
   const client = new TestSubscriber("s");
   subscribe(router, client, "a/b", { identifier: 1 });
@@ -111,7 +111,7 @@ test("one subscription's merged copy does not grow when the route is made anew",
   }
 });
 
-test("a shared subscription stands beside one of one's own: both give a copy", () => {
+test("a shared and an ordinary subscription are independent: both give a copy", () => {
   const router = newRouter();
   const client = new TestSubscriber("s");
   subscribe(router, client, "a/b");
@@ -140,7 +140,7 @@ test("a group without members is gone", () => {
   assert.equal(routeOf(router, "a").shared.length, 0);
 });
 
-test("subscriptions are counted, shared ones also by themselves", () => {
+test("subscriptions are counted, and shared subscriptions also separately", () => {
   const router = newRouter();
   const client = new TestSubscriber("s");
   const subscriptions = ["a", "#", "$share/g/a"].map((filter) => subscribe(router, client, filter));
@@ -194,7 +194,7 @@ for (const [what, filterOf] of [
   });
 }
 
-test("a million subscriptions that come and go leave no memory behind", () => {
+test("adding and removing a million subscriptions leaks no memory", () => {
   const router = newRouter();
   const client = new TestSubscriber("s");
   let rounds = 0;
@@ -231,7 +231,7 @@ test("a filter does not keep in memory a longer one that began like it and is go
   assert.ok(taken < 1_000_000, `${taken} bytes for a hundred short filters`);
 });
 
-test("a topic that a client has an alias for keeps neither a route nor the names of others in memory for ever", () => {
+test("a topic that a client has an alias for keeps neither a route nor other names in memory forever", () => {
   const router = newRouter();
   const client = new TestSubscriber("s");
   for (let index = 0; index < 1000; index++) subscribe(router, client, `+/${index}/#`, { identifier: index + 1 });

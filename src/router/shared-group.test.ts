@@ -135,7 +135,7 @@ for (const strategy of strategies) {
     }
   });
 
-  test(`${strategy}: of those that are away only one that can keep the message is chosen`, () => {
+  test(`${strategy}: among offline members, only one that can queue the message is chosen`, () => {
     const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 10, separateCopies: false });
     const members = [0, 1, 0, 0].map((qos, index) => {
       const client = new TestSubscriber(`m${index}`);
@@ -150,7 +150,7 @@ for (const strategy of strategies) {
     }
   });
 
-  test(`${strategy}: what the only member left goes to nobody`, () => {
+  test(`${strategy}: a message that the only member returns is not redelivered`, () => {
     const crew = crewOf(1);
     const choice = { strategy, random: new SeededRandom(3) };
     assert.equal(crew.group.choose(choice, messageOf("p", "t"), crew.clients[0] ?? null), null);

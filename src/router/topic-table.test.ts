@@ -77,7 +77,7 @@ test("only the server publishes to $SYS", () => {
   );
 });
 
-test("a million topics leave no more behind than allowed", () => {
+test("a million topics retain no more memory than allowed", () => {
   const table = tableOf(1024);
   for (let index = 0; index < 1_000_000; index++) {
     find(table, `device/${index}`);
@@ -115,7 +115,7 @@ test("any number of entries may be asked for, also none", () => {
   }
 });
 
-test("topics whose bytes are alike in part are told apart", () => {
+test("topics whose bytes are partly equal are distinguished", () => {
   const table = tableOf(16);
   const names = Array.from({ length: 300 }, (_, index) => `${"ab".repeat(index % 7)}/${index % 50}`);
   for (const name of names) assert.equal(find(table, name).name, name);

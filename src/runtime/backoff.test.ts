@@ -24,7 +24,7 @@ it("the same seed gives the same delays", () => {
   assert.deepEqual(jittered(3), jittered(3));
 });
 
-it("the first crash is made good at once, those that follow after ever longer pauses, half a minute at most", () => {
+it("the first crash restarts immediately, and later crashes back off to at most 30 seconds", () => {
   const clock = new ManualClock();
   const pauses = new RestartBackoff(clock);
   const lasted = Array.from({ length: 9 }, () => {

@@ -17,7 +17,7 @@ function outcome(
   return broker.dispatcher.publish(publication, broker.router.topics.findName(publication.topic.name));
 }
 
-test("the publisher is told whether anybody subscribes", () => {
+test("the publisher learns whether the message had subscribers", () => {
   const broker = new TestBroker();
   const { session } = broker.open("c");
   broker.subscribe(session, "a");
@@ -46,7 +46,7 @@ test("No Local on one of two overlapping subscriptions leaves the other", () => 
   assert.deepEqual(own.writer.take(), ["m qos0", "m qos1 #1"]);
 });
 
-test("a live message has RETAIN only for those who want it as published", () => {
+test("a live message has RETAIN only for subscriptions with Retain As Published", () => {
   const broker = new TestBroker();
   const [plain, published] = [broker.open("1"), broker.open("2")];
   broker.subscribe(plain.session, "a");
@@ -94,7 +94,7 @@ test("every matching group gets one copy, beside the clients' own subscriptions"
   assert.equal(clients.flatMap(({ writer }) => writer.take()).length, 3);
 });
 
-test("QoS 0 for a group of which nobody is connected goes to nobody, and is not kept", () => {
+test("QoS 0 for a group without connected members is dropped, not queued", () => {
   const broker = new TestBroker();
   const { session } = broker.open("1", { expirySeconds: 100 });
   broker.subscribe(session, "$share/g/a");

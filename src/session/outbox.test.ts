@@ -55,7 +55,7 @@ test("an identifier that was never acknowledged is not given to one of 70,000 la
   assert.equal(outbox.state(outbox.find(stuck)), OutState.awaitsPuback);
 });
 
-test("all 65,535 identifiers can be in flight at once, each once", () => {
+test("all 65,535 identifiers can be in flight concurrently, each once", () => {
   const outbox = new Outbox();
   const ids = new Set<number>();
   for (let index = 0; index < 0xffff; index++) ids.add(outbox.begin(null, subscription, 2, false));
@@ -81,7 +81,7 @@ test("a window of tens of thousands costs no search per message", () => {
   assert.ok(milliseconds < 1500, `${milliseconds} ms for 60,000 messages`);
 });
 
-test("tens of thousands that are never acknowledged cost no search either when identifiers begin anew", () => {
+test("tens of thousands of unacknowledged messages cause no search when the identifiers wrap around", () => {
   const outbox = new Outbox();
   for (let index = 0; index < 30_000; index++) {
     outbox.begin(message, subscription, 1, false);

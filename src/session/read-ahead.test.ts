@@ -24,7 +24,7 @@ function fill(shared: ReadAhead): Queue[] {
   return queues;
 }
 
-describe("sessions that read their queues at once", () => {
+describe("sessions that read their queues concurrently", () => {
   it("take turns in the order in which they came", () => {
     const shared = readAhead({ now: 0 });
     const [first, second] = fill(shared) as [Queue, Queue];

@@ -41,7 +41,7 @@ test("the time of a session counts from the end of its last connection", () => {
   assert.equal(broker.open("c", options).present, true);
 });
 
-test("the expiry of the last CONNECT holds, not that of an earlier one", () => {
+test("the session expiry of the last CONNECT applies, not an earlier one", () => {
   const broker = new TestBroker();
   const { session } = broker.open("c", { expirySeconds: neverExpires });
   broker.registry.leave(session);
@@ -92,7 +92,7 @@ test("a connection that takes over lets the old one go, and there is one client 
   assert.deepEqual([first.writer.take(), second.writer.take()], [[], ["m qos1 #1"]]);
 });
 
-test("a take-over of a session without expiry begins a new one", () => {
+test("a takeover of a session without expiry begins a new one", () => {
   const broker = new TestBroker();
   const first = broker.open("c");
   broker.subscribe(first.session, "a");
@@ -102,7 +102,7 @@ test("a take-over of a session without expiry begins a new one", () => {
   assert.equal(broker.router.subscriptionCount, 0);
 });
 
-test("a crowd that connects with one client id leaves one session and one client", () => {
+test("a burst of connections with one client id leaves one session and one client", () => {
   const broker = new TestBroker();
   const writers = Array.from({ length: 50 }, (_, index) => {
     return broker.open("c", { cleanStart: index % 3 === 0, expirySeconds: index % 2 === 0 ? 0 : 60 }).writer;
@@ -112,7 +112,7 @@ test("a crowd that connects with one client id leaves one session and one client
   assert.equal(writers.at(-1)?.takenOverCount, 0);
 });
 
-test("an ended session holds nothing, though somebody still holds it", () => {
+test("an ended session retains no memory, even while it is still referenced", () => {
   const broker = new TestBroker();
   const { session } = broker.open("c", { expirySeconds: 10 });
   broker.subscribe(session, "a");
@@ -169,7 +169,7 @@ test("a QoS 2 message that a member has been sent stays with it", () => {
   assert.deepEqual(back.writer.take(), ["m qos2 #1 dup"]);
 });
 
-test("where nobody else is connected a member keeps what it was given, and gets it when it comes back", () => {
+test("if no other member is connected, a member keeps its messages and gets them when it reconnects", () => {
   const broker = new TestBroker();
   const one = broker.open("1", { expirySeconds: 100 });
   broker.subscribe(one.session, "$share/g/a");

@@ -18,7 +18,7 @@ function dropped(broker: TestBroker, reason: DropReason): number {
   return broker.statistics.messagesDropped[reason] as number;
 }
 
-test("a message is sent at once, at the lower of its QoS and the subscription's", () => {
+test("a message is sent immediately, at the lower of its QoS and the subscription's", () => {
   const broker = new TestBroker();
   const { session, writer } = broker.open("c");
   broker.subscribe(session, "a", { qos: 1 });
@@ -26,7 +26,7 @@ test("a message is sent at once, at the lower of its QoS and the subscription's"
   assert.deepEqual(writer.take(), ["m0 qos0", "m1 qos1 #1", "m2 qos1 #2"]);
 });
 
-test("no more are sent than the client takes at once; the rest follows each acknowledgement, in order", () => {
+test("no more than the client's Receive Maximum are sent; the rest follows each acknowledgement, in order", () => {
   const broker = new TestBroker();
   const { session, writer } = connected(broker, 2);
   for (let index = 1; index <= 5; index++) broker.publish("a", `m${index}`);
@@ -41,7 +41,7 @@ test("no more are sent than the client takes at once; the rest follows each ackn
   assert.deepEqual(writer.take(), ["m4 qos1 #4", "m5 qos1 #5"]);
 });
 
-test("a new message does not overtake those that wait, though there is room in the window", () => {
+test("a new message does not overtake queued messages, even if the window has capacity", () => {
   const broker = new TestBroker();
   const { session, writer } = connected(broker, 1);
   broker.publish("a", "first");
@@ -89,7 +89,7 @@ test("a queue is bounded by bytes", () => {
   assert.ok(session.queuedBytes <= 1000);
 });
 
-test("a message that expires while it waits is not sent, and counted; what comes behind it is sent", () => {
+test("a message that expires in the queue is counted and not sent; later messages are sent", () => {
   const broker = new TestBroker();
   const { session, writer } = connected(broker, 1);
   broker.publish("a", "first");
@@ -177,7 +177,7 @@ test("what was sent before it expired is sent again although it has expired", ()
   assert.deepEqual(writer.take(), ["m qos1 #1 dup"]);
 });
 
-test("acknowledgements for nothing change nothing, those of the wrong kind are errors", () => {
+test("acknowledgements of unknown ids change nothing, and the wrong packet type is an error", () => {
   const broker = new TestBroker();
   const { session } = connected(broker);
   broker.publish("a", "one", 1);
@@ -192,7 +192,7 @@ test("acknowledgements for nothing change nothing, those of the wrong kind are e
   assert.equal(session.inflight, 2);
 });
 
-test("a PUBREC that refuses ends the exchange; one that comes again is answered again", () => {
+test("a PUBREC with an error code ends the exchange; a repeated PUBREC gets PUBREL again", () => {
   const broker = new TestBroker();
   const { session } = connected(broker);
   broker.publish("a", "one", 2);
@@ -220,7 +220,7 @@ test("a long queue is sent in portions, so that others get their turn", () => {
   assert.equal(session.queued, 0);
 });
 
-test("QoS 0 is not kept for a client that is away", () => {
+test("QoS 0 is not queued for an offline client", () => {
   const broker = new TestBroker();
   const { session } = connected(broker);
   broker.registry.leave(session);

@@ -15,7 +15,7 @@ const request: AuthenticationRequest = {
   listener: "",
 };
 
-test("a listener lets everybody in by an authenticator that it names, and no other listener does", async () => {
+test("a listener admits all clients through an authenticator that it names, and no other listener does", async () => {
   const config = createConfig({
     listeners: { mqtt: [{ addr: "127.0.0.1:1", authenticators: ["anyone"] }, { addr: "127.0.0.1:2" }] },
     auth: { enable: true },

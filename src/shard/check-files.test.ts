@@ -7,7 +7,7 @@ import { silentLogger } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { problemsInFiles } from "./check-files.ts";
 
-it("a check of the configuration finds mistakes in the files of flows", async () => {
+it("a configuration check finds errors in flow files", async () => {
   const flows_dir = temporaryFolder("check-flows");
   writeFileSync(join(flows_dir, "readings.yaml"), 'from: ["a/#"]\nto: { connection: db, table: t, values: {} }\n');
   const problems = await problemsInFiles(createConfig({ flows_dir }), silentLogger);

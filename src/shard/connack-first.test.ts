@@ -4,7 +4,7 @@ import { autoSubscribe } from "../builtins/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { DurableBroker } from "./fuzz/durable-broker.ts";
 
-test("what a hook subscribes a client to comes behind a CONNACK that waits for the disk", async () => {
+test("messages for a hook's subscription follow a CONNACK that waits for the disk", async () => {
   using folder = testFolder();
   const hooks = autoSubscribe({ subscriptions: [{ filter: "cmd/%c", qos: 1 }] });
   await using broker = await DurableBroker.start(folder.path, 0, {}, { hooks });
@@ -21,7 +21,7 @@ test("what a hook subscribes a client to comes behind a CONNACK that waits for t
   assert.deepEqual(messages.map((word) => word.split(" ")[0]).toSorted(), ["kept", "live"]);
 });
 
-test("a QoS 0 message for a client whose CONNACK waits for the disk comes behind it", async () => {
+test("a QoS 0 message for a client whose CONNACK waits for the disk follows the CONNACK", async () => {
   using folder = testFolder();
   const hooks = autoSubscribe({ subscriptions: [{ filter: "cmd/%c", qos: 1 }] });
   await using broker = await DurableBroker.start(folder.path, 0, {}, { hooks });

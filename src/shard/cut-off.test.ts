@@ -8,7 +8,7 @@ import { DurableCluster } from "./fuzz/durable-cluster.ts";
 
 const options = { shards: 2, seed: 3, leaseMilliseconds: 3000 };
 
-test("a machine whose lease is over acknowledges nothing, and QoS 0 goes on", async () => {
+test("a node whose lease has expired acknowledges nothing, and QoS 0 continues", async () => {
   using folder = testFolder();
   await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
   const client = cluster.stream(0);
@@ -55,7 +55,7 @@ test("clients whose sessions others may have taken over are sent away, with thei
   assert.deepEqual(watcher.words(), ["gone qos0"]);
 });
 
-test("a will that waits because its machine is cut off is published also if its client is back at once", async () => {
+test("a will that waits because its node is partitioned is published even if its client reconnects", async () => {
   using folder = testFolder();
   await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
   const watcher = cluster.stream(1);
@@ -73,7 +73,7 @@ test("a will that waits because its machine is cut off is published also if its 
   assert.deepEqual(watcher.words(), ["gone qos0"]);
 });
 
-test("a client that comes again is not told of a session that the store does not have yet", async () => {
+test("a reconnecting client gets no Session Present for a session that is not stored yet", async () => {
   using folder = testFolder();
   await using cluster = await DurableCluster.start({ ...options, folder: folder.path });
   cluster.server.detach(0);

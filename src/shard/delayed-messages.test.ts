@@ -76,7 +76,7 @@ describe("a delayed message after a restart", () => {
     );
   });
 
-  it("is delivered at once where its time has passed meanwhile, in the order of the times", async () => {
+  it("is delivered immediately if it became due meanwhile, in order of due time", async () => {
     await twice(
       1000,
       async (broker) => {
@@ -117,7 +117,7 @@ describe("a delayed message after a restart", () => {
     );
   });
 
-  it("goes to nobody where it expired while it waited, and is counted", async () => {
+  it("is not delivered if it expired during the delay, and is counted", async () => {
     await twice(
       50,
       (broker) => publish(broker, "$delayed/100/a", "dead", { properties: { messageExpiryInterval: 60 } }),
@@ -130,7 +130,7 @@ describe("a delayed message after a restart", () => {
     );
   });
 
-  it("is not published again where it was before", async () => {
+  it("is not published again if it already was", async () => {
     await twice(
       50,
       async (broker) => {
@@ -150,7 +150,7 @@ describe("a delayed message after a restart", () => {
     );
   });
 
-  it("is lost where the level of its topic, and not that of $delayed, is memory", async () => {
+  it("is lost if its target topic, rather than $delayed, has the level memory", async () => {
     const durability: ConfigSettings["durability"] = [
       { filter: "fleeting/#", level: "memory" },
       { filter: "#", level: "local" },
@@ -170,7 +170,7 @@ describe("a delayed message after a restart", () => {
     );
   });
 
-  it("counts towards the limits, and gives its room back", async () => {
+  it("counts towards the limits, and frees its capacity", async () => {
     await twice(
       50,
       (broker) => publish(broker, "$delayed/100/a", "12345"),

@@ -88,7 +88,7 @@ describe("max_queued_bytes", () => {
 });
 
 describe("max_retained_bytes", () => {
-  it("refuses new messages, but none that was there before it became lower, and none in its place", async () => {
+  it("refuses new messages, but neither existing ones from before it was lowered nor their replacements", async () => {
     using folder = testFolder();
     const retain = async (broker: DurableBroker, topics: readonly string[], payload: string): Promise<string[]> => {
       const client = broker.stream();
@@ -114,7 +114,7 @@ describe("max_retained_bytes", () => {
 describe("max_read_ahead_bytes", () => {
   const limit = 65_536;
 
-  it("holds for all sessions together that come back at once, and each gets everything in order", async () => {
+  it("applies to all sessions that reconnect concurrently, and each gets everything in order", async () => {
     using folder = testFolder();
     const clientIds = ["a", "b", "c", "d"];
     await using broker = await DurableBroker.start(folder.path, 0, { max_read_ahead_bytes: limit });
@@ -175,7 +175,7 @@ describe("queues of persistent sessions", () => {
     assert.equal(broker.shard.statistics.queuedBytes, 0);
   });
 
-  it("go on where what was written while they were read is safe before the answer comes", async () => {
+  it("continue if a write during the read becomes durable before the read returns", async () => {
     using folder = testFolder();
     await using broker = await DurableBroker.start(folder.path, 0, { max_in_mem_pending_messages: 4 });
     const properties = { sessionExpiryInterval: 1000, receiveMaximum: 1 };

@@ -39,7 +39,7 @@ async function publisher(broker: DurableBroker): Promise<MemoryClient> {
   return client;
 }
 
-describe("time goes on while nothing runs", () => {
+describe("time advances while the broker is down", () => {
   it("a session whose interval is over is gone, another is there", async () => {
     await twice(
       100,
@@ -55,7 +55,7 @@ describe("time goes on while nothing runs", () => {
     );
   });
 
-  it("a session whose interval is over is gone also for a client that comes at once", async () => {
+  it("an expired session is gone even for a client that connects immediately", async () => {
     await twice(
       100,
       (broker) => away(broker, "short", "a", 50),
@@ -63,7 +63,7 @@ describe("time goes on while nothing runs", () => {
     );
   });
 
-  it("a will whose delay was over is published also where its client is back at once", async () => {
+  it("a will whose delay has passed is published even if its client reconnects immediately", async () => {
     const properties = { willDelayInterval: 50 };
     const will = { topic: "w", payload: Buffer.from("gone"), qos: 1, retain: false, properties } as const;
     await twice(
@@ -128,7 +128,7 @@ describe("time goes on while nothing runs", () => {
     );
   });
 
-  it("a queued message tells what is left of its expiry interval, and goes to nobody when it is over", async () => {
+  it("a queued message carries its remaining expiry interval, and is not delivered once expired", async () => {
     await twice(
       100,
       async (broker) => {
@@ -237,7 +237,7 @@ describe("after a crash", () => {
     assert.deepEqual((await broker.persistent("c")).words(), ["connack"]);
   });
 
-  it("a message that came since and has expired goes to nobody", async () => {
+  it("a message that arrived since and has expired is not delivered", async () => {
     using folder = testFolder();
     await crashed(folder.path);
     await using broker = await DurableBroker.start(folder.path);
@@ -340,7 +340,7 @@ describe("a change of levels", () => {
 });
 
 describe("what waits for nothing", () => {
-  it("a QoS 1 message that no persistent session wants is acknowledged at once, and nothing is written", async () => {
+  it("a QoS 1 message without persistent subscribers is acknowledged immediately, without a write", async () => {
     using folder = testFolder();
     await using broker = await DurableBroker.start(folder.path);
     const client = await publisher(broker);
@@ -352,7 +352,7 @@ describe("what waits for nothing", () => {
 });
 
 describe("shared groups", () => {
-  it("what stood on the disk for a member that ends goes to one that is there", async () => {
+  it("stored messages of a member that ends go to a remaining member", async () => {
     using folder = testFolder();
     await using broker = await DurableBroker.start(folder.path);
     await away(broker, "first", "$share/g/a", 10);

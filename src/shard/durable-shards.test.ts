@@ -101,7 +101,7 @@ it("a full queue of a flow refuses publishers also while its shard has crashed, 
   assert.equal(await answerTo(cluster, there, "t"), "puback #");
 });
 
-it("a full queue of a flow refuses publishers on all shards also where nothing is stored", async () => {
+it("a full queue of a flow refuses publishers on all shards even if nothing is stored", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed, settings: { durability: "memory" } });
   const flow = await smallFlow(cluster);
   const there = await publisher(cluster, 1);
@@ -132,7 +132,7 @@ describe("sessions of the store on several shards", () => {
     }
   });
 
-  it("gets what is published on another shard while its client is away, and returns there with all of it", async () => {
+  it("queues messages from another shard while its client is offline, and moves there with all of them", async () => {
     using folder = testFolder();
     await using cluster = await DurableCluster.start({ folder: folder.path, shards: 2, seed });
     await away(cluster, 0, "c", "a");
@@ -208,7 +208,7 @@ describe("sessions of the store on several shards", () => {
     }
   });
 
-  it("keep a new retained message where a shard that has not heard of it sweeps the expired one", async () => {
+  it("keep a new retained message if a shard that has not seen it sweeps the expired one", async () => {
     using folder = testFolder();
     {
       await using cluster = await DurableCluster.start({ folder: folder.path, shards: 2, seed });
@@ -229,7 +229,7 @@ describe("sessions of the store on several shards", () => {
   });
 });
 
-it("a will is heard on all shards while the store fails, and kept there for clients that are away", async () => {
+it("a will is delivered on all shards while the store fails, and queued there for offline clients", async () => {
   using folder = testFolder();
   const store = await BreakableStore.open(folder.path);
   await using cluster = await DurableCluster.start({ folder: folder.path, store, shards: 2, seed });
@@ -256,7 +256,7 @@ it("a will is heard on all shards while the store fails, and kept there for clie
   );
 });
 
-it("a will is heard by a member of a shared group on another shard while the store fails", async () => {
+it("a will reaches a shared group member on another shard while the store fails", async () => {
   using folder = testFolder();
   const store = await BreakableStore.open(folder.path);
   await using cluster = await DurableCluster.start({ folder: folder.path, store, shards: 2, seed });

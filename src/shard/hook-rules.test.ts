@@ -77,7 +77,7 @@ describe("akasa:rule", () => {
     await assert.rejects(async () => rule({ set: { number: "id" } }), /id is not available .* payload\.id/);
   });
 
-  it("drops what is not wanted, and the publisher hears success", async (t) => {
+  it("drops unwanted messages, and the publisher gets a success code", async (t) => {
     const played = await brokerWith(t, { drop_unless: "payload.n % 2 == 0" });
     const { ack, got } = await sent(played, "a", '{"n":1}');
     assert.deepEqual([ack.reasonCode, got], [ReasonCode.success, []]);
@@ -94,7 +94,7 @@ describe("akasa:rule", () => {
     assert.deepEqual(got, ['out/p {"machine":"7","fahrenheit":212} from=plant/7 n=1']);
   });
 
-  it("adds to a payload, only where its condition is true", async (t) => {
+  it("adds to a payload, only if its condition is true", async (t) => {
     const played = await brokerWith(t, { where: "payload.celsius > 80", set: { alarm: true } });
     assert.deepEqual((await sent(played, "a", '{"celsius":81}')).got, ['a {"celsius":81,"alarm":true}']);
     assert.deepEqual((await sent(played, "a", '{"celsius":80}')).got, ['a {"celsius":80}']);
@@ -113,7 +113,7 @@ describe("akasa:rule", () => {
     });
   }
 
-  it("is about other topics at once when the filter in its file changes", async (t) => {
+  it("applies to other topics as soon as the filter in its file changes", async (t) => {
     const file = join(temporaryFolder("rules"), "limit.yaml");
     let heard: () => void = () => {};
     writeFileSync(file, "filter: a\ndrop_unless: false\n");
@@ -172,7 +172,7 @@ describe("akasa:rule", () => {
     assert.equal(typeof loaded?.hooks.beforePublish, "function");
   });
 
-  it("tells file and line of a mistake", async () => {
+  it("reports the file and line of an error", async () => {
     const file = join(temporaryFolder("rules"), "akasa.yaml");
     const lines = ["hooks:", "  - akasa:presence", "  - module: akasa:rule", "    options:", "      filter: a"];
     for (const [line, told] of [
@@ -243,7 +243,7 @@ describe("akasa:rule with a WebAssembly module", () => {
     assert.deepEqual([ack.reasonCode, ack.properties.reasonString], [0x97, "no"]);
   });
 
-  it("goes on after a failure, and switches a module off for a minute that fails ten times", async (t) => {
+  it("continues after a failure, and disables a module for a minute after ten failures", async (t) => {
     const played = await brokerWith(t, { wasm: moduleFile(byLetter()), on_error: "pass" });
     for (let count = 0; count < 9; count++) assert.deepEqual((await sent(played, "a", "loop")).got, ["a loop"]);
     assert.deepEqual((await sent(played, "a", "change")).got, ["x change"]);
@@ -274,7 +274,7 @@ describe("akasa:rule with a WebAssembly module", () => {
     assert.equal((await sent(await brokerWith(t, { wasm, fuel: 100_000 }), "a", large)).got.length, 0);
   });
 
-  it("is asked again at once when a module that was switched off is replaced by another", async (t) => {
+  it("is called again immediately when a disabled module is replaced", async (t) => {
     const file = moduleFile(byLetter());
     let heard: () => void = () => {};
     const played = await brokerWith(t, { wasm: file, on_error: "pass" }, { ...silentLogger, info: () => heard() });
@@ -336,7 +336,7 @@ describe("akasa:rule with a WebAssembly module", () => {
     assert.deepEqual(got, expected);
   });
 
-  it("tries another module on the same messages, and tells the differences", async (t) => {
+  it("runs a shadow module on the same messages, and reports the differences", async (t) => {
     const [wasm, shadow] = [moduleFile(byLetter()), moduleFile(textModule({}))];
     const lines: string[] = [];
     const info = (line: string, fields?: object): void => void lines.push(`${line} ${JSON.stringify(fields)}`);
@@ -361,7 +361,7 @@ describe("akasa:rule with a WebAssembly module", () => {
     assert.deepEqual([timed, timedMilliseconds], [1, 0]);
   });
 
-  it("finds no difference in payloads that both modules have written, each in its own place", async (t) => {
+  it("finds no difference in payloads that both modules have written, each at its own address", async (t) => {
     const [wasm, shadow] = [moduleFile(cutting(1024)), moduleFile(cutting(2048))];
     const played = await brokerWith(t, { wasm, shadow });
     assert.deepEqual((await sent(played, "a", "12")).got, ["a 2"]);
@@ -373,7 +373,7 @@ describe("akasa:rule with a WebAssembly module", () => {
     ["behind", 1],
     ["in front of", 0],
   ] as const) {
-    it(`gives each message its own payload, also where a hook ${order} it waits`, async (t) => {
+    it(`gives each message its own payload, even if a hook ${order} it waits`, async (t) => {
       const { promise, resolve } = Promise.withResolvers<void>();
       const waiting: Hooks = { beforePublish: () => promise };
       const hooks: Hooks[] = [await rule({ wasm: moduleFile(cutting(1024)) })];
@@ -396,7 +396,7 @@ describe("akasa:rule with a WebAssembly module", () => {
     });
   }
 
-  it("is refused where the module cannot be used, with the reason", async () => {
+  it("is refused if the module cannot be used, with the reason", async () => {
     const wasm = moduleFile(textModule({ more: '(import "env" "fetch" (func))' }));
     await assert.rejects(rule({ wasm }), { message: /guard\.wasm imports the function env\.fetch, which the host/ });
     await assert.rejects(rule({ wasm: "none.wasm" }), { message: /none\.wasm.*there is no such file/ });

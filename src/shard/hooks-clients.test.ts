@@ -32,7 +32,7 @@ function unsuback(packets: readonly Packet[]): UnsubackPacket {
 }
 
 describe("a beforeConnect hook", () => {
-  it("changes client identifier, keep alive and session expiry, and the client is told", async (t) => {
+  it("changes client identifier, keep alive and session expiry, and CONNACK has them", async (t) => {
     const broker = brokerOf(t, {
       beforeConnect(attempt) {
         attempt.clientId = `tenant-${attempt.userName}`;
@@ -75,7 +75,7 @@ describe("a beforeConnect hook", () => {
     assert.equal(properties.reasonString, "not from there");
   });
 
-  it("that waits keeps what the client sends behind its CONNECT", async (t) => {
+  it("that waits keeps the packets that the client sends after its CONNECT", async (t) => {
     const broker = brokerOf(t, {
       beforeConnect: () => new Promise((resolve) => setImmediate(() => setImmediate(resolve))),
     });
@@ -87,7 +87,7 @@ describe("a beforeConnect hook", () => {
     assert.deepEqual(client.words(), ["connack", "suback 2", "hello qos0"]);
   });
 
-  it("that fails is told as 0x83", async (t) => {
+  it("that fails results in 0x83", async (t) => {
     const broker = brokerOf(t, {
       beforeConnect() {
         throw new Error("oops");
@@ -179,7 +179,7 @@ describe("hooks of SUBSCRIBE", () => {
     ]);
   });
 
-  it("judge each filter by itself, also where they wait", async (t) => {
+  it("decide on each filter separately, even if they are asynchronous", async (t) => {
     const broker = brokerOf(t, {
       authorizeSubscribe: async ({ filter }) => (filter === "b" ? refuse(ReasonCode.notAuthorized) : undefined),
     });
@@ -195,7 +195,7 @@ describe("hooks of SUBSCRIBE", () => {
     assert.deepEqual(client.words().slice(-1), ["behind qos0"]);
   });
 
-  it("judge a SUBSCRIBE that is too large for one go as well", async (t) => {
+  it("also decide on a SUBSCRIBE that is too large for one turn", async (t) => {
     const broker = brokerOf(t, {
       authorizeSubscribe: async ({ filter }) => (filter.endsWith("7") ? refuse(ReasonCode.notAuthorized) : undefined),
     });
@@ -300,7 +300,7 @@ describe("observers of clients and sessions", () => {
     ]);
   });
 
-  it("see a take-over as the end of one connection and the beginning of the next, in this order", async (t) => {
+  it("see a takeover as the end of one connection and the beginning of the next, in this order", async (t) => {
     const { story, hooks } = storyteller();
     const broker = brokerOf(t, hooks);
     broker.stream().connect("c", persistent);
@@ -349,7 +349,7 @@ describe("observers of clients and sessions", () => {
 });
 
 describe("an action that an observer calls", () => {
-  it("and that fails is answered like one that is refused, and those behind it go on", async (t) => {
+  it("and that fails is acknowledged like a refused one, and later ones continue", async (t) => {
     const answers: unknown[] = [];
     const broker = brokerOf(t, {
       async afterConnect({ client }, actions) {

@@ -80,14 +80,14 @@ describe("a beforePublish hook", () => {
     });
   }
 
-  it("that refuses with a code that PUBACK cannot carry is told as 0x80", async (t) => {
+  it("that refuses with a code that PUBACK cannot carry results in 0x80", async (t) => {
     const { broker, publisher } = await sceneOf(t, { beforePublish: () => refuse(ReasonCode.serverBusy) });
     publisher.publish("a", "x", { qos: 1 });
     await broker.settled();
     assert.equal(ack(publisher.take()).reasonCode, ReasonCode.unspecifiedError);
   });
 
-  it("drops a message, and the publisher is told that all is well", async (t) => {
+  it("drops a message, and the publisher gets a success code", async (t) => {
     const { broker, publisher, subscriber } = await sceneOf(t, { beforePublish: () => drop });
     publisher.publish("a", "x", { qos: 1 });
     await broker.settled();
@@ -95,7 +95,7 @@ describe("a beforePublish hook", () => {
     assert.deepEqual(payloads(subscriber), []);
   });
 
-  it("of the first module changes what that of the second sees", async (t) => {
+  it("of the first module changes what the second module's hook sees", async (t) => {
     const seen: string[] = [];
     const { broker, publisher } = await sceneOf(t, [
       { beforePublish: (message) => void (message.topic = "b") },
@@ -113,7 +113,7 @@ describe("a beforePublish hook", () => {
     assert.equal(ack(publisher.take()).reasonCode, ReasonCode.notAuthorized);
   });
 
-  it("that throws is counted, answered with 0x83, and costs neither broker nor connection", async (t) => {
+  it("that throws is counted, results in 0x83, and ends neither broker nor connection", async (t) => {
     const { broker, publisher, subscriber } = await sceneOf(t, {
       beforePublish(message) {
         if (message.topic === "bad") throw new Error("oops");
@@ -127,14 +127,14 @@ describe("a beforePublish hook", () => {
     assert.equal(broker.hooks.statistics.errors.beforePublish, 1);
   });
 
-  it("that answers something else than a verdict has failed", async (t) => {
+  it("that returns something other than a verdict has failed", async (t) => {
     const { broker, publisher } = await sceneOf(t, { beforePublish: (() => false) as unknown as () => void });
     publisher.publish("a", "x", { qos: 1 });
     await broker.settled();
     assert.equal(ack(publisher.take()).reasonCode, ReasonCode.implementationSpecificError);
   });
 
-  it("may disconnect the publisher: nothing is acknowledged behind the DISCONNECT", async (t) => {
+  it("may disconnect the publisher: nothing is acknowledged after the DISCONNECT", async (t) => {
     const { broker, publisher } = await sceneOf(t, {
       beforePublish(_, actions) {
         void actions.disconnectClient("p", { reason: "enough" });
@@ -199,7 +199,7 @@ describe("an async beforePublish hook", () => {
     assert.deepEqual(texts, ["first", "other"]);
   });
 
-  it("that does not answer in five seconds refuses the message", async (t) => {
+  it("that does not return in five seconds refuses the message", async (t) => {
     const gate = new Gate();
     const { broker, publisher, subscriber } = await sceneOf(t, gate.hooks);
     publisher.publish("slow", "1", { qos: 1 });
@@ -213,7 +213,7 @@ describe("an async beforePublish hook", () => {
     assert.deepEqual(payloads(subscriber), []);
   });
 
-  it("that does not answer in the configured time accepts, where that is configured", async (t) => {
+  it("that does not return in the configured time accepts, if that is configured", async (t) => {
     const gate = new Gate();
     const hook = { timeout_seconds: 2, timeout_verdict: "accept" };
     const { broker, publisher, subscriber } = await sceneOf(t, gate.hooks, { hook });
@@ -223,7 +223,7 @@ describe("an async beforePublish hook", () => {
     assert.deepEqual(payloads(subscriber), ["slow 1"]);
   });
 
-  it("whose connection is taken over meanwhile is let go: the message goes nowhere", async (t) => {
+  it("whose connection is taken over meanwhile is abandoned: the message is dropped", async (t) => {
     const gate = new Gate();
     const { broker, publisher, subscriber } = await sceneOf(t, gate.hooks);
     publisher.publish("slow", "1", { qos: 1 });
@@ -253,7 +253,7 @@ describe("an async beforePublish hook", () => {
     assert.equal(broker.hooks.statistics.refused, 1);
   });
 
-  it("that rejects is answered with 0x83", async (t) => {
+  it("that rejects results in 0x83", async (t) => {
     const { broker, publisher } = await sceneOf(t, { beforePublish: () => Promise.reject(new Error("no database")) });
     publisher.publish("a", "1", { qos: 1 });
     await broker.settled();
@@ -300,7 +300,7 @@ describe("an authorizePublish hook", () => {
     assert.deepEqual(codes, [0, ReasonCode.notAuthorized, 0]);
   });
 
-  it("judges a will at CONNECT", async (t) => {
+  it("checks a will at CONNECT", async (t) => {
     const { broker } = await sceneOf(t, {
       authorizePublish: ({ will }) => (will ? refuse(ReasonCode.notAuthorized) : allow),
     });
@@ -313,7 +313,7 @@ describe("an authorizePublish hook", () => {
 });
 
 describe("observers of messages", () => {
-  it("are told what was published, and whether somebody got it", async (t) => {
+  it("are notified of each publish, and whether it was delivered", async (t) => {
     const seen: unknown[] = [];
     const { broker, publisher, subscriber } = await sceneOf(t, {
       beforePublish: (message) => void (message.topic = `x/${message.topic}`),
@@ -331,7 +331,7 @@ describe("observers of messages", () => {
     ]);
   });
 
-  it("are told who has acknowledged which message", async (t) => {
+  it("are notified of each acknowledgement, with client and message", async (t) => {
     const seen: unknown[] = [];
     const { broker, publisher, subscriber } = await sceneOf(t, {
       acknowledged: ({ clientId, qos, message }) => void seen.push([clientId, qos, message?.topic]),
@@ -350,7 +350,7 @@ describe("observers of messages", () => {
     ]);
   });
 
-  it("are told which message was dropped, for whom and why", async (t) => {
+  it("are notified of each dropped message, with client and reason", async (t) => {
     const seen: unknown[] = [];
     const { broker, publisher } = await sceneOf(t, {
       dropped: ({ clientId, reason, message }) => void seen.push([clientId, reason, message?.topic]),
@@ -365,7 +365,7 @@ describe("observers of messages", () => {
     assert.deepEqual(seen, [["small", "too_large", "a"]]);
   });
 
-  it("that wait see the message that they were told of", async (t) => {
+  it("that wait still see the message that they were called with", async (t) => {
     const texts: string[] = [];
     const { broker, publisher } = await sceneOf(t, {
       async afterPublish({ message }) {
@@ -428,7 +428,7 @@ describe("a deliver hook", () => {
     assert.equal(broker.hooks.statistics.errors.deliver, 1);
   });
 
-  it("that publishes does so behind the message that it delivers", async (t) => {
+  it("that publishes does so after the message that it delivers", async (t) => {
     const { broker, publisher, subscriber } = await sceneOf(t, {
       deliver({ message }, actions) {
         if (message.topic === "a") void actions.publish({ topic: "b", payload: "second" });
@@ -440,7 +440,7 @@ describe("a deliver hook", () => {
     assert.deepEqual(payloads(subscriber), ["a first", "a third", "b second", "b second"]);
   });
 
-  it("that publishes what it delivers holds up nobody", async (t) => {
+  it("that publishes what it delivers blocks no client", async (t) => {
     const { broker, publisher } = await sceneOf(t, {
       deliver(_, actions) {
         void actions.publish({ topic: "again" });

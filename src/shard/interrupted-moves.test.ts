@@ -158,7 +158,7 @@ async function comeBack(scene: Scene, shard: number, { clientId = "c", count = 2
   return [...words, ...client.words()].map((word) => word.replace(/ #\d+( dup)?$/, ""));
 }
 
-test("a retained message comes once to a session of a shard of which the publisher's has not heard", async () => {
+test("a retained message arrives once at a session on a shard that the publisher's shard does not know", async () => {
   using folder = testFolder();
   await using scene = await Scene.start(folder.path);
   await scene.crash(0);
@@ -232,7 +232,7 @@ for (const [whence, from, move] of [
 }
 
 describe("a session whose move to another shard was cut short", () => {
-  it("gets what is published after its old place has crashed", async () => {
+  it("gets what is published after its old shard has crashed", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     await scene.beginMove();
@@ -242,7 +242,7 @@ describe("a session whose move to another shard was cut short", () => {
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "after qos1"]);
   });
 
-  it("gets once what is published on its new place right after its old one has crashed", async () => {
+  it("gets once what is published on its new shard right after its old one has crashed", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     const publisher = scene.cluster.stream(1);
@@ -260,7 +260,7 @@ describe("a session whose move to another shard was cut short", () => {
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "at once qos1"]);
   });
 
-  it("gets what had set out for its new place when its old one crashed", async () => {
+  it("gets what was in flight to its new shard when its old one crashed", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     await scene.beginMove();
@@ -273,7 +273,7 @@ describe("a session whose move to another shard was cut short", () => {
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "before qos1"]);
   });
 
-  it("is still there where the new place hears late that the old one has crashed", async () => {
+  it("survives if the new owner learns late that the old owner has crashed", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     const { cluster } = scene;
@@ -295,7 +295,7 @@ describe("a session whose move to another shard was cut short", () => {
     assert.deepEqual(await comeBack(scene, successor), ["connack present", "after qos1"]);
   });
 
-  it("gets what is published after its new place has crashed, also where the old one crashes later", async () => {
+  it("gets what is published after its new shard has crashed, even if the old one crashes later", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     await scene.beginMove();
@@ -308,7 +308,7 @@ describe("a session whose move to another shard was cut short", () => {
   });
 });
 
-describe("a session whose new place crashes while it moves there", () => {
+describe("a session whose new shard crashes while it moves there", () => {
   /** The client comes to the first shard, which subscribes for it. */
   async function claim({ cluster }: Scene): Promise<void> {
     cluster.stream(0).connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
@@ -356,7 +356,7 @@ describe("a session whose new place crashes while it moves there", () => {
   });
 });
 
-describe("a session that has got messages at both places of its move", () => {
+describe("a session that has received messages on both shards of its move", () => {
   const all = ["connack present", "one qos1", "two qos1", "three qos1"];
 
   for (const [how, crash] of [
@@ -412,7 +412,7 @@ describe("a session that has got messages at both places of its move", () => {
     }
   });
 
-  it("has each at QoS 1 once and in order where a deliver hook raises the QoS of others", async () => {
+  it("has each at QoS 1 once and in order if a deliver hook raises the QoS of others", async () => {
     using folder = testFolder();
     await using scene = await Scene.start(folder.path);
     const deliver = ({ message }: Delivery): undefined => void (message.qos = 1);
@@ -521,7 +521,7 @@ describe("a crash at every step of a handoff", () => {
   });
 });
 
-test("a shard cannot end in order while a session is on its way from it", async () => {
+test("a shard cannot shut down cleanly while a session handoff from it is in flight", async () => {
   using folder = testFolder();
   await using scene = await Scene.start(folder.path);
   const { mesh } = scene.cluster.shards[0] ?? assert.fail();
@@ -542,7 +542,7 @@ test("a shard that has given a session away keeps none of its subscriptions", as
   );
 });
 
-test("a session moves from a shard of which a third one hears only later", async () => {
+test("a session moves from a shard that a third shard discovers only later", async () => {
   using folder = testFolder();
   await using scene = await Scene.start(folder.path);
   const { cluster } = scene;
@@ -562,7 +562,7 @@ test("a session moves from a shard of which a third one hears only later", async
   assert.deepEqual(client.words(), ["connack present"]);
 });
 
-test("a session is found whose old place has called it gone, and has crashed before handing it over", async () => {
+test("a session is found whose old shard has declared it moved, and has crashed before the handoff", async () => {
   using folder = testFolder();
   await using scene = await Scene.start(folder.path);
   const { cluster } = scene;

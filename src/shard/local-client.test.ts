@@ -78,7 +78,7 @@ describe("a client inside the process", () => {
     assert.equal(client.taken, 2);
   });
 
-  it("keeps its session as long as it is there, whoever wants to end that", async () => {
+  it("keeps its session while it is connected, despite any request to end it", async () => {
     await using broker = new MemoryBroker();
     const { client, payloads } = open(broker);
     const end = async (): Promise<true | null> => {
@@ -94,7 +94,7 @@ describe("a client inside the process", () => {
     assert.equal(await end(), true);
   });
 
-  it("finds what came while it was away, also at QoS 0, and what it had not acknowledged, with the same numbers", async () => {
+  it("gets its offline messages, even at QoS 0, and its unacknowledged ones, with the same numbers", async () => {
     using folder = testFolder();
     await using broker = await DurableBroker.start(folder.path);
     const first = open(broker);
@@ -144,7 +144,7 @@ describe("a client inside the process", () => {
     }
   });
 
-  it("has messages at QoS 0, for which nobody waits, written together", async () => {
+  it("has QoS 0 messages, which need no acknowledgement, written in batches", async () => {
     using folder = testFolder();
     const store = await BreakableStore.open(folder.path);
     const pace = new ManualClock();
@@ -206,7 +206,7 @@ describe("a client inside the process", () => {
     assert.ok((messagesDropped[DropReason.queueFull] as number) > 0);
   });
 
-  it("loses nothing that was acknowledged where all queues are in memory, and that is full", async () => {
+  it("loses nothing that was acknowledged if all queues are in memory, and that is full", async () => {
     await using broker = new MemoryBroker({ max_queued_bytes: 400_000 });
     const away = broker.stream();
     away.connect("away", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
@@ -229,7 +229,7 @@ describe("a client inside the process", () => {
     for (const { client } of flows) assert.equal(client.session.queued + client.taken, taken);
   });
 
-  it("keeps wills and delayed messages from nobody while its queue is full, and gets them too", async () => {
+  it("blocks no wills or delayed messages while its queue is full, and gets them too", async () => {
     await using broker = new MemoryBroker({}, { hooks: delayedPublish() });
     const queueLimits = { ...roomy, queuedMessagesMax: 2, storedMessagesMax: 0 };
     const { client } = open(broker, { windowMessages: 1, queueLimits, refusesWhenFull: true });

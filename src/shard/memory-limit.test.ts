@@ -4,7 +4,7 @@ import { silentLogger } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { startShard } from "./start-shard.ts";
 
-test("a memory limit below what the broker itself takes is told at the start: nobody could connect", async () => {
+test("a memory limit below the broker's own usage is reported at startup: no client could connect", async () => {
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
   const config = { listeners: { mqtt: { addr: "127.0.0.1:0" } }, durability: "memory" } as const;

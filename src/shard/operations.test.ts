@@ -46,7 +46,7 @@ for (const shards of [1, 3]) {
       assert.deepEqual(met.toSorted(), names.toSorted());
     });
 
-    it("tell clients apart by state, and by what their identifier begins with or contains", async () => {
+    it("filter clients by state, and by a prefix or substring of their identifier", async () => {
       await using broker = start();
       const gone = await broker.connect("meter-1", session);
       await broker.connect("meter-2", session);
@@ -62,7 +62,7 @@ for (const shards of [1, 3]) {
       assert.deepEqual(await found({ contains: "-2" }), ["meter-2", "valve-2"]);
     });
 
-    it("tell what waits for a client that is away, and when its session ends", async () => {
+    it("report the queue of an offline client, and when its session expires", async () => {
       await using broker = start();
       await broker.connect("first");
       const gone = await broker.connect("away", session);
@@ -93,7 +93,7 @@ for (const shards of [1, 3]) {
       assert.equal(await broker.call("disconnectClient", { clientId: "second" }), null);
     });
 
-    it("tell who subscribes to a topic, by which filters, and what a client subscribes to", async () => {
+    it("report the subscribers of a topic with their filters, and the subscriptions of a client", async () => {
       await using broker = start();
       for (const [name, filter] of [
         ["a", "t/+"],
@@ -164,7 +164,7 @@ for (const shards of [1, 3]) {
       assert.equal(first?.subscriptions.length, 1401);
     });
 
-    it("list the topics to which somebody has published, by what they contain", async () => {
+    it("list the topics that have been published to, by substring", async () => {
       await using broker = start();
       const publishers = [await broker.connect("a"), await broker.connect("b")];
       for (let number = 0; number < 30; number++) publishers[number % 2]?.publish(`Plant/${number}`, "x");
@@ -182,7 +182,7 @@ for (const shards of [1, 3]) {
       assert.deepEqual([...new Set(items.map(({ topic, isRetained }) => `${topic} ${isRetained}`))], ["garden/1 true"]);
     });
 
-    it("show the queue of a client that is away, and end its session", async () => {
+    it("show the queue of an offline client, and end its session", async () => {
       await using broker = start();
       await broker.connect("first");
       const gone = await broker.connect("away", session);
@@ -239,7 +239,7 @@ for (const shards of [1, 3]) {
       assert.equal(await allowed("nobody"), "true there are no access rules");
     });
 
-    it("tell what is watched on any shard, and how much was left out, until nobody asks any more", async () => {
+    it("report watched events of any shard, and how many were dropped, until polling stops", async () => {
       await using broker = start();
       const words = { watch: "w", kind: "trace", topic: "t/+" } as const;
       assert.deepEqual((await broker.call("watch", words)).events, []);
@@ -274,7 +274,7 @@ for (const shards of [1, 3]) {
       assert.deepEqual([topics.length, error], [2, 0]);
     });
 
-    it("add up what a topic gets on all shards, also where it is not among the busiest of any", async () => {
+    it("add up what a topic gets on all shards, even if it is not among the busiest of any", async () => {
       await using broker = start();
       const clients = [await broker.connect("one"), await broker.connect("two")];
       const words = { watch: "t", by: "messagesIn", limit: 1 } as const;
@@ -309,7 +309,7 @@ for (const shards of [1, 3]) {
       assert.deepEqual(await all("a/b", 5), ["a/b"]);
     });
 
-    it("end a page with payloads early where these are large, and go on with the next one", async () => {
+    it("end a page early if its payloads are large, and continue on the next page", async () => {
       await using broker = start();
       const payload = Buffer.alloc(3 * 1024 * 1024);
       const topics = ["a", "b", "c"];

@@ -10,7 +10,7 @@ describe("what waits in all sessions", () => {
     assert.deepEqual(await countQueued(sessions), expected);
   });
 
-  it("is nothing where there are no sessions", async () => {
+  it("is nothing if there are no sessions", async () => {
     assert.deepEqual(await countQueued([]), { messages: 0, bytes: 0, messagesMax: 0, bytesMax: 0 });
   });
 

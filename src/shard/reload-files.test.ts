@@ -80,7 +80,7 @@ async function assertServed(change: () => void, reload: () => Promise<unknown>):
   assert.ok(longest < waitMax, `the event loop was busy for ${longest.toFixed(0)} ms at a time`);
 }
 
-describe("clients are served while a file takes the place of another one", () => {
+describe("clients are served while a file is replaced", () => {
   for (const [what, lineOf, open] of kinds) {
     it(`with 30,000 ${what}`, async () => {
       const file = join(folder, "lines");

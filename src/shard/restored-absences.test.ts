@@ -6,7 +6,7 @@ import { DurableCluster } from "./fuzz/durable-cluster.ts";
 /** More than are recorded in one go. */
 const sessions = 1200;
 
-it("remembers since when those are away that were connected when the process ended", async () => {
+it("remembers since when clients are offline that were connected when the process ended", async () => {
   using folder = testFolder();
   {
     const journal = await openLocal(folder.path);

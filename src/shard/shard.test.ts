@@ -6,7 +6,7 @@ import { MemoryBroker } from "./fuzz/memory-broker.ts";
 
 const will: Will = { topic: "will", payload: Buffer.from("gone"), qos: 0, retain: false, properties: {} };
 
-test("connections beyond the limit are refused, and there is room again when one has gone", async () => {
+test("connections beyond the limit are refused, and accepted again after one has closed", async () => {
   await using broker = new MemoryBroker({ max_connections: 2 });
   const first = broker.stream();
   broker.stream();
@@ -32,7 +32,7 @@ test("a broker that stops says so to 5.0 clients, publishes wills, and closes al
   assert.equal(broker.shard.context.connections.size, 0);
 });
 
-test("a broker that stops hears what a client still sends, and is not stopped by one that does not close", async () => {
+test("a stopping broker reads what a client still sends, and does not wait for one that never closes", async () => {
   const broker = new MemoryBroker();
   const [talking, silent] = [broker.stream(), broker.stream()];
   talking.connect("talking");
@@ -50,7 +50,7 @@ test("a broker that stops hears what a client still sends, and is not stopped by
   assert.equal(broker.shard.context.connections.size, 0);
 });
 
-test("a broker that has stopped takes nobody", async () => {
+test("a stopped broker accepts no connection", async () => {
   const broker = new MemoryBroker();
   await broker[Symbol.asyncDispose]();
   assert.equal(broker.listener.connect(), null);
@@ -100,7 +100,7 @@ test("a silent pending connection is closed in time, and a client that keeps its
   assert.ok(client.words().includes("disconnect 0x8d"));
 });
 
-test("what is ours to answer for costs one connection and is told, without a payload", async () => {
+test("an internal error closes one connection and is logged, without the payload", async () => {
   const errors: [string, LogFields | undefined][] = [];
   const nothing = (): void => {};
   const logger: Logger = {

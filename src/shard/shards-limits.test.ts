@@ -123,7 +123,7 @@ test("limits of a user with the longest name that MQTT knows reach the other sha
   assert.deepEqual([...(cluster.shards[1]?.admission.rates.all.keys() ?? [])], [`user ${name}`]);
 });
 
-test("bans hold on a shard that takes the place of another, as long as on the others", async () => {
+test("bans apply on a replacement shard for as long as on the others", async () => {
   const limits = { max_failed_logins_per_address: 2, max_connects_per_client: 3 };
   await using cluster = clusterOf({ ...limits, connects_per_client_window_seconds: 60 }, 2);
   for (const shard of [0, 0, 0]) await codeOf(cluster, shard, "c");
@@ -140,7 +140,7 @@ test("bans hold on a shard that takes the place of another, as long as on the ot
   assert.equal(isBanned(), false);
 });
 
-test("a client that comes and goes on different shards is banned on all", async () => {
+test("a client that keeps reconnecting to different shards is banned on all", async () => {
   await using cluster = clusterOf({ max_connects_per_client: 3, connects_per_client_window_seconds: 60 });
   for (const shard of [0, 1]) assert.equal(await codeOf(cluster, shard, "c"), ReasonCode.success);
   assert.equal(await codeOf(cluster, 2, "c"), ReasonCode.banned);
@@ -218,7 +218,7 @@ function payloads(client: MemoryClient): string[] {
   return packets.map(({ payload }) => (payload.length > 10 ? "large" : Buffer.from(payload).toString()));
 }
 
-test("who publishes waits while another shard has too much to take, and nothing is lost", async () => {
+test("a publisher is paused while another shard is overloaded, and nothing is lost", async () => {
   await using cluster = clusterOf({ max_shard_waiting_bytes: megabyte.length, max_packet_size_server: 2 ** 22 }, 2);
   const { publisher, subscriber } = await crowded(cluster);
   publisher.publish("t", megabyte);
@@ -238,7 +238,7 @@ test("who publishes waits while another shard has too much to take, and nothing 
   assert.deepEqual(payloads(subscriber), ["large", "1", "2", "3"]);
 });
 
-test("a shard that takes nothing for a second holds up nobody; it gets later what was retained meanwhile", async () => {
+test("a shard that stalls for a second blocks no client, and later gets what was retained meanwhile", async () => {
   await using cluster = clusterOf({ max_shard_waiting_bytes: megabyte.length, max_packet_size_server: 2 ** 22 }, 2);
   const { publisher, subscriber } = await crowded(cluster);
   const reasons: string[] = [];

@@ -27,7 +27,7 @@ for (const [name, filter] of [
   });
 }
 
-test("of connections that a client opens on all shards at once, one is left", async () => {
+test("of the connections that a client opens on all shards concurrently, one remains", async () => {
   for (let run = 0; run < 60; run++) {
     await using cluster = new MemoryCluster({ shards: 4, seed: seed + run });
     const random = new SeededRandom(seed + run);
@@ -51,7 +51,7 @@ test("of connections that a client opens on all shards at once, one is left", as
   }
 });
 
-test("a client that connects to another shard is taken over there, and told so here", async () => {
+test("a client that connects to another shard takes over its session, and is disconnected here", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed });
   const old = cluster.stream(0);
   old.connect("c", { properties: expiry });
@@ -136,7 +136,7 @@ test("a delayed will moves with its session and is published once, unless the cl
   assert.deepEqual(watcher.words(), ["gone qos1 #1"]);
 });
 
-test("a shard that does not answer holds up a connecting client for a second, not for good", async () => {
+test("an unresponsive shard delays a connecting client for a second, not forever", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed });
   await cluster.settled();
   cluster.network.cut(1);
@@ -148,7 +148,7 @@ test("a shard that does not answer holds up a connecting client for a second, no
   assert.deepEqual(client.words(), ["connack"]);
 });
 
-test("a shard that answers a claim too late harms neither the client nor what it says besides", async () => {
+test("a shard that responds to a claim too late affects neither the client nor its other messages", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed });
   const persistent = { cleanStart: false, properties: expiry };
   const before = cluster.stream(0);

@@ -95,7 +95,7 @@ for (const strategy of ["Random", "least_inflight"] as const) {
   });
 }
 
-test("a connected member on another shard comes before one on this shard that is away", async () => {
+test("a connected member on another shard is preferred to an offline member on this shard", async () => {
   await using cluster = clusterOf("round_robin");
   const { publisher, members } = await group(cluster, 2, 1000);
   const [away, there] = members as [MemoryClient, MemoryClient];
@@ -105,7 +105,7 @@ test("a connected member on another shard comes before one on this shard that is
   assert.deepEqual(counts([there]), [5]);
 });
 
-test("where no member is connected, one that is away keeps the message; at QoS 0 nobody does", async () => {
+test("if no member is connected, an offline member queues the message, except at QoS 0", async () => {
   await using cluster = clusterOf("round_robin");
   const { publisher, members } = await group(cluster, 3, 1000);
   for (const member of members) member.disconnect();

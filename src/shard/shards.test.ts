@@ -98,7 +98,7 @@ test("properties, QoS and what is left of the expiry come over with a message", 
   assert.deepEqual(packet.properties, { ...forwarded, subscriptionIdentifiers: [42] });
 });
 
-test("a publisher is told that nobody subscribes only where nobody on any shard does", async () => {
+test("a publisher gets No Matching Subscribers only if no shard has a subscriber", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed });
   const [a, b] = (await clients(cluster, 2)) as [MemoryClient, MemoryClient];
   b.subscribe("t");
@@ -157,7 +157,7 @@ test("a SUBACK says that messages of publishers on all shards reach the subscrib
   }
 });
 
-test("a shard that hangs holds up a SUBACK for a second, not for good", async () => {
+test("a hung shard delays a SUBACK for a second, not forever", async () => {
   await using cluster = new MemoryCluster({ shards: 2, seed });
   const [a] = (await clients(cluster, 2)) as [MemoryClient, MemoryClient];
   cluster.network.cut(1);
@@ -168,7 +168,7 @@ test("a shard that hangs holds up a SUBACK for a second, not for good", async ()
   assert.deepEqual(a.words(), ["suback 2"]);
 });
 
-test("a retained message reaches one who subscribes on another shard meanwhile, live or as retained, once", async () => {
+test("a retained message reaches a concurrent subscriber on another shard once, live or as retained", async () => {
   for (let run = 0; run < 60; run++) {
     await using cluster = new MemoryCluster({ shards: 2, seed: seed + run });
     const [a, b] = (await clients(cluster, 2)) as [MemoryClient, MemoryClient];

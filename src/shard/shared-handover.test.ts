@@ -33,7 +33,7 @@ async function takeAll(broker: DurableBroker, client: MemoryClient, count = payl
 }
 
 describe("what waits on the disk for a member of a shared group", () => {
-  it("is handed over once, and stays with others that have it, where the member comes and goes meanwhile", async () => {
+  it("is handed over once, and stays with others that have it, if the member comes and goes meanwhile", async () => {
     using folder = testFolder();
     await using broker = await DurableBroker.start(folder.path);
     await away(broker, "flapping", "$share/g/t");
@@ -75,7 +75,7 @@ describe("what waits on the disk for a member of a shared group", () => {
     }
   });
 
-  it("is no session any more after a crash while it is handed over, where its client has begun anew", async () => {
+  it("is gone after a crash during the handover if its client has made a clean start", async () => {
     using folder = testFolder();
     {
       await using broker = await DurableBroker.start(folder.path);
@@ -99,7 +99,7 @@ describe("what waits on the disk for a member of a shared group", () => {
     assert.equal(broker.shard.router.subscriptionCount, 1);
   });
 
-  it("stays with it at QoS 2 where it may have got it before a crash, also if it has been back since", async () => {
+  it("stays with it at QoS 2 if it may have got it before a crash, also if it has been back since", async () => {
     using first = testFolder();
     using second = testFolder();
     using third = testFolder();
@@ -131,7 +131,7 @@ describe("what waits on the disk for a member of a shared group", () => {
     assert.deepEqual(await broker.words(member, 3), ["connack", "suback 2", "3 qos2 #1"]);
   });
 
-  it("stays with it at QoS 2 also where its session has been handed to another shard since the crash", async () => {
+  it("stays with it at QoS 2 even if its session has been handed to another shard since the crash", async () => {
     using first = testFolder();
     using second = testFolder();
     const start = (folder: string): Promise<DurableCluster> => DurableCluster.start({ folder, shards: 2, seed: 1 });

@@ -83,7 +83,7 @@ class FaultyBroker implements AsyncDisposable {
 }
 
 describe("while the store cannot be written", () => {
-  it("a 5.0 publisher is told 0x97, an older one waits, and the message goes to nobody", async () => {
+  it("a 5.0 publisher gets 0x97, an older one waits, and the message is not delivered", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const live = await faulty.client("live");
@@ -101,7 +101,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(live.words(), []);
   });
 
-  it("a 5.0 publisher is told 0x83 where it fails for another reason than that it is full", async () => {
+  it("a 5.0 publisher gets 0x83 if it fails for a reason other than being full", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const client = await faulty.client("v5");
@@ -111,7 +111,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(client.words(), ["puback #2 0x83", "pubrec #2 0x83"]);
   });
 
-  it("what needs no store goes on: QoS 0, and sessions that end with their connections", async () => {
+  it("traffic that needs no store continues: QoS 0, and sessions that end with their connections", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const [publisher, live] = [await faulty.client("p"), await faulty.client("live")];
@@ -126,7 +126,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(publisher.words(), []);
   });
 
-  it("a will reaches those who are connected at once, and is kept for the others and as retained", async () => {
+  it("a will reaches connected clients immediately, and is kept for the others and as retained", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const watcher = await faulty.client("watcher");
@@ -146,7 +146,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(back.words(), ["noticed qos1 #1", "gone qos1 #2"]);
   });
 
-  it("wills that are too much for the memory reach those who are connected, and nobody else", async () => {
+  it("wills that exceed the memory limit reach only connected clients", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const watcher = await faulty.client("watcher");
@@ -187,7 +187,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(persistentClient.words(), ["suback 151"]);
   });
 
-  it("a client that comes back with a will is let in, at once where it is known that the will cannot be kept", async () => {
+  it("a client that reconnects with a will is admitted, immediately if the will cannot be stored", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     faulty.store.broken = new Error("IO error: 000005.log: No space left on device");
@@ -202,7 +202,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(first.words(), ["connack present", "disconnect 0x8e"]);
   });
 
-  it("everything goes on by itself when the disk works again, and the log tells both once", async () => {
+  it("everything recovers automatically when the disk works again, and both events are logged once", async () => {
     await using faulty = await FaultyBroker.start();
     await faulty.away();
     const publisher = await faulty.client("p");

@@ -33,7 +33,7 @@ function systemTopics(): {
   return { clock, statistics, topics, published };
 }
 
-it("is told right after the start", () => {
+it("is published right after startup", () => {
   const { clock, published } = systemTopics();
   clock.advance(0);
   const all = published();
@@ -43,7 +43,7 @@ it("is told right after the start", () => {
   );
 });
 
-it("is told again in each interval, where it has changed", () => {
+it("is published again in each interval, if it has changed", () => {
   const { clock, statistics, published } = systemTopics();
   clock.advance(20_000);
   published();
@@ -98,7 +98,7 @@ it("has averages per minute that come nearer to a steady rate, the short window 
   );
 });
 
-it("is told no more after the stop", () => {
+it("is not published after the stop", () => {
   const { clock, topics, published } = systemTopics();
   published();
   topics.stop();

@@ -130,7 +130,7 @@ test("in steady traffic, the end of a turn starts the write after 2 ms", () => {
   );
 });
 
-test("if steady traffic stops behind a slow subscriber, only the first write waits 20 ms", () => {
+test("if steady traffic stalls on a slow subscriber, only the first write waits 20 ms", () => {
   const sessions = new Sessions();
   assert.deepEqual([waitAfter(sessions, 10), waitAfter(sessions, 10), waitAfter(sessions, 10)], [20, 2, 2]);
 });

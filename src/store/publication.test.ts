@@ -87,7 +87,7 @@ function receivedIn(spare: SpareBuffers, memory: Buffer, packet: Buffer, headerB
   return publication;
 }
 
-test("ten megabytes that came in memory of their own stay there when they are kept, and nobody else gets it", () => {
+test("a 10 MB message that arrived in its own buffer is kept there, and the buffer is not reused", () => {
   const spare = new SpareBuffers();
   const payload = Buffer.alloc(10_000_000, "x");
   const packet = encodePacket({ ...hello, payload, properties: { contentType: "text" } }, 5);
@@ -109,7 +109,7 @@ test("of much that came together a kept message holds its own part only", () => 
   assert.ok(length < 300_100, `${length} bytes`);
 });
 
-test("all who keep one message share one copy", () => {
+test("all holders of a message share one copy", () => {
   const { publication } = live({});
   assert.equal(publication.keep(), publication.keep());
   assert.equal(publication.keep().keep(), publication.keep());
@@ -208,7 +208,7 @@ const arbitraryProperties = fc
     return all.toSorted((one, two) => one.key - two.key).map(({ bytes }) => bytes);
   });
 
-test("a kept message has every property but alias and expiry, in their order, wherever those stood", () => {
+test("a kept message has every property but alias and expiry, in order, wherever those two were", () => {
   fc.assert(
     fc.property(arbitraryProperties, fc.uint8Array({ maxLength: 200 }), (list, payload) => {
       const properties = Buffer.from(list.flat());

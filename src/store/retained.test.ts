@@ -66,7 +66,7 @@ test("a level that has messages below it is not one itself", () => {
   assert.equal(store.get(topicName("a/b/c")), null);
 });
 
-test("wildcards in the first level leave out topics that begin with '$', and only those", () => {
+test("wildcards in the first level skip topics that begin with '$', and only those", () => {
   const store = storeOf(["$SYS/a", "a/$SYS", "a/$b/c", "$x"]);
   assert.deepEqual(topicsOf(store, "#"), ["a/$SYS", "a/$b/c"]);
   assert.deepEqual(topicsOf(store, "+/+"), ["a/$SYS"]);
@@ -84,7 +84,7 @@ test("no more messages are kept than allowed, but those that are there can be re
   assert.equal(store.set(message("c")), null);
 });
 
-test("no more bytes are kept than allowed, and the old message stays where the new one is too large", () => {
+test("no more bytes are kept than allowed, and the old message stays if the new one is too large", () => {
   const small = message("a", "x".repeat(10));
   const store = new MemoryRetainedStore({
     messagesMax: 10,
@@ -128,7 +128,7 @@ test("a walk hands over the message that a topic has when it comes there, not an
   }
 });
 
-test("a walk tells what has come since it began: who subscribes has got it live", () => {
+test("a walk marks messages that arrived since it began: the subscriber got them live", () => {
   const store = storeOf(["a", "b"]);
   const cursor = store.match("#" as TopicFilter);
   for (const topic of ["b", "c"]) store.set(message(topic, "newer"));
@@ -171,7 +171,7 @@ test("a sweep forgets what has expired, also below '$', and keeps the rest", () 
   assert.deepEqual(topicsOf(store, "#"), ["a/stays", "long", "stays"]);
 });
 
-test("a sweep is done in steps, and leaves alone what is set anew meanwhile", () => {
+test("a sweep runs in steps, and keeps messages that are set again meanwhile", () => {
   const store = new MemoryRetainedStore(unlimited);
   for (let index = 0; index < 10_000; index++) store.set(message(`a/${index}`, "x", 10));
   const step = store.sweep(20_000);
@@ -182,7 +182,7 @@ test("a sweep is done in steps, and leaves alone what is set anew meanwhile", ()
   assert.deepEqual(topicsOf(store, "#"), ["a/9999"]);
 });
 
-test("there is nothing to sweep where no message can expire", () => {
+test("there is nothing to sweep if no message can expire", () => {
   const store = storeOf(["a"]);
   assert.equal(store.sweep(1e12), null);
   store.set(message("b", "x", 10));

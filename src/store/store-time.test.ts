@@ -22,12 +22,12 @@ function passed(before: Clock, now: Clock): number {
 }
 
 describe("the time of the store", () => {
-  it("goes on by the wall clock while the broker is down", () => {
+  it("advances by the wall clock while the broker is down", () => {
     assert.equal(passed(new ManualClock(year2026), new ManualClock(year2026 + hour)), hour);
     assert.equal(passed(machine("a", year2026), machine("b", year2026 + hour)), hour);
   });
 
-  it("goes on evenly where the wall clock is set while the broker runs", () => {
+  it("advances steadily if the wall clock is set while the broker runs", () => {
     const clock = new ManualClock(0);
     const time = new StoreTime(clock);
     const [before, mark] = [time.now(), time.mark()];
@@ -38,7 +38,7 @@ describe("the time of the store", () => {
     assert.equal(time.hasJumpedSince(mark), true);
   });
 
-  it("is that of the machine where this has run all the time, whichever way its clock was set meanwhile", () => {
+  it("follows the uptime of a machine that has not rebooted, however its clock was set meanwhile", () => {
     assert.equal(passed(machine("a", 1000, 5000), machine("a", year2026, 5000 + hour)), hour);
     assert.equal(passed(machine("a", year2026, 5000), machine("a", 1000, 5000 + hour)), hour);
   });
@@ -64,7 +64,7 @@ describe("the time of the store", () => {
     assert.deepEqual([...times], [year2026 + 10]);
   });
 
-  it("stands still while nobody can know how much has passed", () => {
+  it("stands still while the elapsed time is unknown", () => {
     assert.equal(passed(machine("a", 1000), machine("b", year2026)), 0);
     assert.equal(passed(machine("a", year2026), machine("b", year2026 - hour)), 0);
   });

@@ -61,7 +61,7 @@ describe("the delay of the event loop", () => {
     sampler.stop();
   });
 
-  it("is not looked at any more after a stop", () => {
+  it("is no longer polled after a stop", () => {
     const observed: number[] = [];
     const clock = new ManualClock();
     const sampler = new LoopDelaySampler(clock, (seconds) => observed.push(seconds));

@@ -14,11 +14,11 @@ function namesIn(text: string): Set<string> {
 }
 
 describe("docs/reference/metrics.md", () => {
-  it("is what the table of metrics says; npm run docs writes it anew", () => {
+  it("matches the table of metrics; npm run docs regenerates it", () => {
     assert.equal(committed, metricsReference());
   });
 
-  it("names exactly what /metrics answers, each with its type", async () => {
+  it("lists exactly what /metrics returns, each with its type", async () => {
     await using admin = await startTestAdmin();
     const served = [...(await admin.scrape())].map(([name, { type }]) => `${name} ${type}`);
     const rows = committed.matchAll(/^\| `(?<name>[a-z_]+)` \| (?<type>[a-z]+) \|/gm);

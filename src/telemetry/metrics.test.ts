@@ -8,7 +8,7 @@ import { metricChapters } from "./metrics.ts";
 const metrics = metricChapters.flatMap((chapter) => chapter.metrics);
 
 describe("GET /metrics", () => {
-  it("answers in Prometheus' text format", async () => {
+  it("responds in Prometheus' text format", async () => {
     await using admin = await startTestAdmin();
     const answer = await fetch(`${admin.url}/metrics`);
     assert.equal(answer.headers.get("content-type"), "text/plain; version=0.0.4; charset=utf-8");
@@ -72,7 +72,7 @@ describe("GET /metrics", () => {
     for (const answer of answers) assert.equal(answer.size, metrics.length);
   });
 
-  it("tells about the process", async () => {
+  it("includes process metrics", async () => {
     await using admin = await startTestAdmin();
     const families = await admin.scrape();
     const value = (name: string): number => families.get(name)?.samples.get(name) ?? assert.fail(name);

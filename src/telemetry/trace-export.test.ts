@@ -26,7 +26,7 @@ const trace = "0af7651916cd43dd8448eb211c80319c";
 const parent = "b7ad6b7169203331";
 
 describe("traces", () => {
-  it("tell a Collector what becomes of messages whose publisher has sampled them, and of no others", async () => {
+  it("are exported to a Collector for messages that their publisher has sampled, and for no others", async () => {
     const flows_dir = temporaryFolder("traces");
     mkdirSync(join(flows_dir, "connections"));
     writeFileSync(join(flows_dir, "connections/archive.yaml"), "file: { directory: out }\n");
@@ -75,7 +75,7 @@ describe("traces", () => {
     assert.equal(delivered?.value["stringValue"], "reader");
   });
 
-  it("are bounded: spans that nobody fetches are counted and left out", async () => {
+  it("are bounded: spans that are not fetched are counted and dropped", async () => {
     await using admin = await startTestAdmin();
     await admin.broker.call("spans", null);
     const publisher = await RawClient.connected(admin, 5);

@@ -55,7 +55,7 @@ test("clients on one port are spread over threads, and all get what one of them 
   await threads.stop();
 });
 
-test("a shard that crashes is replaced, its clients come back, and those of others go on", async () => {
+test("a crashed shard is replaced, its clients reconnect, and other shards' clients continue", async () => {
   const threads = await start(2);
   const [first] = threads.shards as [number, number];
   const clients = await Promise.all(Array.from({ length: crowd }, (_, index) => client(threads, `c${index}`)));
@@ -79,7 +79,7 @@ test("a shard that crashes is replaced, its clients come back, and those of othe
   await threads.stop();
 });
 
-test("where an address cannot be listened on nothing runs, and it is told why", async () => {
+test("if an address cannot be bound, nothing runs and the reason is reported", async () => {
   const otherShards = createConfig({
     listeners: { mqtt: { addr: "192.0.2.1:1" } },
     auth: { enable: false },
@@ -90,7 +90,7 @@ test("where an address cannot be listened on nothing runs, and it is told why", 
   });
 });
 
-test("counters are read without a look at each session, which tells what waits", async () => {
+test("counters are read without scanning the sessions, and include queued messages", async () => {
   const threads = await start(2);
   const port = threads.listeners[0]?.port ?? 0;
   const persistent = { clientId: "away", clean: false, properties: { sessionExpiryInterval: 100 } } as const;
@@ -156,7 +156,7 @@ class RestoringThread extends EventEmitter implements ThreadChannel {
   }
 }
 
-test("the numbers of a broker can be read while a shard takes the place of one that crashed", async () => {
+test("the statistics of a broker can be read while a crashed shard is being replaced", async () => {
   const replaced = Promise.withResolvers<void>();
   const open: typeof openThread = (data) => {
     if (data.shard === 0) return openThread(data);
@@ -194,7 +194,7 @@ class ObedientThread extends EventEmitter implements ThreadChannel {
   }
 }
 
-test("a place that goes to another machine and comes back has one shard, though it had crashed twice", async () => {
+test("a slot that moves to another node and back has one shard, though it had crashed twice", async () => {
   const clock = new ManualClock();
   let opened = 0;
   const open = (): ThreadChannel => {
@@ -254,7 +254,7 @@ function slowPeers(told: Promise<void>): ClusterPeers {
   return { ...parts, nextShard: () => Promise.resolve(round++), left: () => told } as unknown as ClusterPeers;
 }
 
-test("a shard that has crashed is not replaced before the other machines have heard of its end", async () => {
+test("a crashed shard is not replaced before the other nodes have learned of its end", async () => {
   const told = Promise.withResolvers<void>();
   const open = (): ThreadChannel => new ObedientThread();
   const peers = slowPeers(told.promise);
@@ -268,7 +268,7 @@ test("a shard that has crashed is not replaced before the other machines have he
   await threads.stop();
 });
 
-test("a shard that does not answer for 20 seconds is ended, and another one takes its place", async () => {
+test("a shard that is unresponsive for 20 seconds is terminated and replaced", async () => {
   const clock = new ManualClock();
   const opened: ObedientThread[] = [];
   const open = (): ThreadChannel => {

@@ -7,7 +7,7 @@ import { silentLogger } from "../base/mod.ts";
 import { ShardThread } from "./shard-thread-handle.ts";
 import { SpareThread } from "./spare-thread.ts";
 
-test("a spare thread runs a shard as another one does, and takes everything that it is told at once", async () => {
+test("a spare thread runs a shard like any thread, and handles early messages immediately", async () => {
   const spare = new SpareThread();
   spare.prepare();
   const data = { shard: 0, debugEnabled: false, eventBytesWaiting: new SharedArrayBuffer(4) };
@@ -24,7 +24,7 @@ test("a spare thread runs a shard as another one does, and takes everything that
   await spare.close();
 });
 
-test("a spare thread that ends by itself is not made again and again", async () => {
+test("a spare thread that exits unexpectedly is not recreated endlessly", async () => {
   const made: Worker[] = [];
   const note = (worker: Worker): void => void made.push(worker);
   process.on("worker", note);
@@ -43,7 +43,7 @@ test("a spare thread that ends by itself is not made again and again", async () 
   assert.equal(made.length, 1);
 });
 
-test("a spare thread that cannot be made keeps nobody from going on", async () => {
+test("a spare thread that cannot be created blocks nothing", async () => {
   // No program: the attempt fails at once, as where a process may have no more threads.
   const spare = new SpareThread(new URL("node:nothing"));
   assert.doesNotThrow(() => spare.prepare());

@@ -5,7 +5,7 @@ import { startShard } from "../shard/mod.ts";
 import type { FromThread } from "./shard-thread-message.ts";
 import { ShardCalls } from "./thread-calls.ts";
 
-test("a program that takes nothing is not told more than has room, and that is counted", async () => {
+test("notifications to a program that does not read are bounded, and the dropped ones are counted", async () => {
   const config = createConfig({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, durability: "memory" });
   await using broker = await startShard(config);
   const told: FromThread[] = [];

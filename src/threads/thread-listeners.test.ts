@@ -32,7 +32,7 @@ test("all shards share the ports that the first one was given; a Unix socket is 
   ]);
 });
 
-test("who takes the first shard's place has its Unix socket and its ports", () => {
+test("the successor of the first shard gets its Unix socket and its ports", () => {
   assert.deepEqual(plan(0, open), [
     ["mqtt", "127.0.0.1:1111", true],
     ["mqtt-2", "unix:/tmp/a.sock", false],

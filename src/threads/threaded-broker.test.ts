@@ -88,7 +88,7 @@ describe("a broker of two shards, for the program that has started it", () => {
     closeAll(clients);
   });
 
-  it("is told of events on all shards", async () => {
+  it("is notified of events on all shards", async () => {
     await using broker = await started();
     const ids = new Set<string>();
     const all = Promise.withResolvers<void>();
@@ -103,20 +103,20 @@ describe("a broker of two shards, for the program that has started it", () => {
     closeAll(clients);
   });
 
-  it("tells its numbers by the names of older programs too", async () => {
+  it("also reports its statistics under the old names", async () => {
     await using broker = await started();
     const { gauges, newsDropped } = await broker.read();
     assert.deepEqual([gauges.doors.length, newsDropped], [1, 0]);
   });
 
-  it("throws at once what cannot be, as with one shard", async () => {
+  it("throws immediately for invalid arguments, as with one shard", async () => {
     await using broker = await started();
     assert.throws(() => broker.publish({ topic: "a/+" }), TypeError);
     assert.throws(() => broker.publish({ topic: "a", qos: 3 as 2 }), TypeError);
     assert.throws(() => broker.subscribe("a/#/b", () => {}), TypeError);
   });
 
-  it("answers an action behind its end as refused", async () => {
+  it("refuses an action after it has stopped", async () => {
     const broker = await started();
     await broker.stop();
     assert.equal(broker.state, "stopped");

@@ -101,7 +101,7 @@ describe("hooks of a broker of two shards", () => {
     for (const client of [asking, ...others]) client.close();
   });
 
-  it("tell of one beginning and one end for each connection, also where a session moves", async () => {
+  it("report one start and one end for each connection, even if a session moves", async () => {
     await using scene = await Scene.start({ hooks: ["akasa:presence"] });
     const counts = { connected: 0, disconnected: 0, takenOver: 0 };
     const all = Promise.withResolvers<void>();
@@ -137,7 +137,7 @@ describe("hooks of a broker of two shards", () => {
 });
 
 describe("a reload of a broker of two shards", () => {
-  it("has all of them read the rules of access anew", async () => {
+  it("makes all of them reload the access rules", async () => {
     const rules = { acl: { file: "rules", format: "mosquitto", default: "deny" } } as const;
     await using scene = await Scene.start(rules, { rules: "topic readwrite a\n" });
     const clients = await scene.clients();

@@ -28,7 +28,7 @@ async function look(port: number, options: tls.ConnectionOptions): Promise<Seen>
 }
 
 for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
-  test(`a TLS session that one shard has begun goes on at any of them (${maxVersion})`, async () => {
+  test(`a TLS session that one shard has started resumes on any shard (${maxVersion})`, async () => {
     using authority = new TestAuthority();
     const { certFile: cert_file, keyFile: key_file } = authority.server();
     const mqtts = { addr: "127.0.0.1:0", cert_file, key_file };
@@ -62,7 +62,7 @@ test("a TLS session of one listener is not taken by another, which may ask for a
   assert.equal(reused, false);
 });
 
-test("a TLS session does not go on at a listener that has begun to demand a certificate", async () => {
+test("a TLS session does not resume on a listener that now requires a certificate", async () => {
   using authority = new TestAuthority();
   const { certFile: cert_file, keyFile: key_file } = authority.server();
   const asks = { addr: "127.0.0.1:0", cert_file, key_file, ca_file: authority.caFile, verify_peer: true };

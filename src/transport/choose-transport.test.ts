@@ -40,35 +40,35 @@ function refusing(refusals: Readonly<Record<string, readonly [step: string, errn
 }
 
 describe("the choice of a transport", () => {
-  it("is io_uring where all works", () => {
+  it("is io_uring if all works", () => {
     assert.equal(choose({ load: refusing({}) }).name, "io_uring");
   });
 
-  it("is epoll where a container forbids io_uring, and says so", () => {
+  it("is epoll if a container forbids io_uring, and says so", () => {
     const { name, reason } = choose({ load: refusing({ io_uring: ["io_uring_setup", -1] }) });
     assert.equal(name, "epoll");
     assert.match(reason, /io_uring_setup: EPERM, not permitted here \(the seccomp profile/);
   });
 
-  it("is epoll where no memory may be locked, and says so", () => {
+  it("is epoll if no memory may be locked, and says so", () => {
     const { name, reason } = choose({ load: refusing({ io_uring: ["io_uring_setup", -12] }) });
     assert.equal(name, "epoll");
     assert.match(reason, /ENOMEM.*RLIMIT_MEMLOCK/);
   });
 
-  it("is epoll where the kernel is too old, and says so", () => {
+  it("is epoll if the kernel is too old, and says so", () => {
     const { name, reason } = choose({ load: refusing({ io_uring: ["multishot recv with provided buffers", -22] }) });
     assert.equal(name, "epoll");
     assert.match(reason, /multishot recv with provided buffers: EINVAL, the kernel is too old/);
   });
 
-  it("does not blame the kernel alone where a container says that io_uring does not exist", () => {
+  it("does not blame the kernel alone if a container says that io_uring does not exist", () => {
     const { name, reason } = choose({ load: refusing({ io_uring: ["io_uring_setup", -38] }) });
     assert.equal(name, "epoll");
     assert.match(reason, /io_uring_setup: ENOSYS, not permitted here \(the seccomp profile/);
   });
 
-  it("is node:net where epoll is refused as well", () => {
+  it("is node:net if epoll is refused as well", () => {
     const { name, reason } = choose({
       load: refusing({ io_uring: ["io_uring_setup", -1], epoll: ["epoll_create1", -24] }),
     });
@@ -82,7 +82,7 @@ describe("the choice of a transport", () => {
     assert.match(reason, /this is darwin/);
   });
 
-  it("is node:net where the addon was not built, and repeats the reason that the installation left", () => {
+  it("is node:net if the addon was not built, and repeats the reason that the installation left", () => {
     const folder = `${temporaryFolder("addon")}/`;
     assert.match(
       choose({ load: () => loadAddon(folder) }).reason,
@@ -94,7 +94,7 @@ describe("the choice of a transport", () => {
     assert.equal(reason, "the addon was not built: there is no C++ compiler");
   });
 
-  it("is node:net where the addon cannot be loaded", () => {
+  it("is node:net if the addon cannot be loaded", () => {
     const folder = `${temporaryFolder("addon")}/`;
     writeFileSync(`${folder}akasa-transport.node`, "not a library");
     const { name, reason } = choose({ load: () => loadAddon(folder) });
@@ -102,7 +102,7 @@ describe("the choice of a transport", () => {
     assert.match(reason, /the addon cannot be loaded: /);
   });
 
-  it("is the one that the package brings along for this system, where none was built", (t) => {
+  it("is the one that the package brings along for this system, if none was built", (t) => {
     const own = fileURLToPath(new URL("../../native/.build/akasa-transport.node", import.meta.url));
     if (!existsSync(own)) return t.skip("the addon is not built here");
     const folder = `${temporaryFolder("addon")}/`;
@@ -118,7 +118,7 @@ describe("the choice of a transport", () => {
     assert.equal(choose({ wanted: "node", load: refusing({}) }).name, "node");
   });
 
-  it("is told in one line of the log", () => {
+  it("is logged in one line", () => {
     const { log } = choose({ load: refusing({ io_uring: ["io_uring_setup", -1] }) });
     assert.equal(log.length, 1);
     const [[level, message, fields] = []] = log;
@@ -126,7 +126,7 @@ describe("the choice of a transport", () => {
     assert.match(String(fields?.["reason"]), /EPERM/);
   });
 
-  it("is told as a warning where another one was asked for by name", () => {
+  it("is logged as a warning if another transport was requested by name", () => {
     const { log } = choose({ wanted: "io_uring", load: refusing({ io_uring: ["io_uring_setup", -1] }) });
     assert.equal(log.length, 1);
     assert.deepEqual(log[0]?.slice(0, 2), ["warn", "transport: io_uring is unavailable; falling back to epoll"]);

@@ -16,7 +16,7 @@ function roomAfter(what: string): number {
 }
 
 test(
-  "the kernel has room for the descriptors of a crowd before it comes",
+  "the descriptor table is preallocated for a connection burst",
   { skip: nativeSkipReason("epoll") ?? false },
   () => {
     assert.ok(roomAfter("") < 4096);

@@ -89,7 +89,7 @@ test("a large packet for many receivers is in memory once, and never takes long"
   }
 });
 
-test("what follows a large packet comes behind it, and so does the end of the stream", () => {
+test("later output follows a large packet, and so does the end of the stream", () => {
   const { turn, over } = manualTurn();
   const [receiver, other] = [new Receiver(true), new Receiver(true)];
   const packets = [
@@ -113,7 +113,7 @@ test("what follows a large packet comes behind it, and so does the end of the st
   assert.equal(receiver.ends, 1);
 });
 
-test("a receiver that does not read is given little, and the rest once it reads; its owner hears of the last of it", () => {
+test("a receiver that does not read gets little, and the rest once it reads; its owner is then notified", () => {
   const { turn, over } = manualTurn();
   const receiver = new Receiver();
   receiver.stalled = true;

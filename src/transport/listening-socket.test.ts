@@ -106,7 +106,7 @@ function reportsAndListens(kind: Kind): void {
     await listener.close();
   });
 
-  it("the port that the system chose is told, and free again after the listener is closed", async () => {
+  it("the port that the system chose is reported, and free again after the listener is closed", async () => {
     const listener = await listen({ kind: "tcp", host: "127.0.0.1", port: 0 });
     assert.equal(listener.address, `127.0.0.1:${listener.port}`);
     await listener.close();
@@ -127,14 +127,14 @@ function reportsAndListens(kind: Kind): void {
     return listener.close();
   });
 
-  it("an IPv6 address stands in brackets", async (context) => {
+  it("an IPv6 address is written in brackets", async (context) => {
     const listener = await listen({ kind: "tcp", host: "::1", port: 0 }).catch(() => null);
     if (listener === null) return context.skip("this machine has no IPv6");
     assert.equal(listener.address, `[::1]:${listener.port}`);
     return listener.close();
   });
 
-  it("a connection that the broker refuses is closed at once", async () => {
+  it("a connection that the broker refuses is closed immediately", async () => {
     const address = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
     const listener = await listen(address, () => null);
     const socket = connect(listener.port, "127.0.0.1");
@@ -144,7 +144,7 @@ function reportsAndListens(kind: Kind): void {
     await listener.close();
   });
 
-  it("a peer of whom nobody asked before it had gone is unknown, and not taken for one of a Unix socket", async () => {
+  it("a peer that left before its address was read is unknown, not mistaken for a Unix socket peer", async () => {
     const address = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
     const accepted = Promise.withResolvers<Channel>();
     const owner = new RecordingOwner();
@@ -161,7 +161,7 @@ function reportsAndListens(kind: Kind): void {
     await listener.close();
   });
 
-  it("a channel tells where its peer is", async () => {
+  it("a channel reports the address of its peer", async () => {
     const address = { kind: "tcp", host: "127.0.0.1", port: 0 } as const;
     const seen = Promise.withResolvers<[string, Peer]>();
     const owner = new RecordingOwner();

@@ -106,7 +106,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.deepEqual(await exit, [0, null]);
     });
 
-    it("loses nobody's bytes where one owner throws, and the error reaches the process", async () => {
+    it("loses no bytes if one owner throws, and the error reaches the process", async () => {
       await using echo = await startEcho({ backend, throwsAt: "!".charCodeAt(0) });
       const told = echo.line(/uncaught: an owner that throws/);
       const [one, two] = [await open(echo.port), await open(echo.port)];
@@ -117,7 +117,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       for (const socket of [one, two]) socket.destroy();
     });
 
-    it("answers who is alone at once", async () => {
+    it("responds immediately to a single client", async () => {
       await using echo = await startEcho({ backend, gatherMicroseconds: 200 });
       const alone = [await open(echo.port)];
       // Of what io_uring defers some kernels tell the loop 10 ms late and more: each time, and not only on a busy
@@ -128,7 +128,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
     });
 
     const waits = backend === "epoll" ? "epoll waits for the clock alone" : false;
-    it("learns that clients who wait for an answer send no more before they have it", { skip: waits }, async () => {
+    it("learns that clients that wait for a response send nothing before they have it", { skip: waits }, async () => {
       const milliseconds = 10;
       await using echo = await startEcho({ backend, gatherMicroseconds: milliseconds * 1000 });
       const sockets = await Promise.all(Array.from({ length: 4 }, () => open(echo.port)));
@@ -156,7 +156,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       }
     });
 
-    it("lets listeners of several threads share a port where that is asked for", async () => {
+    it("lets listeners of several threads share a port if that is asked for", async () => {
       const worker = async (port: number): Promise<[Worker, number]> => {
         const thread = new Worker(program, { workerData: { backend, port } });
         const [own] = (await once(thread, "message")) as [number];
@@ -200,7 +200,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       for (const transport of transports) transport.close();
     });
 
-    it("sleeps when the load is over, also where that ended with a long turn", async () => {
+    it("sleeps when the load is over, even if that ended with a long turn", async () => {
       await using wire = await openSockets(loopback, openNative({ backend, gatherMicroseconds: 200 }));
       const streams = [];
       for (let count = 0; count < 60; count++) streams.push(await wire.connect());
@@ -230,7 +230,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.ok(wakeUps < 15, `${wakeUps} wake-ups`);
     });
 
-    it("leaves the event loop its turns while a client asks as soon as it is answered", async () => {
+    it("yields to the event loop while a client sends a request right after each response", async () => {
       const transport = openNative({ backend });
       const output = turnOf(transport);
       const { promise: hadItsTurn, resolve } = Promise.withResolvers<number>();
@@ -255,7 +255,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       transport.close();
     });
 
-    it("counts what it waits in place of the event loop, which goes on meanwhile", async () => {
+    it("counts the time that it waits in place of the event loop, which keeps running", async () => {
       const transport = openNative({ backend });
       await using wire = await openSockets(loopback, transport);
       await wire.connect();
@@ -268,7 +268,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       else assert.ok(waited > 1, `${waited} ms`);
     });
 
-    it("tells a client at once where the process has no descriptor left, and takes others when it has", async () => {
+    it("closes a client immediately if no descriptor is left, and accepts others once there is one", async () => {
       await using echo = await startEcho({ backend }, ["prlimit", "--nofile=60:60"]);
       const sockets: Socket[] = [];
       let refused = 0;
@@ -313,7 +313,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.ok(idle.every((stream) => stream.owner.length === 0));
     });
 
-    it("sends the rest of a partial send while 1,300 other connections receive at once", async () => {
+    it("sends the rest of a partial send while 1,300 other connections receive input", async () => {
       // With io_uring, the completion of the send comes after more completions than the ring holds.
       const transport = openNative({ backend, ringEntries: 16, deferredWork: false });
       await using wire = await openSockets({ kind: "unix", path: unixPath() }, transport);
@@ -386,7 +386,7 @@ for (const backend of ["epoll", "io_uring"] as const) {
       assert.equal(owner.length, 100);
     });
 
-    it("tells who the peer was, also when it has gone", async () => {
+    it("reports the peer's address, even after the peer has left", async () => {
       await using wire = await openSockets(loopback, openNative({ backend }));
       const { channel, owner, peer } = await wire.connect();
       const told = Promise.withResolvers<string>();

@@ -8,7 +8,7 @@ import { loopback, newTurn, openSockets, turnsOver } from "./contract/wire.ts";
 import { listenNode } from "./node-listener.ts";
 import { BatchingNodeTransport } from "./transport.ts";
 
-it("of a crowd that speaks at once the first are answered before the last are heard", async () => {
+it("in a burst of clients, the first get responses before the last are read", async () => {
   const crowd = 100;
   const turn = newTurn();
   const accepted = Promise.withResolvers<void>();

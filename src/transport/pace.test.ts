@@ -55,11 +55,11 @@ describe("waiting for more under load", { skip: hasCompiler ? false : "there is 
     assert.ok(with_.median < 100, `${with_.median}`);
   });
 
-  it("takes as many messages as without waiting, where it never rests", () => {
+  it("takes as many messages as without waiting, if it never rests", () => {
     assert.ok(run(160_000).perMessage <= run(160_000, { wait: 0 }).perMessage);
   });
 
-  it("answers bursts at once while the thread has time", () => {
+  it("responds to bursts immediately while the thread has spare time", () => {
     const [with_, without] = [run(40_000, { burst: 20 }), run(40_000, { wait: 0, burst: 20 })];
     assert.ok(with_.p99 < without.p99 * 1.1, `${with_.p99} ${without.p99}`);
   });
@@ -70,7 +70,7 @@ describe("waiting for more under load", { skip: hasCompiler ? false : "there is 
   });
 
   for (const clients of [2, 3, 5]) {
-    it(`does not wait for messages that ${clients} clients send only when they are answered`, () => {
+    it(`does not wait for messages that ${clients} clients send only after a response`, () => {
       const [with_, without] = [run(0, { clients }), run(0, { wait: 0, clients })];
       assert.ok(with_.messages > without.messages * 0.95, `${with_.messages} ${without.messages}`);
       assert.ok(with_.p999 < without.p999 * 4, `${with_.p999} ${without.p999}`);

@@ -74,7 +74,7 @@ test("a packet that ends where a chunk ends does not run into the next chunk", (
   assert.ok(two.sent.equals(one.sent));
 });
 
-test("what a channel appends to its carrier while the output is written leaves, also where the arena is full", () => {
+test("what a channel appends to its carrier while the output is written leaves, even if the arena is full", () => {
   const { turn, over } = manualTurn();
   const carriers = [new HoldingChannel(), new HoldingChannel(), new HoldingChannel()];
   const framed = carriers.map((carrier) => {
@@ -117,7 +117,7 @@ test("packets of one size in turns that follow each other are not mixed up, thou
   assert.ok(channel.sent.equals(Buffer.concat([patterned(50, 1), patterned(50, 2)])));
 });
 
-test("room that is given back is used again, so that packets stand without gaps", () => {
+test("space that is given back is reused, so that packets have no gaps", () => {
   const { turn, over } = manualTurn();
   const channel = new HoldingChannel();
   for (let index = 0; index < 3; index++) {
@@ -189,7 +189,7 @@ test("received bytes also reach a channel that the transport which holds them do
   assert.equal(turn.offsetOf(Buffer.alloc(10), 0), -1);
 });
 
-test("others are told first where output leaves before the turn ends, and the turn goes on", () => {
+test("observers are notified first if output is sent before the turn ends, and the turn continues", () => {
   const { turn, over } = manualTurn();
   const channel = new HoldingChannel();
   const events: string[] = [];
@@ -204,7 +204,7 @@ test("others are told first where output leaves before the turn ends, and the tu
   assert.equal(channel.sent.length, 400);
 });
 
-test("the time stands still within a turn and moves with the next", () => {
+test("the time is constant within a turn and advances with the next", () => {
   let time = 10.9;
   const scheduled: (() => void)[] = [];
   const turn = new Turn(
@@ -237,7 +237,7 @@ test("a turn is long after three milliseconds, and the next one is not", () => {
   assert.equal(turn.isLong, false);
 });
 
-test("a channel that was visited is looked at when the turn ends, without output", () => {
+test("a visited channel is processed when the turn ends, even without output", () => {
   const { turn, over } = manualTurn();
   const channel = new HoldingChannel();
   turn.visit(channel);
@@ -245,7 +245,7 @@ test("a channel that was visited is looked at when the turn ends, without output
   assert.deepEqual([channel.visits, channel.written.length], [1, 0]);
 });
 
-test("emptying the arena voids offsets that somebody keeps, and says so", () => {
+test("emptying the arena invalidates saved offsets, and signals that", () => {
   const { turn, over } = manualTurn();
   const epoch = turn.epoch;
   const channel = new HoldingChannel();
@@ -257,7 +257,7 @@ test("emptying the arena voids offsets that somebody keeps, and says so", () => 
   assert.equal(channel.sent.length, 64 * chunkBytes + 1);
 });
 
-test("more than a chunk at once is a mistake of ours", () => {
+test("reserving more than a chunk is an internal error", () => {
   assert.throws(() => manualTurn().turn.reserve(chunkBytes + 1), AssertionError);
 });
 

@@ -41,7 +41,7 @@ function offered(rate: number): (passed: number) => number {
   };
 }
 
-test("it waits where much comes from clients that wait for nothing", () => {
+test("it waits if much comes from clients that wait for nothing", () => {
   // Of what is left when 60 % of the time are work with it, and 100 % without.
   assert.ok(waited(offered(60)) > 0.25);
 });
@@ -54,18 +54,18 @@ test("it does not wait at low rates", () => {
   assert.equal(waited(offered(2)), 0);
 });
 
-test("it hardly ever waits for clients that send no more before they are answered", () => {
+test("it rarely waits for clients that send nothing before they get a response", () => {
   for (const clients of [3, 10, 40]) assert.ok(waited(() => clients) < 0.02, `${clients} clients`);
 });
 
-test("it does not wait where so much comes that the loop is never idle", () => {
+test("it does not wait if so much comes that the loop is never idle", () => {
   assert.equal(
     waited(() => 1000),
     0,
   );
 });
 
-test("it waits again some time after clients that waited for answers have gone", () => {
+test("it waits again some time after the clients that waited for responses have left", () => {
   const open = offered(60);
   let time = 0;
   const both = (passed: number): number => {

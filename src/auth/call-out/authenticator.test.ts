@@ -49,7 +49,7 @@ function inWords(verdict: Verdict): string {
   return verdict.kind === "refused" ? `refused 0x${verdict.reasonCode.toString(16)}` : "unknown";
 }
 
-test("the server is told what the client says, and decides", async () => {
+test("the server receives the client's credentials, and decides", async () => {
   let answer: unknown = { result: "allow" };
   await using server = await startHttpServer(() => json(answer));
   const { authenticator } = setUp(server.url, { cache: { seconds: 0, entriesMax: 0 } });
@@ -84,7 +84,7 @@ test("the server can give another name, groups, rules, limits and an expiry", as
   });
 });
 
-test("a password that is not text is told as base64", async () => {
+test("a binary password is sent as base64", async () => {
   await using server = await startHttpServer(() => json({ result: "allow" }));
   const { authenticator } = setUp(server.url);
   await authenticator.authenticate({ ...request, password: Buffer.from([0xff, 0xfe]) });
@@ -94,7 +94,7 @@ test("a password that is not text is told as base64", async () => {
   assert.equal(bodies[1]?.["password"], null);
 });
 
-test("an answer is remembered for its time, for the same client, password, address and certificate only", async () => {
+test("a response is cached for its lifetime, only for the same client, password, address and certificate", async () => {
   await using server = await startHttpServer(() => json({ result: "allow" }));
   const { authenticator, clock, counters } = setUp(server.url);
   await authenticator.authenticate(request);
@@ -122,14 +122,14 @@ test("an answer is remembered for its time, for the same client, password, addre
   assert.equal(server.requests.length, before + 1);
 });
 
-test("the memory is bounded: the oldest answer makes room", async () => {
+test("the cache is bounded: the oldest response is evicted", async () => {
   await using server = await startHttpServer(() => json({ result: "deny" }));
   const { authenticator } = setUp(server.url, { cache: { seconds: 60, entriesMax: 2 } });
   for (const clientId of ["1", "2", "3", "3", "2", "1"]) await authenticator.authenticate({ ...request, clientId });
   assert.equal(server.requests.length, 4);
 });
 
-test("an answer whose proof is over is not used again", async () => {
+test("a cached response whose credential has expired is not reused", async () => {
   await using server = await startHttpServer(() => json({ result: "allow", expires_in_seconds: 10 }));
   const { authenticator, clock } = setUp(server.url);
   await authenticator.authenticate(request);
@@ -148,7 +148,7 @@ const failures: readonly (readonly [what: string, reply: (request: ServedRequest
   ["more than it may", () => json({ result: "allow", more: "x".repeat(65_536) })],
 ];
 for (const [what, reply] of failures) {
-  test(`an answer with ${what} fails as configured, is counted, logged once and not remembered`, async () => {
+  test(`a response with ${what} fails as configured, is counted, logged once and not cached`, async () => {
     await using server = await startHttpServer(reply);
     for (const [onFailure, expected] of [
       ["refuse", "refused 0x88"],
@@ -166,7 +166,7 @@ for (const [what, reply] of failures) {
   });
 }
 
-test("a server that does not answer in time, or is not there, is a failure too", async () => {
+test("a server that times out or is unreachable is a failure too", async () => {
   const asked = Promise.withResolvers<void>();
   await using server = await startHttpServer(() => {
     asked.resolve();
@@ -181,7 +181,7 @@ test("a server that does not answer in time, or is not there, is a failure too",
   assert.equal(inWords(await setUp(server.url).authenticator.authenticate(request)), "refused 0x88");
 });
 
-test("no more calls than allowed go on at a time, and whom there is no room for is told to come back", async () => {
+test("concurrent calls are limited, and clients beyond the queue are refused as busy", async () => {
   const gate = Promise.withResolvers<void>();
   await using server = await startHttpServer(async () => {
     await gate.promise;
@@ -196,7 +196,7 @@ test("no more calls than allowed go on at a time, and whom there is no room for 
   assert.equal(counters.waiting, 0);
 });
 
-test("a broker that stops refuses who still waits", async () => {
+test("a stopping broker refuses the clients that are still waiting", async () => {
   const gate = Promise.withResolvers<void>();
   await using server = await startHttpServer(async () => {
     await gate.promise;

@@ -41,6 +41,6 @@ it("a fleet behind one address is served in order of arrival", async () => {
   assert.deepEqual(await eventsOf(floods["one address"]), floods["one address"]);
 });
 
-it("a task without a client neither runs nor takes a place", async () => {
+it("a task without a client neither runs nor takes a slot", async () => {
   assert.deepEqual(await eventsOf(["a 1", "a 2 gone", "a 3"], 1), ["a 1", "abandoned a 2 gone", "a 3"]);
 });

@@ -34,7 +34,7 @@ async function until(done: () => boolean): Promise<void> {
   while (!done()) await new Promise((resolve) => setImmediate(resolve));
 }
 
-test("passwords are compared on threads, several at a time, and each gets its own answer", async () => {
+test("passwords are compared concurrently in threads, and each gets its own result", async () => {
   const threads = new HashThreads(new ManualClock());
   const fast = hashPassword(right, { kind: "digest", digest: "sha256" });
   const asked = [right, wrong, right, wrong].map((password, index) => {
@@ -62,7 +62,7 @@ test(
   },
 );
 
-test("what is hashed when it is closed is answered: not the password", async () => {
+test("a hash that is running at close returns a mismatch", async () => {
   const threads = new HashThreads(new ManualClock());
   const endless = { ...slow, hashing: { kind: "pbkdf2", digest: "sha256", iterations: 3_000_000 } as const };
   const answer = threads.matches(right, endless);

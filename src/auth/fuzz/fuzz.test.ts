@@ -9,6 +9,6 @@ test("any SCRAM messages end in a refusal", () => {
   assert.equal(scramMessages({ seed, runs: 3000 }), 3000);
 });
 
-test("any tokens, answers of call-outs and lines of files of users are read or refused", () => {
+test("arbitrary tokens, call-out responses and user file lines are parsed or rejected", () => {
   assert.equal(foreignTexts({ seed, runs: 2000 }), 2000);
 });

@@ -149,7 +149,7 @@ test("a token that fits all that is asked of it is accepted", async () => {
   assert.equal(inWords(await judge(token, more)), "bob");
 });
 
-test("a token without an expiry is accepted where that is allowed, and never expires", async () => {
+test("a token without an expiry is accepted if that is allowed, and never expires", async () => {
   assert.deepEqual(await judge(await signed({ sub: "ann" }), { requireExpiry: false }), {
     kind: "accepted",
     userName: "ann",
@@ -188,7 +188,7 @@ for (const [what, content] of [
   });
 }
 
-test("a secret of blanks and bytes is what stands in the file", async () => {
+test("a secret of blanks and bytes is taken from the file verbatim", async () => {
   for (const bytes of [Buffer.from(`${"x".repeat(30)}  `), Buffer.alloc(32, 0xff)]) {
     const verdict = await authenticator(await secretFile(bytes)).authenticate(request(await signed(claims, bytes)));
     assert.equal(inWords(verdict), "ann");

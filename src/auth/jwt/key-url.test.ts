@@ -94,7 +94,7 @@ for (const [what, reply] of failures) {
   });
 }
 
-test("a URL that does not answer is given up in time, and tokens are refused until it does", async () => {
+test("a request to an unresponsive URL times out, and tokens are refused until the URL responds", async () => {
   let answers = false;
   const asked = Promise.withResolvers<void>();
   await using server = await startHttpServer(() => {

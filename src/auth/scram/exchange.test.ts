@@ -68,7 +68,7 @@ const malformedFirst: readonly (readonly [what: string, message: string])[] = [
   ["an endless message", `n,,n=user,r=${clientNonce},x=${"x".repeat(5000)}`],
 ];
 for (const [what, message] of malformedFirst) {
-  test(`a first message with ${what} is refused, in words that repeat nothing of it`, async () => {
+  test(`a first message with ${what} is refused, with a reason that quotes none of it`, async () => {
     const answer = (await exchange())(message);
     assert.match(answer, /^refused: SCRAM: /);
     assert.ok(!answer.includes(clientNonce) && !answer.includes("root"));
@@ -93,7 +93,7 @@ for (const [what, message] of malformedFinal) {
   });
 }
 
-test("an unknown user is answered in the same form, and always with the same salt", async () => {
+test("an unknown user gets a response of the same form, always with the same salt", async () => {
   const unknown = clientFirst.replace("user", "nobody");
   const first = (await exchange())(unknown);
   assert.match(first, /^r=\S+,s=[A-Za-z0-9+/]{22}==,i=4096$/);

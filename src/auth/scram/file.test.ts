@@ -56,7 +56,7 @@ test("a file that is missing is an error that says how to make it", () => {
   });
 });
 
-test("a user who is added while the broker runs can log in within a second", async () => {
+test("a user added while the broker runs can log in within a second", async () => {
   const file = freshFile();
   insertScramUser(file, { userName: "ann", credential, mode: "create" });
   const services = { clock: new ManualClock(), logger: silentLogger };

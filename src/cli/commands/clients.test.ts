@@ -35,7 +35,7 @@ describe("commands that ask a running broker", () => {
     );
   });
 
-  it("show what waits for a client that is away, and end its session", async () => {
+  it("show the queue of an offline client, and end its session", async () => {
     await using api = await startTestApi();
     const akasa = async (...words: string[]): Promise<string> => {
       const options = ["--url", api.admin.url, "--key", api.keys.operator];

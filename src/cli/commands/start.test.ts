@@ -112,7 +112,7 @@ describe("akasa start", { concurrency: 4 }, () => {
   });
 
   it(
-    "ends with one line where the data folder cannot be created",
+    "ends with one line if the data folder cannot be created",
     { skip: process.platform !== "linux" && "only Linux has /proc" },
     async () => {
       const akasa = new Akasa(["start"], { ...anyPort, AKASA_DATA_DIR: "/proc/akasa/data", AKASA_DURABILITY: "local" });
@@ -169,7 +169,7 @@ describe("akasa start", { concurrency: 4 }, () => {
     assert.deepEqual(await akasa.end(), { code: 0, stderr: "" });
   });
 
-  it("goes on after SIGUSR1 and SIGUSR2, which scripts send to mosquitto, and opens no debugger", async () => {
+  it("survives SIGUSR1 and SIGUSR2, which scripts send to mosquitto, and opens no debugger", async () => {
     const akasa = new Akasa(["start"], anyPort);
     await akasa.port();
     akasa.signal("SIGUSR1");
@@ -181,7 +181,7 @@ describe("akasa start", { concurrency: 4 }, () => {
   });
 
   it(
-    "serves on where its log cannot be written",
+    "keeps serving if its log cannot be written",
     { skip: process.platform !== "linux" && "only Linux has /dev/full" },
     async () => {
       const port = await freePort();
@@ -274,7 +274,7 @@ describe("akasa pub and sub with a broker", () => {
   });
 
   for (const version of ["3.1", "3.1.1", "5"]) {
-    it(`bring a retained message to one who subscribes later, in MQTT ${version}`, async () => {
+    it(`deliver a retained message to a later subscriber, in MQTT ${version}`, async () => {
       const where = ["-p", port, "-V", version, "-q", "1"];
       const topic = `kept/${version}`;
       const sent = await new Akasa(["pub", ...where, "-t", topic, "-m", "hello", "-r"]).end();
@@ -295,7 +295,7 @@ describe("akasa pub and sub with a broker", () => {
 });
 
 describe("akasa sub when the broker stops", () => {
-  it("tells why the connection ended, and goes on when the broker is there again", async () => {
+  it("reports why the connection ended, and resumes when the broker is back", async () => {
     const here = { AKASA_LISTENERS_MQTT_ADDR: `127.0.0.1:${await freePort()}` };
     const first = new Akasa(["start"], here);
     const port = await first.port();
@@ -320,7 +320,7 @@ describe("akasa sub when the broker stops", () => {
 });
 
 describe("akasa pub with a message that the broker does not take", () => {
-  it("tells so in one line, and ends with 1", async () => {
+  it("reports that in one line, and exits with 1", async () => {
     const broker = new Akasa(["start"], { ...anyPort, AKASA_MAX_PACKET_SIZE_SERVER: "1000" });
     const port = await broker.port();
     const send = ["pub", "-p", port, "-t", "a", "-q", "1", "-m", "x".repeat(2000)];
@@ -333,7 +333,7 @@ describe("akasa pub with a message that the broker does not take", () => {
 });
 
 describe("akasa with passwords", () => {
-  it("serves who has the right one, and tells the others in one line", async () => {
+  it("serves a client with the right one, and prints a one-line error for the others", async () => {
     const passwords = join(temporaryFolder("cli"), "passwords");
     // "secret" with the salt 0123456789ab, as the original writes it.
     writeFileSync(passwords, "ann:sha256,MDEyMzQ1Njc4OWFi,NUQZ/7QfVCWckMFbT4IBMBosbtk0MTOz7DnOUqRXSpY\n");

@@ -181,14 +181,14 @@ it("a user whose client identifier ends in * gets no others by it, and one witho
   assert.match(notes.join("\n"), /^user=ann .*"pump\*"/);
 });
 
-it("the name of a role stays in the comment that it stands in", () => {
+it("the name of a role cannot escape from its comment", () => {
   const acls = [{ acltype: "publishClientSend", topic: "a", allow: true }];
   const roles = [{ rolename: "one\nallow publish #", acls }];
   const { rules } = convertDynamicSecurity(JSON.stringify({ clients: [{ username: "ann", roles }], roles }), "f");
   assert.deepEqual(rules.join("\n").match(/^allow publish .*$/gm), ["allow publish a user=ann"]);
 });
 
-it("no rule has the names of all who share a role: it is read again for each that connects", () => {
+it("no rule lists all members of a role, because it would be evaluated for each connection", () => {
   const acls = ["up/%u", "state"].map((topic) => ({ acltype: "publishClientSend", topic, allow: true }));
   const names = Array.from({ length: 1000 }, (_, index) => `device-${index}`);
   const roles = [{ rolename: "device", acls }];

@@ -23,7 +23,7 @@ it("a field has the width that --format asks for, as with mosquitto_sub", () => 
   assert.equal(shown("[%3p] [%-3p] [%05l] [%-05l] [%03m] [%5z]"), "[ h\u00e9] [h\u00e9 ] [00003] [3    ] [007] [%5z]");
 });
 
-it("%j is the message as JSON, and %J has its payload as JSON too where it is that", () => {
+it("%j is the message as JSON, and %J has its payload as JSON too if it is that", () => {
   const shown = (format: string, payload: string): unknown => {
     const { tst, ...fields } = JSON.parse(
       messageFormat({ format, eol: false })({ ...message, payload: Buffer.from(payload) }).toString(),

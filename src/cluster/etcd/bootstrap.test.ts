@@ -22,7 +22,7 @@ test("a node without data begins no cluster because the others are silent: they 
   assert.equal(bootstrapStep(own, founders, [silent, silent]).kind, "wait");
 });
 
-test("a cluster begins when most of its founders are empty, or one of them has heard that", () => {
+test("a cluster bootstraps when most founders are empty, or one founder has learned that they are", () => {
   assert.equal(bootstrapStep(own, founders, [empty, silent]).kind, "found");
   assert.equal(bootstrapStep(own, founders, [beginning, silent]).kind, "found");
   assert.equal(bootstrapStep(own, [own], []).kind, "found");

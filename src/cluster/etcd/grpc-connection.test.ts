@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startGrpcServer } from "../../../test/kit/grpc-server.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
 
-test("who waits for answers asks after a while whether the server's machine is still there", async (context) => {
+test("a connection with pending calls pings the server after a while", async (context) => {
   const keepAlive = context.mock.method(Socket.prototype, "setKeepAlive");
   await using server = await startGrpcServer((request) => Promise.resolve(request));
   const connection = new GrpcConnection(server.url, null);

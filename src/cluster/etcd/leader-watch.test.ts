@@ -6,7 +6,7 @@ import { EtcdClient } from "./etcd-client.ts";
 import { NodeLog } from "../log/node-log.ts";
 import { field, numberField } from "./protocol-buffers.ts";
 
-test("a record that was on its way to a leader who has died is appended as soon as there is another one", async () => {
+test("a record in flight to a leader that died is appended as soon as a new leader is elected", async () => {
   let term = 3;
   let attempts = 0;
   const lost = Promise.withResolvers<void>();

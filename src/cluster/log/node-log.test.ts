@@ -24,7 +24,7 @@ function startEtcd(respond: (request: Buffer) => Promise<Buffer>): Promise<GrpcS
   return startGrpcServer((request) => (request.length === 0 ? Promise.resolve(request) : respond(request)));
 }
 
-test("records are taken one after the other, also where the next ones come by another connection", async () => {
+test("records are taken one after the other, even if the next ones come by another connection", async () => {
   const last = 7;
   const allCame = Promise.withResolvers<void>();
   const allTaken = Promise.withResolvers<void>();
@@ -57,7 +57,7 @@ test("records are taken one after the other, also where the next ones come by an
   assert.deepEqual(steps, inOrder);
 });
 
-test("a record is taken though the log has brought back the one before it sooner than etcd has answered", async () => {
+test("a record is accepted although the log delivered the previous record before etcd responded", async () => {
   const begun = Promise.withResolvers<void>();
   const answered = Promise.withResolvers<void>();
   let last = 10;
@@ -82,7 +82,7 @@ test("a record is taken though the log has brought back the one before it sooner
   client.close();
 });
 
-test("a record that etcd has, though nobody heard its answer, is safe; one behind another's is refused", async () => {
+test("a record that etcd committed is durable even if the response was lost; a conflict is refused", async () => {
   let found: Buffer | null = null;
   await using etcd = await startEtcd((request) => {
     // The value of the put in `success`.
@@ -99,7 +99,7 @@ test("a record that etcd has, though nobody heard its answer, is safe; one behin
   client.close();
 });
 
-test("where a member of etcd is cut off, the log goes on at the one that answers calls", async () => {
+test("if an etcd member is partitioned, the log fails over to the member that responds", async () => {
   const asked = Promise.withResolvers<void>();
   await using cutOff = await startEtcd(() => {
     asked.resolve();

@@ -10,7 +10,7 @@ import { NodeLog } from "./node-log.ts";
 import { field, numberField } from "../etcd/protocol-buffers.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
 
-test("a node whose disk is full goes on recording, as the others need it, and takes nothing new", async () => {
+test("a node with a full disk keeps recording for the other nodes, and accepts no new writes", async () => {
   // The log takes every record.
   const taken = Buffer.concat([...field(1, numberField(3, 8)), ...numberField(2, 1)]);
   await using etcd = await startGrpcServer(() => Promise.resolve(taken));

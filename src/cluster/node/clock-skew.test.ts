@@ -6,7 +6,7 @@ function clock(node: number, ahead: number, isInUse = false): PeerClock {
   return { node, ahead, isInUse };
 }
 
-test("the node with the wrong clock does not join, and the others do, whoever comes first", () => {
+test("the node with the wrong clock does not join and the others do, in any start order", () => {
   const minute = 60_000;
   // All start at once, and the first one is wrong.
   assert.equal(isClockOutlier(0, [clock(1, minute), clock(2, minute)]), true);

@@ -91,7 +91,7 @@ test("a node that has lost its data meets one that starts later, which is to hav
   await other.close();
 });
 
-test("a node whose disk has failed again and again does not join at once, and says why", async () => {
+test("a node whose disk has failed repeatedly backs off before it joins, and reports why", async () => {
   const nodes = (await freePorts(2)).map((port) => `${host}:${port}`);
   const about = localNodeInfo(systemClock);
   const other = JSON.stringify({ ...about, run: "other", isReady: true, unreached: [], lease: "8" });

@@ -17,7 +17,7 @@ for (const [what, change, left] of [
   ["joins", (client: EtcdClient) => addToNodeList(client, "c", 5), ["a", "b", "c"]],
   ["leaves", (client: EtcdClient) => removeFromNodeList(client, "b", () => {}), ["a"]],
 ] as const) {
-  test(`a node ${what} though the member of etcd that has noted it goes before it can say so`, async () => {
+  test(`a node ${what} though the etcd member that recorded it fails before it responds`, async () => {
     const header = { cluster_id: "1", revision: "9" };
     let list = encoded(JSON.stringify({ log: "1", nodes: ["a", "b"].map((each) => ({ name: each, hasLeft: false })) }));
     let revision = 1;

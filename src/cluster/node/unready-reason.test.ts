@@ -41,7 +41,7 @@ test("nodes of two versions run together as long as neither needs what the other
   assert.match(incompatibleIn(older, own) ?? "", /is incompatible with mqtt-1 .*wire format 1 to \d+\)/);
 });
 
-test("a node with the wrong clock is told by how much, and which clock it was compared with", () => {
+test("a node with the wrong clock reports the offset, and the clock it was compared with", () => {
   assert.equal(
     clockSkew(clusterWith({}), 1, () => 200),
     null,
@@ -50,7 +50,7 @@ test("a node with the wrong clock is told by how much, and which clock it was co
   assert.match(reason ?? "", /61 s ahead of mqtt-1/);
 });
 
-test("a node with a full disk waits for room, unless no other one could have its sessions", async (context) => {
+test("a node with a full disk waits for space, unless no other node could take its sessions", async (context) => {
   let small: SmallDisk;
   try {
     small = new SmallDisk(20);

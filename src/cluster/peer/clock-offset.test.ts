@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ManualClock } from "../../base/mod.ts";
 import { ClockOffset } from "./clock-offset.ts";
 
-test("what comes late does not make a clock look behind, and one that is set right counts as right", () => {
+test("a delayed sample does not make a clock look slow, and a corrected clock counts as correct", () => {
   const clock = new ManualClock();
   const offset = new ClockOffset(clock);
   assert.equal(offset.ahead, null);

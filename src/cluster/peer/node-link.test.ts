@@ -5,7 +5,7 @@ import { ManualClock } from "../../base/mod.ts";
 import { Frame, frameHead } from "./frame.ts";
 import { NodeLink } from "./node-link.ts";
 
-test("a node counts as silent while it owes an answer, and not while there is nothing to say", () => {
+test("a node counts as silent while a response is overdue, but not while the link is idle", () => {
   const clock = new ManualClock();
   const link = new NodeLink({ clock, onFrame: () => {}, hasRoom: () => true });
   clock.advance(500);

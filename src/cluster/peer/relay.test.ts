@@ -92,7 +92,7 @@ function peerOf(index: number, port: number): { index: number; run: string; host
   return { index, run: `run-${index}`, host: "127.0.0.1", port };
 }
 
-test("batches arrive once and in order, also where the connection between two nodes breaks", async () => {
+test("batches arrive once and in order, even if the connection between two nodes breaks", async () => {
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1);
   await using channel = new Breakable(other.relay.port);
@@ -111,7 +111,7 @@ test("batches arrive once and in order, also where the connection between two no
   assert.deepEqual(came, [...came.keys()]);
 });
 
-test("a node stays connected though an answer of etcd comes late that does not name it yet", async () => {
+test("a node stays connected despite a stale etcd response that does not list it yet", async () => {
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1);
   other.relay.setPeers([peerOf(0, one.relay.port)], 8);
@@ -123,7 +123,7 @@ test("a node stays connected though an answer of etcd comes late that does not n
   assert.deepEqual(one.relay.connected, []);
 });
 
-test("a shard is over when another one has come to its place elsewhere, whichever is heard of first", async () => {
+test("a shard has ended once another shard has taken its slot elsewhere, in either order of events", async () => {
   await using one = await OneShard.start(0);
   await using dead = await OneShard.start(1);
   await using successor = await OneShard.start(2);
@@ -151,7 +151,7 @@ test("a shard is over when another one has come to its place elsewhere, whicheve
   assert.deepEqual(steps.slice(4), []);
 });
 
-test("a shard that comes to a place here never hears of the one before it, whose end is not told yet", async () => {
+test("a shard that takes a slot here never sees its predecessor, whose end is not yet announced", async () => {
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1);
   const steps: string[] = [];
@@ -171,7 +171,7 @@ test("a shard that comes to a place here never hears of the one before it, whose
   assert.deepEqual(steps, ["32: join 1", "32: leave 1"]);
 });
 
-test("who is no node of the cluster is let go, and told nothing by which nodes recognize each other", async () => {
+test("a peer that is not a cluster node is disconnected, and learns no cluster credential", async () => {
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1);
   one.relay.setPeers([peerOf(1, other.relay.port)]);
@@ -185,7 +185,7 @@ test("who is no node of the cluster is let go, and told nothing by which nodes r
   }
 });
 
-test("a node ends though somebody is connected who says nothing", async () => {
+test("a node stops even while a silent peer is connected", async () => {
   const one = await OneShard.start(0);
   const silent = connect(one.relay.port, "127.0.0.1");
   const closed = new Promise<void>((resolve) => void silent.on("close", () => resolve()));
@@ -222,7 +222,7 @@ test("nodes show each other certificates, and refuse one of another authority wi
   assert.deepEqual(one.relay.connected, [1]);
 });
 
-test("a node whose certificate others refuse tells why", async () => {
+test("a node whose certificate is rejected by its peers reports why", async () => {
   using authority = new TestAuthority();
   using stranger = new TestAuthority("Another Authority");
   const toldWith = async (tls: NodeTls): Promise<string> => {
@@ -254,7 +254,7 @@ test("a node that ends as soon as it listens does not blame its certificate", as
   assert.deepEqual(told, []);
 });
 
-test("a copy that has failed is over: nothing of it comes behind what the next attempt begins with", async () => {
+test("a failed copy has ended: none of its data arrives after the next attempt has begun", async () => {
   await using one = await OneShard.start(0);
   await using other = await OneShard.start(1);
   one.relay.setPeers([peerOf(1, other.relay.port)]);

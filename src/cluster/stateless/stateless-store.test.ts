@@ -68,7 +68,7 @@ class Rig {
 const nothing = new Uint8Array(0);
 const page = { values: nothing, shardIndexes: [], numbers: [] };
 
-test("what a node that is gone has not answered is asked of the next one, and answered once", () => {
+test("a request that a failed node left pending is retried on the next node, and completes once", () => {
   const rig = new Rig();
   rig.port.onMessage({ kind: "forwardedMessages", after: 7 });
   const first = rig.visit;

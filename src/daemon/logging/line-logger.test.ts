@@ -13,7 +13,7 @@ function logged(
 }
 
 describe("the log", () => {
-  it("for people has time, level, sentence and fields in one line", () => {
+  it("in text format has time, level, message and fields in one line", () => {
     const [line] = logged({}, (logger) =>
       logger.warn("port is odd", { port: 1883, name: "mqtt", gone: null, unsaid: undefined }),
     );
@@ -27,7 +27,7 @@ describe("the log", () => {
     assert.ok(Date.parse(time) > 0);
   });
 
-  it("leaves out what is less serious than its level", () => {
+  it("omits entries below its level", () => {
     const lines = logged({ level: "warn" }, (logger) => {
       logger.debug("a");
       logger.info("b");

@@ -20,7 +20,7 @@ function textOf(path: string): string {
 const silent = { onFailure: () => assert.fail("it fails"), onLeftOut: () => assert.fail("lines are missing") };
 
 describe("a log file", () => {
-  it("goes on in a new one when logrotate has moved it, and no line is lost", async () => {
+  it("continues in a new file after logrotate has moved it, and loses no line", async () => {
     const path = join(temporaryFolder("log"), "akasa.log");
     const log = await LogFile.open({ path, bytesMax: 0, clock: new ManualClock(), ...silent });
     log.write("1\n");
@@ -79,7 +79,7 @@ describe("a log file", () => {
     assert.equal(readFileSync(path, "utf8"), "2\n");
   });
 
-  it("loses what does not fit while the disk is full, and says so when there is room again", async () => {
+  it("drops lines while the disk is full, and reports that when there is space again", async () => {
     const path = join(temporaryFolder("log"), "akasa.log");
     // Every write there fails as on a full disk.
     symlinkSync("/dev/full", path);

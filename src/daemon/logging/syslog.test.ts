@@ -38,7 +38,7 @@ test("the socket of a machine's own syslog gets what programs in C send it", asy
   assert.deepEqual(told.slice(1), [1]);
 });
 
-test("a syslog server whose name leads nowhere is told of, once", async () => {
+test("a syslog server whose name does not resolve is reported once", async () => {
   const told: string[] = [];
   const trouble = {
     onFailure: (reason: string) => void told.push(reason),

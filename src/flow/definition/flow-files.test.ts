@@ -52,7 +52,7 @@ describe("a folder of flows", () => {
     assert.match(problem, /f\.yaml: to\.connection: .*db\.yaml: line 1: mysql\.hots: [^(]*\(column 10\)$/);
   });
 
-  it("is empty where there is none", () => {
+  it("is empty if there is none", () => {
     assert.deepEqual(readFlowFolder("/nowhere").flows, []);
   });
 
@@ -66,7 +66,7 @@ describe("a folder of flows", () => {
     assert.match(problems.get("bad") ?? "", /line 1: from: expected a list of topic filters, got a number/);
   });
 
-  it("names the mistake", () => {
+  it("names the error", () => {
     assert.match(problemOf(flow.replace("a/#", "a/#/b")), /expected topic filters/);
     assert.match(problemOf(flow.replace("db", "other")), /connections\/other\.yaml does not exist/);
     assert.match(problemOf(flow.replace("table", "tabel")), /to\.tabel: unknown key; did you mean table/);
@@ -110,7 +110,7 @@ describe("secrets of a connection", () => {
     'mqtt: { url: "tcp://ann:12345678@a" }',
     "mysql: { user: u, database: d, password: 12345678 }",
   ]) {
-    it(`are in no message about a mistake: ${wrong}`, () => {
+    it(`appear in no error message: ${wrong}`, () => {
       const problem = problemOf(flow, wrong);
       assert.match(problem, /db\.yaml: line 1: .*: expected/);
       assert.doesNotMatch(problem, /12345678/);
@@ -125,13 +125,13 @@ describe("secrets of a connection", () => {
     assert.deepEqual(withSecrets(settings, sources), { user: "akasa", deep: { password: "p$&w" }, port: 1 });
   });
 
-  it("stand beside paths, which begin in the folder of the flows", () => {
+  it("can be mixed with paths, which are relative to the flows folder", () => {
     const settings = { tls: { ca_file: "ca.pem", key_file: null }, directory: "/archive" };
     const expected = { tls: { ca_file: join(folder, "ca.pem"), key_file: null }, directory: "/archive" };
     assert.deepEqual(withSecrets(settings, sources), expected);
   });
 
-  it("are named where they are missing", () => {
+  it("are named if they are missing", () => {
     assert.throws(() => withSecrets({ a: "${env:OTHER}" }, sources), /variable OTHER is not set/);
     assert.throws(() => withSecrets({ a: "${file:other}" }, sources), /file other cannot be read/);
   });

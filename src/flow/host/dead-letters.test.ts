@@ -24,7 +24,7 @@ function message(payload: string): Publication {
 }
 
 describe("dead letters", () => {
-  it("are there until somebody takes them, also those of messages that expire", async () => {
+  it("are kept until they are removed, even for messages that expire", async () => {
     await using broker = new MemoryBroker();
     const letters = lettersOf(broker);
     letters.add(message("1"), "too long");
@@ -33,7 +33,7 @@ describe("dead letters", () => {
     assert.deepEqual([letter?.payload.toString(), letter?.reason], ["1", "too long"]);
   });
 
-  it("say why, also where the reason repeats what no text of MQTT may have", async () => {
+  it("say why, even if the reason repeats what no text of MQTT may have", async () => {
     await using broker = new MemoryBroker();
     const letters = lettersOf(broker);
     letters.add(message("1"), "not a topic name: a\0b");
@@ -71,7 +71,7 @@ describe("dead letters", () => {
     assert.equal(broker.shard.statistics.messagesDropped[DropReason.queueFull], 2);
   });
 
-  it("can be looked at and removed by several at the same time", async () => {
+  it("can be read and removed concurrently", async () => {
     await using broker = new MemoryBroker();
     const letters = lettersOf(broker);
     for (const payload of ["1", "2"]) letters.add(message(payload), "no");
@@ -81,7 +81,7 @@ describe("dead letters", () => {
     assert.deepEqual([one.length, other.length, removed], [1, 1, ["1"]]);
   });
 
-  it("let go of their session when their flow ends, and another one has them", async () => {
+  it("release their session when their flow ends, and another flow takes them over", async () => {
     await using broker = new MemoryBroker();
     const letters = lettersOf(broker);
     letters.add(message("1"), "no");

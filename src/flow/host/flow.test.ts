@@ -49,7 +49,7 @@ class TestFlow implements AsyncDisposable {
 }
 
 describe("a flow", () => {
-  it("takes four batches into memory while its system is away, and leaves the others where they are", async () => {
+  it("loads four batches into memory while its sink is unavailable, and leaves the rest queued", async () => {
     await using running = new TestFlow();
     await running.publish(500, "x".repeat(1000));
     const { flow, broker, sent } = running;
@@ -60,7 +60,7 @@ describe("a flow", () => {
     assert.equal(flow.read().queuedMessages, 500);
   });
 
-  it("has its latest messages for who tries other steps on them, whatever is published afterwards", async () => {
+  it("keeps its latest messages for previews of other steps, whatever is published afterwards", async () => {
     await using running = new TestFlow();
     const { flow, broker } = running;
     const sensor = broker.stream();
@@ -75,7 +75,7 @@ describe("a flow", () => {
     assert.deepEqual(recent, ["1", "2"]);
   });
 
-  it("takes what it has made itself also when its queue is full: else it would wait for its own room", async () => {
+  it("accepts its own output even when its queue is full, because it would otherwise deadlock", async () => {
     const connection = { name: "", system: "broker", settings: {} } as const;
     const queue = { messages: 1, bytes: 1e9, when_full: "refuse" } as const;
     await using running = new TestFlow({ connection, queue });
@@ -90,7 +90,7 @@ describe("a flow", () => {
     assert.deepEqual(outcomes, ["refused", "matched"]);
   });
 
-  it("keeps as many messages as its queue may have, and drops the newest where that is wanted", async () => {
+  it("keeps as many messages as its queue may have, and drops the newest if that is wanted", async () => {
     const queue = { messages: 10, bytes: 1e9, when_full: "drop_newest" } as const;
     await using running = new TestFlow({ queue });
     await running.publish(15, "x");

@@ -10,7 +10,7 @@ import { testFolder } from "../../store/contract/journal-kind.ts";
 import type { FlowStatus } from "./flow.ts";
 import { Flows } from "./flows.ts";
 
-it("a folder of flows that cannot be read is told once, and looked at again", async () => {
+it("an unreadable flows folder is reported once, and polled again", async () => {
   const directory = temporaryFolder("flows");
   const clock = new ManualClock();
   const errors: string[] = [];
@@ -36,7 +36,7 @@ it("a folder of flows that cannot be read is told once, and looked at again", as
   await flows.stop();
 });
 
-it("a program that sends a message while the file of its flow changes is told to come again", async () => {
+it("a caller that sends a message while the flow's file changes is asked to retry", async () => {
   const directory = temporaryFolder("flows-change");
   const write = (to: object): void =>
     writeFileSync(join(directory, "uplinks.yaml"), JSON.stringify({ source: { http: true }, to }));
@@ -58,7 +58,7 @@ it("a program that sends a message while the file of its flow changes is told to
   await flows.stop();
 });
 
-it("who tests a connection while the broker stops is told so, and does not wait", async () => {
+it("a connection test while the broker stops fails without waiting", async () => {
   const directory = temporaryFolder("flows-stop");
   mkdirSync(join(directory, "connections"));
   writeFileSync(join(directory, "connections/archive.yaml"), "file: { directory: ../archive }\n");
@@ -75,7 +75,7 @@ it("who tests a connection while the broker stops is told so, and does not wait"
   assert.deepEqual(await flows.testConnection("archive"), { ok: false, error: "the broker is shutting down" });
 });
 
-it("a flow whose file has a mistake from the start on has a queue like others, and refuses more", async () => {
+it("a flow whose file is invalid at startup has a queue like other flows, and refuses the overflow", async () => {
   using folder = testFolder();
   const directory = temporaryFolder("flows-mistake");
   writeFileSync(join(directory, "readings.yaml"), "to: {}\n");
@@ -102,7 +102,7 @@ it("a flow whose file has a mistake from the start on has a queue like others, a
   await flows.stop();
 });
 
-it("flows that publish to each other go on when the queues of both are full", async () => {
+it("flows that publish to each other make progress when both queues are full", async () => {
   await using broker = new MemoryBroker();
   const { shard, clock, actions } = broker;
   const directory = temporaryFolder("flows-circle");

@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { readDraft } from "./read-draft.ts";
 
-it("a text is checked as the file of a flow where nothing can be written, as in many containers", () => {
+it("a text is checked as the file of a flow if nothing can be written, as in many containers", () => {
   const directory = temporaryFolder("read-draft");
   process.env["TMPDIR"] = join(directory, "missing");
   const flow = { directory, name: "readings", definition: null };

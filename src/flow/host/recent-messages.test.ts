@@ -28,7 +28,7 @@ describe("the latest messages of a flow", () => {
     assert.deepEqual(keptOf(["a", "1"], ["b/c", "22"], ["d", ""]), ["a 1", "b/c 22", "d "]);
   });
 
-  it("are not kept where they are large, as whoever tries steps on them is sent them again and again", () => {
+  it("are not kept if they are large, because every preview sends them again", () => {
     assert.deepEqual(keptOf(["a", "1"], ["picture", "x".repeat(100_000)], ["b", "2"]), ["a 1", "b 2"]);
   });
 });

@@ -7,7 +7,7 @@ import { FlowSteps } from "../steps/flow-steps.ts";
 import { FlowWriter } from "../worker/flow-writer.ts";
 import { broker, type BrokerSettings } from "./broker.ts";
 
-it("what the last select has made is published where no other payload is named", async () => {
+it("what the last select has made is published if no other payload is named", async () => {
   const published: string[] = [];
   const connection: BrokerSettings = {
     isBridge: false,
@@ -81,7 +81,7 @@ async function publishedBy(flow: string, batch: Uint8Array): Promise<Uint8Array 
   return published[0] ?? null;
 }
 
-it("a flow goes on with what another one has published here, and not with what it has made itself", async () => {
+it("a flow processes what another flow has published here, but not its own output", async () => {
   const split = (await publishedBy("split", batchOf(["1"], 1))) ?? assert.fail("nothing is published");
   const alarm = (await publishedBy("alarms", split)) ?? assert.fail("nothing is published of what a flow has made");
   assert.equal(await publishedBy("split", alarm), null);

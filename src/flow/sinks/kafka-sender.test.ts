@@ -71,7 +71,7 @@ const ofPartition = (partition: number): readonly TopicRecord[] =>
 const { signal } = new AbortController();
 
 describe("records for several partitions", () => {
-  it("stay written where another partition fails, and that one is asked again with the same numbers", async () => {
+  it("stay written if another partition fails, and that one is asked again with the same numbers", async () => {
     const asked: string[] = [];
     const cluster = clusterThat((partition, sequence) => {
       asked.push(`${partition} from ${sequence}`);
@@ -85,7 +85,7 @@ describe("records for several partitions", () => {
     assert.deepEqual(asked.toSorted(), ["0 from 0", ...Array<string>(12).fill("1 from 0"), "2 from 0"]);
   });
 
-  it("are halved only where one is refused", async () => {
+  it("are halved only if one is refused", async () => {
     const [refusedOne] = ofPartition(2);
     const cluster = clusterThat((partition, sequence, count) => {
       return partition === 2 && (count > 1 || sequence === 0) ? codes.tooLarge : codes.none;
@@ -103,7 +103,7 @@ describe("records for several partitions", () => {
     assert.deepEqual([written.size, [...refused.keys()], failure], [5, [refusedOne], null]);
   });
 
-  it("count as written where only the answer was lost, and go on behind them", async () => {
+  it("count as written if only the response was lost, and sending continues after them", async () => {
     const asked: number[] = [];
     const cluster = clusterThat(
       (_partition, sequence) => {
@@ -118,7 +118,7 @@ describe("records for several partitions", () => {
     assert.deepEqual(asked, [0, 0, 0, 2, 2, 2]);
   });
 
-  it("are told as far as they are written when the time is over and a leader does not answer", async () => {
+  it("are reported as far as they are written when a leader does not respond before the timeout", async () => {
     const stop = new AbortController();
     const answer: Answer = (partition) => {
       if (partition === 2) setImmediate(() => stop.abort(new Error("over")));

@@ -328,7 +328,7 @@ driverContract(
       assert.deepEqual(read, there);
     });
 
-    test("a batch that is larger than Kafka takes at once is there once, without the message that never fits", async ({
+    test("a batch above Kafka's request size is written once, without the message that never fits", async ({
       connection,
       read,
     }) => {

@@ -528,7 +528,7 @@ it("a file that is large enough is completed and compressed, and a new one begin
   assert.equal(readFileSync(join(directory, "test.ndjson"), "utf8"), "1\n");
 });
 
-it("VictoriaMetrics has each point once, also where it was started anew and one was written again", async (t) => {
+it("VictoriaMetrics has each point once, even after a restart and a repeated write", async (t) => {
   const server = await VictoriaMetrics.start().catch((error: unknown) => {
     if (!(error instanceof SkipTest)) throw error;
     t.skip(error.message);
@@ -560,7 +560,7 @@ it("flows of the same name on several brokers write to the same one side by side
   await broker.stop();
 });
 
-it("a message of which no packet can be made does not hold up the others on their way to a broker", async () => {
+it("a message that cannot be encoded as a packet does not block other messages to a broker", async () => {
   const broker = await startMosquitto();
   const given = { connection: { url: `mqtt://127.0.0.1:${broker.port}` }, target: { payload: "payload" } };
   const { signal } = new AbortController();
@@ -599,7 +599,7 @@ it("the names of objects lead to no other bucket", async () => {
   }
 });
 
-it("requests with other messages have another Idempotency-Key, also where they begin with the same one", async () => {
+it("requests with other messages have another Idempotency-Key, even if they begin with the same one", async () => {
   const keys: unknown[] = [];
   const server = createPlainServer((request, response) => {
     keys.push(request.headers["idempotency-key"]);

@@ -59,7 +59,7 @@ describe("the steps of a flow", () => {
     });
   });
 
-  it("leave out what a condition is not true for, also where it cannot be judged", async () => {
+  it("drop a message whose condition is false or cannot be evaluated", async () => {
     const steps = [{ where: "payload.celsius > 80" }];
     assert.deepEqual(await run('{"celsius":90}', steps, { c: "payload.celsius" }), { c: 90 });
     for (const payload of ['{"celsius":70}', "{}", "no JSON", Buffer.of(0xff)]) {
@@ -67,7 +67,7 @@ describe("the steps of a flow", () => {
     }
   });
 
-  it("go on with what was selected, as payload and by name", async () => {
+  it("continue with the selected values, as payload and by name", async () => {
     const steps = [{ select: { f: "payload.c * 1.8 + 32" } }, { where: "f > 50" }];
     assert.deepEqual(await run('{"c":20}', steps, { named: "f", whole: "payload.f", text: "text" }), {
       named: 68,
@@ -76,7 +76,7 @@ describe("the steps of a flow", () => {
     });
   });
 
-  it("may select keys that are words of the language, or no names at all", async () => {
+  it("may select keys that are reserved words, or not identifiers at all", async () => {
     const steps = [{ select: { type: "payload.type", "odd-key": "1" } }, { where: "payload.type == 'a'" }];
     assert.deepEqual(await run('{"type":"a"}', steps, { text: "text" }), { text: '{"type":"a","odd-key":1}' });
   });
@@ -106,7 +106,7 @@ describe("the steps of a flow", () => {
     assert.match(String(result), /^until: .*: the duration is longer than 292 years$/);
   });
 
-  it("are refused with the place of a mistake", async () => {
+  it("are rejected with the position of the error", async () => {
     await assert.rejects(run("{}", [{ where: "paylod.c > 1" }], {}), /steps\.0\.where: .*available: .*payload/s);
     await assert.rejects(run("{}", [{ where: "'text'" }], {}), /steps\.0\.where: .*true or false/);
     await assert.rejects(run("{}", [], { c: "1 +" }), /to\.c: /);

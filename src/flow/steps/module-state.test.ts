@@ -130,7 +130,7 @@ describe("batching", () => {
     assert.deepEqual([await run(steps, ["1", "x"], 4), programs.warnings], [["1"], [repeated]]);
   });
 
-  it("starts by itself for a slow module, and stops after a failure", async () => {
+  it("starts automatically for a slow module, and stops after a failure", async () => {
     const programs = new Programs({ "sizes.mjs": sizes(50) });
     const steps = programs.open([{ module: "./sizes.mjs" }]);
     assert.equal((await run(steps, hundred)).at(-1), "80");

@@ -70,7 +70,7 @@ const splits = `export const run = (messages) =>
   messages.flatMap((message) => JSON.parse(message.payload).map((payload) => ({ ...message, payload })));`;
 
 describe("a module in JavaScript as a step of a flow", () => {
-  it("leaves out, changes and makes messages, in between other steps", async () => {
+  it("drops, changes and creates messages between other steps", async () => {
     const steps = new Steps();
     steps.write("split.mjs", splits);
     const opened = steps.open([{ where: "size > 2" }, { module: "./split.mjs" }, { where: "payload.n > 1" }]);
@@ -136,7 +136,7 @@ describe("a module in JavaScript as a step of a flow", () => {
     });
   }
 
-  it("hands its state to the next version of the file, and to that of the flow", async () => {
+  it("hands its state to the next version of its file, and to the next version of the flow", async () => {
     const steps = new Steps();
     const counts = (letter: string): string => `let count = 0;
       export const run = (messages) => messages.map((message) => ({ ...message, payload: "${letter}" + ++count }));
@@ -155,7 +155,7 @@ describe("a module in JavaScript as a step of a flow", () => {
   });
 });
 
-it("a module stays in use where its next version throws an error that nobody can catch while it opens", async () => {
+it("a module stays active if its next version throws an uncaught exception while it opens", async () => {
   const steps = new Steps();
   const problems: unknown[] = [];
   const error: Logger["error"] = (_, fields = {}) => void problems.push(fields["problem"]);

@@ -96,13 +96,13 @@ it("a program in shadow that takes long to fail is switched off for a minute", a
   assert.equal((await tried.offer(run)).failed, 4);
 });
 
-it("a program in shadow that is still busy is not given more, and nobody waits for it", async () => {
+it("a busy shadow module gets no more messages, and does not delay the flow", async () => {
   const tried = new Tried(() => new Promise(() => {}));
   await tried.offer(runOf("1"));
   assert.equal((await tried.offer(runOf("2", "3"))).skipped, 2);
 });
 
-it("a program in shadow that waits for ever is given up when its file changes", async () => {
+it("a shadow module that waits forever is abandoned when its file changes", async () => {
   const tried: Tried = new Tried(() => (tried.version === "1" ? new Promise(() => {}) : Promise.resolve(null)));
   await tried.offer(runOf("1"));
   tried.version = "2";
@@ -122,7 +122,7 @@ it("a program in shadow that has much to do lets other flows have their turn", a
   assert.deepEqual(parts, [64, 64, 22]);
 });
 
-it("what a program in shadow has taken long for is told without another message", async () => {
+it("a late result of a shadow module is reported without waiting for another message", async () => {
   const end = Promise.withResolvers<null>();
   const tried = new Tried(() => end.promise);
   const before = await tried.offer(runOf("1"));

@@ -46,7 +46,7 @@ class SlowSystem {
 }
 
 describe("the writer of a flow", () => {
-  it("connects anew where the server has ended the connection while nothing came, and reports no error", async () => {
+  it("reconnects without an error if the server has closed an idle connection", async () => {
     const system = new SlowSystem();
     const first = system.writer.write(batchOf(numbered(1, 1), 1));
     await system.asked(1);
@@ -91,7 +91,7 @@ describe("the writer of a flow", () => {
     await system.writer.close();
   });
 
-  it("does not write a message whose time was over while the system was away", async () => {
+  it("does not write a message that expired while the sink was unavailable", async () => {
     const system = new SlowSystem();
     system.clock.setWallTime(arrivedAt);
     const lasting = system.writer.write(batchOf(numbered(1, 2), 1));
@@ -151,7 +151,7 @@ describe("the writer of a flow", () => {
     await system.writer.close();
   });
 
-  it("writes fewer messages at once where the system is too slow for more, and then more again", async () => {
+  it("writes smaller batches while the sink is too slow, and then larger batches again", async () => {
     const system = new SlowSystem();
     const writing = system.writer.write(batchOf(numbered(1, 8), 1));
     const never: Driver["write"] = () => new Promise(() => {});
@@ -172,7 +172,7 @@ describe("the writer of a flow", () => {
     await system.writer.close();
   });
 
-  it("does not try at once again what was too much where fewer messages take long as well", async () => {
+  it("does not immediately retry a batch size that timed out if smaller batches are slow too", async () => {
     const system = new SlowSystem();
     const write: Driver["write"] = (rows) => {
       if (rows.length > 10) return new Promise(() => {});

@@ -28,7 +28,7 @@ function flowFrom(port: number): FlowDefinition {
   };
 }
 
-it("a message that waits for room here is not fetched a second time when somebody lets its flow go on", async () => {
+it("a message that waits for local capacity is not fetched again when its flow is resumed", async () => {
   let connections = 0;
   const acknowledged = Promise.withResolvers<void>();
   const server = net.createServer((socket) => {

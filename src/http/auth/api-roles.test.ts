@@ -56,7 +56,7 @@ describe("each route of the OpenAPI document", () => {
     assert.equal(paths["/api/v1/clients/{clientId}"]?.["get"]?.operationId, "getClientsByClientId");
   });
 
-  it("answers 401 without a key, 403 to a role that is too low, and neither to the others", async () => {
+  it("returns 401 without a key, 403 for an insufficient role, and neither for other roles", async () => {
     await using api = await startTestApi();
     const routes = await routesOf(api);
     assert.ok(routes.length > 40);
@@ -143,7 +143,7 @@ describe("a browser that is logged in", () => {
   });
 });
 
-test("a page learns who uses it, also by the key that a proxy adds, and a stranger is no error", async () => {
+test("a page can look up its account, also by a key that a proxy adds, and an unknown user is no error", async () => {
   await using api = await startTestApi();
   const ask = async (headers: Record<string, string>): Promise<readonly [number, string]> => {
     const answer = await fetch(`${api.admin.url}/api/v1/session/account`, { headers });

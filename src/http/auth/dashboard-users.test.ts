@@ -44,8 +44,8 @@ async function guess(admin: TestAdmin, headers: Readonly<Record<string, string>>
   assert.equal((await logIn(admin, "ann", "guess", headers)).status, 429);
 }
 
-describe("people who log in with a password", () => {
-  it("have the role that stands behind their name, until their password changes", async () => {
+describe("dashboard users with a password", () => {
+  it("have the role that follows their name in the file, until their password changes", async () => {
     await using admin = await startWithPeople();
     const answer = await logIn(admin, "ann", "secret");
     assert.deepEqual(await answer.json(), { name: "ann", role: "operator" });
@@ -57,7 +57,7 @@ describe("people who log in with a password", () => {
     while ((await status()) !== 401);
   });
 
-  it("get the same answer for a wrong name as for a wrong password, and wait after ten of them", async () => {
+  it("get the same response for a wrong name and a wrong password, and are throttled after ten", async () => {
     await using admin = await startWithPeople();
     const problems: unknown[] = [];
     for (const name of ["ann", "bob", "ann:operator"]) problems.push(await (await logIn(admin, name, "guess")).json());
@@ -69,7 +69,7 @@ describe("people who log in with a password", () => {
     assert.ok(Number(refused.headers.get("retry-after")) > 0);
   });
 
-  it("are guarded by the same limit where many passwords are tried at the same time", async () => {
+  it("are guarded by the same limit if many passwords are tried at the same time", async () => {
     await using admin = await startWithPeople();
     const guesses = Array.from({ length: 12 }, (_, index) => logIn(admin, `guess-${index}`, "guess"));
     const statuses = (await Promise.all(guesses)).map(({ status }) => status);
@@ -86,7 +86,7 @@ describe("people who log in with a password", () => {
     assert.equal((await logIn(admin, "ann", "secret")).status, 200);
   });
 
-  it("log in where they have before while somebody guesses at their address, until their password changes", async () => {
+  it("can log in from a known browser during an attack from their address, until their password changes", async () => {
     await using admin = await startWithPeople();
     const cookies = (await logIn(admin, "ann", "secret")).headers.getSetCookie();
     const cookie = cookies.map((each) => each.split(";")[0]).join("; ");
@@ -99,7 +99,7 @@ describe("people who log in with a password", () => {
     while ((await logIn(admin, "ann", "another", { cookie })).status !== 429);
   });
 
-  it("are told apart behind a proxy that is trusted, and by nobody else's word", async () => {
+  it("are distinguished behind a trusted proxy, and never by the headers of other peers", async () => {
     await using admin = await startWithPeople({ trusted_proxies: ["127.0.0.1"] });
     await guess(admin, { "x-forwarded-for": "203.0.113.9, 192.0.2.7" });
     assert.equal((await logIn(admin, "ann", "secret", { "x-forwarded-for": "192.0.2.8" })).status, 200);
@@ -126,7 +126,7 @@ describe("people who log in with a password", () => {
     assert.deepEqual(told, ["ann", "ann, operator"]);
   });
 
-  it("are told to try again, and not that the password is wrong, if nobody has time to look at it", async () => {
+  it("are asked to retry, instead of getting a wrong-password error, if the check queue is full", async () => {
     const file = join(temporaryFolder("people"), "people");
     setPassword(file, "ann:operator", "secret");
     const users = await DashboardUsers.open(file, { clock: systemClock, logger: silentLogger });

@@ -126,7 +126,7 @@ describe("/api/v5", () => {
     });
   }
 
-  it("lists subscriptions: all, page by page, those of a client, and those that match a topic", async () => {
+  it("lists subscriptions: all, paginated, by client, and by matching topic", async () => {
     await using api = await startTestApi(overrides);
     for (const clientId of ["a", "b"]) {
       const client = await RawClient.connected(api.admin, 5, { clientId });

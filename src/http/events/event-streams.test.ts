@@ -73,7 +73,7 @@ test("a stream ends when its reader may not read it any more", async () => {
   assert.match(await readAll(stream.reader), /still here/);
 });
 
-test("nothing is written behind the end of a stream, however slowly it is read", async () => {
+test("nothing is written after the end of a stream, however slowly it is read", async () => {
   await using stream = await openStream();
   // More than the system takes for a reader that does not read.
   stream.emit({ text: "x".repeat(32 * 1024 * 1024) });
@@ -98,7 +98,7 @@ test("of a flood of events readers get a thousand in a second, and the number of
   assert.match(text, /calm again/);
 });
 
-test("readers learn of events that were left out also if nothing happens afterwards", async () => {
+test("readers learn of dropped events even if no further event follows", async () => {
   await using stream = await openStream();
   for (let number = 1; number <= 1500; number++) stream.emit({ number });
   stream.clock.advance(5000);

@@ -28,7 +28,7 @@ describe("/api/v1/access", () => {
       headers: { authorization: `Bearer ${api.keys.admin}`, "content-type": "text/plain", ...headers },
     });
 
-  it("replaces the rules of the text that was read, and they hold for who is connected", async () => {
+  it("replaces the rules of the version that was read, and applies them to connected clients", async () => {
     const file = fileWith("access.acl", "\ufeff# mine\r\nallow all #\r\n");
     await using api = await startTestApi({ acl: { file } });
     const client = await RawClient.connected(api.admin, 5);
@@ -44,7 +44,7 @@ describe("/api/v1/access", () => {
     assert.match(readFileSync(file, "utf8"), /^deny publish a\n/);
   });
 
-  it("writes no rules with a mistake, and none blindly", async () => {
+  it("writes no invalid rules, and none without a precondition", async () => {
     const file = fileWith("kept.acl", "allow all #\n");
     await using api = await startTestApi({ acl: { file } });
     const tag = (await api.request("/access")).headers.get("etag") ?? "";
@@ -65,7 +65,7 @@ describe("/api/v1/access", () => {
 });
 
 describe("/api/v1/users", () => {
-  it("adds users, changes passwords and removes users, at once", async () => {
+  it("adds users, changes passwords and removes users, with immediate effect", async () => {
     const password_file = fileWith("passwords", "");
     await using api = await startTestApi({ auth: { enable: true, password_file } });
     const user = `/users/${encodeURIComponent("ann/é")}`;
@@ -93,8 +93,8 @@ describe("/api/v1/users", () => {
   });
 });
 
-describe("bans that people make", () => {
-  it("disconnect who is there, keep out who comes, outlive the broker, and end", async () => {
+describe("manual bans", () => {
+  it("disconnect connected clients, refuse new ones, survive a restart, and expire", async () => {
     const bans_file = join(folder, "bans");
     {
       await using api = await startTestApi({ bans_file });
@@ -138,7 +138,7 @@ describe("/api/v1/retained/TOPIC", () => {
 });
 
 describe("/api/v1/config", () => {
-  it("shows what is in force, and finds mistakes in a text", async () => {
+  it("shows the active configuration, and finds errors in a draft", async () => {
     await using api = await startTestApi({ max_sessions: 7 });
     const { config } = (await api.json("/config")) as { config: Record<string, unknown> };
     assert.equal(config["max_sessions"], 7);

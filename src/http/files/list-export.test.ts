@@ -55,7 +55,7 @@ describe("a list as a file", () => {
     assert.equal(calls.mock.callCount(), 1);
   });
 
-  it("is not taken for whole where the broker stops meanwhile, not even by HTTP/1.0 clients", async () => {
+  it("is not taken for whole if the broker stops meanwhile, not even by HTTP/1.0 clients", async () => {
     await using api = await startTestApi();
     // More than the buffers between two sockets hold.
     const payload = "x".repeat(200_000);
@@ -77,7 +77,7 @@ describe("a list as a file", () => {
     assert.equal(csvLine(cells), `'+1,'-2,'@x,'＝1,"'\tx",-2,,true,"[""a""]"\r\n`);
   });
 
-  it("keeps such text also where a spreadsheet would divide it at semicolons or line breaks", () => {
+  it("keeps such text even if a spreadsheet would divide it at semicolons or line breaks", () => {
     const cells = ["x;=1", 'x;"=1"', "x\n@y", ["x;=1"], "1;-2.5;+3"];
     const text = `"x;'=1","x;'""=1""","x\n'@y","[""x;'=1""]","1;-2.5;+3"\r\n`;
     assert.equal(csvLine(cells), text);

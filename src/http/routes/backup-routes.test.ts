@@ -36,7 +36,7 @@ async function startBackups(data_dir: string): Promise<TestBackups> {
 }
 
 describe("/backup", () => {
-  it("begins at once, and the log says why it was cut off", async () => {
+  it("starts immediately, and the log says why it was cut off", async () => {
     const data_dir = temporaryFolder("cut-backup");
     mkdirSync(join(data_dir, "db"));
     writeFileSync(join(data_dir, "FORMAT"), "akasa data folder, format 2\n");
@@ -51,7 +51,7 @@ describe("/backup", () => {
     assert.match(backups.problems.join("\n"), /^[^\n]*the store is damaged \(it has no manifest\)[^\n]*$/);
   });
 
-  it("takes no room any more once a broker has started, if the process ended amid it", async () => {
+  it("is cleaned up at the next start if the process died during it", async () => {
     const data_dir = temporaryFolder("killed-backup");
     const left = join(data_dir, ".backup-copy-aB3dE6");
     mkdirSync(join(left, "copy/db"), { recursive: true });
@@ -72,7 +72,7 @@ describe("/backup", () => {
     for (const { body } of answers) await body?.cancel();
   });
 
-  it("holds up no other one if its reader stalls, and is cut off then", async () => {
+  it("blocks no other backup if its reader stalls, and is then cut off", async () => {
     const data_dir = join(temporaryFolder("stalled-backup"), "data");
     await importLines(data_dir, largeExport());
     await using backups = await startBackups(data_dir);

@@ -229,7 +229,7 @@ describe("why a message does not arrive", () => {
     });
   }
 
-  it("a rule forbids it, to the one who gets it or to the one who publishes it", async () => {
+  it("a rule denies it to the subscriber or to the publisher", async () => {
     const file = join(temporaryFolder("explain-delivery"), "access.acl");
     writeFileSync(file, "deny publish plant/#\ndeny receive secret/#\nallow all #\n");
     await using api = await startTestApi({ acl: { file } });

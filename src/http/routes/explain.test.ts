@@ -45,7 +45,7 @@ describe("/api/v1/explain", () => {
     assert.match(connect, /^allowed: .*would take over its session$/);
   });
 
-  it("says who would be allowed, by user and address", async () => {
+  it("reports whether a client would be allowed, by user and address", async () => {
     await using api = await withRules(["allow publish a/# user=ann", "deny connect address=192.0.2.0/24"]);
     const publish = { action: "publish", clientId: "c", topic: "a/b" };
     assert.match(await explanationOf(api, { ...publish, userName: "ann" }), /^allowed: .*:1 allows it/);
@@ -75,7 +75,7 @@ describe("/api/v1/explain", () => {
     );
   });
 
-  it("says of a message that may be published what became of the last one, or that nobody would get it", async () => {
+  it("reports for an allowed publish the outcome of the last message, or that it has no subscribers", async () => {
     const options = { filter: "hall/#", refuse_unless: "double(payload) < 50.0", reason: "too hot" };
     await using api = await startTestApi({ hooks: [{ module: "akasa:rule", options }] });
     const meter = await RawClient.connected(api.admin, 5, { clientId: "meter" });
@@ -92,7 +92,7 @@ describe("/api/v1/explain", () => {
     assert.doesNotMatch(await explanationOf(api, { ...publish, clientId: "other" }), /but/);
   });
 
-  it("counts programs among those who subscribe to a topic", async () => {
+  it("counts in-process subscribers among the subscribers of a topic", async () => {
     await using api = await startTestApi();
     const publish = { action: "publish", clientId: "meter", topic: "hall/1" };
     const subscription = await api.admin.broker.subscribe("hall/+", () => undefined);

@@ -6,7 +6,7 @@ import { startTestApi } from "../../../test/kit/api-under-test.ts";
 import { freePort, RawClient, temporaryFolder } from "../../../test/kit/mod.ts";
 import { textModule } from "../../rules/fuzz/text-module.ts";
 
-it("flows are seen and steered over HTTP, and so are their dead letters", async () => {
+it("flows and their dead letters are listed and managed over HTTP", async () => {
   const flows_dir = temporaryFolder("flow-routes");
   mkdirSync(join(flows_dir, "connections"));
   writeFileSync(join(flows_dir, "connections/archive.yaml"), "file: { directory: out }\n");
@@ -35,7 +35,7 @@ it("flows are seen and steered over HTTP, and so are their dead letters", async 
   assert.equal((await flows())["deadLetters"], 0);
 });
 
-it("programs can send messages to a flow, whatever they are, and hear what became of them", async () => {
+it("HTTP clients can send messages of any content type to a flow, and get the outcome", async () => {
   const flows_dir = temporaryFolder("flow-source");
   const flow = {
     source: { http: true },
@@ -93,7 +93,7 @@ it("connections are listed and tried, and what is wrong is said in a sentence", 
   assert.equal((await api.request("/connections/other/test", { method: "POST" })).status, 404);
 });
 
-it("a queue that is almost full is told by the health of the broker, its metrics and events", async () => {
+it("an almost full queue is reported in the broker's health, metrics and events", async () => {
   const flows_dir = temporaryFolder("flow-alarm");
   mkdirSync(join(flows_dir, "connections"));
   writeFileSync(join(flows_dir, "connections/archive.yaml"), "file: { directory: out }\n");
@@ -120,7 +120,7 @@ it("a queue that is almost full is told by the health of the broker, its metrics
   while (((await health()) as Record<string, unknown>)["warnings"] !== undefined);
 });
 
-it("a flow that paused over dead letters has no error any more when it goes on", async () => {
+it("a flow that paused because of dead letters has no error after it is resumed", async () => {
   const flows_dir = temporaryFolder("flow-resumes");
   mkdirSync(join(flows_dir, "connections"));
   writeFileSync(join(flows_dir, "connections/archive.yaml"), "file: { directory: out }\n");
@@ -215,7 +215,7 @@ it("the file of a flow is read by the shard that runs it, which may be on anothe
   assert.equal(await api.admin.broker.call("flowFile", { flow: "other" }), null);
 });
 
-it("everybody who begins to read events hears how the flows are, also where somebody reads them already", async () => {
+it("each new event reader gets the state of the flows, even if another reader exists", async () => {
   const flows_dir = temporaryFolder("flow-events");
   writeFileSync(join(flows_dir, "copy.yaml"), `from: ["r"]\nto: { topic: "'out'" }\n`);
   await using api = await startTestApi({ flows_dir });

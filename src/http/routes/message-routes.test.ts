@@ -3,7 +3,7 @@ import { it } from "node:test";
 import type { Broker } from "../../broker/mod.ts";
 import { publishAll } from "./message-routes.ts";
 
-it("clients have their turn while a list of messages is published, also where nothing is stored", async () => {
+it("clients have their turn while a list of messages is published, even if nothing is stored", async () => {
   let turns = 0;
   const turned = (): void => {
     turns++;

@@ -5,13 +5,13 @@ import { ClaimClock } from "./claim-clock.ts";
 const start = 1_795_000_000_000;
 
 describe("the clock of claims", () => {
-  it("calls the later one later, on shards that have not heard of each other", () => {
+  it("orders claims by time on shards that have not communicated yet", () => {
     const busy = new ClaimClock(0, () => start);
     for (let count = 0; count < 5; count++) busy.tick();
     assert.ok(new ClaimClock(1, () => start + 1).tick() > busy.tick());
   });
 
-  it("makes moments that are later than all that were seen, where the wall clock goes back", () => {
+  it("makes timestamps that are later than all that were seen, even if the wall clock goes back", () => {
     let now = start;
     const clock = new ClaimClock(3, () => now);
     const before = clock.tick();
@@ -27,7 +27,7 @@ describe("the clock of claims", () => {
     assert.equal(new Set(moments).size, 64);
   });
 
-  it("lets what no other shard hears of win against no claim that is made later", () => {
+  it("lets a claim that no other shard has seen lose against every later claim", () => {
     const { quiet } = new ClaimClock(0, () => start);
     assert.ok(new ClaimClock(0, () => start).tick() >= quiet);
   });

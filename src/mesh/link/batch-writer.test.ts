@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { BatchWriter } from "./batch-writer.ts";
 import { SpareBatches } from "./spare-batches.ts";
 
-test("what is copied at once leaves its memory to what is written next", () => {
+test("a batch that is copied immediately leaves its memory to the next batch", () => {
   const writer = new BatchWriter();
   const { buffer } = writer.bytes;
   for (const value of [7, 8]) {

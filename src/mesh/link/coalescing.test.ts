@@ -14,13 +14,13 @@ function send(coalescing: Coalescing, now: number, messages: number): number {
   return batches;
 }
 
-test("each of a few messages leaves at once; many share one batch in a millisecond", () => {
+test("a few messages are each sent immediately; many share one batch per millisecond", () => {
   const coalescing = new Coalescing();
   const batches = [10, 10, 100, 100, 100, 10, 10].map((messages, index) => send(coalescing, 100 + index, messages));
   assert.deepEqual(batches, [10, 10, 100, 1, 1, 1, 10]);
 });
 
-test("who was busy and then silent sends at once again", () => {
+test("a sender that was busy and then idle sends immediately again", () => {
   const coalescing = new Coalescing();
   assert.deepEqual([send(coalescing, 100, 100), send(coalescing, 150, 10)], [100, 10]);
 });

@@ -35,7 +35,7 @@ test("batches arrive in their order, and their memory is given away", async () =
   right.close();
 });
 
-test("who asks for it has what was sent at once, and once", async () => {
+test("a receiver that polls gets the sent data immediately, and once", async () => {
   const { left, right } = pair();
   const got: number[] = [];
   const last = new Promise<void>((resolve) => {
@@ -90,7 +90,7 @@ test("what others send to a shard that is still beginning waits until it has its
   right.close();
 });
 
-test("a shard that is told of a new one may send to it at once, and not after it has left", async () => {
+test("a shard may send to a new shard as soon as it is announced, and not after it has left", async () => {
   const left = new PortCarrier(1);
   const told: string[] = [];
   left.onJoined = (shard) => {

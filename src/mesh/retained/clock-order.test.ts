@@ -22,7 +22,7 @@ test("a change is later than an earlier change that its shard has not received",
   assert.ok(shardAt(1001).change() > Math.max(...versions));
 });
 
-test("a change is later than every change that its shard has received, even if its clock is behind", () => {
+test("a change is later than every change that its shard has received, even if its clock lags", () => {
   const { apply, change } = shardAt(1000);
   apply("ahead", 1_800_000_000_000);
   assert.ok(change() > 1_800_000_000_000);

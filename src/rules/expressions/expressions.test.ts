@@ -89,7 +89,7 @@ describe("an expression", () => {
     ["matches(text, '(?=a)b')", /lookaround and backreferences are not supported/],
     ["text.matches('(')", /Invalid regular expression/],
   ] as const) {
-    it(`with a mistake says which and where: ${JSON.stringify(text)}`, () => {
+    it(`with an error reports the error and its position: ${JSON.stringify(text)}`, () => {
       assert.throws(() => expressions.compile(text, "bool"), { name: "TypeError", message: told });
     });
   }
@@ -107,11 +107,11 @@ describe("an expression", () => {
     });
   }
 
-  it("fails where a calculation gives what JSON has no number for", () => {
+  it("fails if a calculation gives what JSON has no number for", () => {
     assert.throws(() => valueOf("payload.celsius / 0"), /Infinity/);
   });
 
-  it("fails where replacements would fill the memory", () => {
+  it("fails if replacements would fill the memory", () => {
     const names = namesOf("x".repeat(10_000));
     assert.throws(() => valueOf("text.replace('x', text)", names), { message: /more than 1048576 characters/ });
     assert.equal(valueOf("text.replace('x', 'four').size()", names), 40_000);

@@ -31,7 +31,7 @@ for (const host of ["UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_
       else process.env["TZ"] = original;
     });
 
-    it("return the fields of a time, also where the host's clock has a gap", () => {
+    it("return the fields of a time, even if the host's clock has a gap", () => {
       for (const [time, zone, fields] of [
         ["2026-03-29T02:30:01.002Z", "", [2026, 2, 29, 28, 0, 87, 2, 30, 1, 2]],
         ["2026-03-29T02:30:01.002Z", "'UTC'", [2026, 2, 29, 28, 0, 87, 2, 30, 1, 2]],

@@ -10,6 +10,6 @@ test("whatever a module does, it ends, and does the same as without a meter", ()
   assert.equal(anyModule({ seed, runs: 200 }), 200);
 });
 
-test("any answer of a guest is read within its limits, or refused", () => {
+test("any result of a guest is read within its limits, or rejected", () => {
   assert.equal(anyAnswer({ seed, runs: 3000 }), 3000);
 });

@@ -36,7 +36,7 @@ function trapOf(text: ModuleText, messages: readonly GuestMessage[] = [message()
 }
 
 describe("a guest", () => {
-  it("gets the bytes of a message, and what it answers is read", () => {
+  it("gets the bytes of a message, and its result is read", () => {
     // The payload comes back as the topic; the answer begins at 8192.
     const run = `
       (i32.store (i32.const 8192) (i32.const 1))
@@ -69,13 +69,13 @@ describe("a guest", () => {
     assert.deepEqual(lines, ["guest: ready"]);
   });
 
-  it("is stopped when it starts for ever", () => {
+  it("is stopped if its start never ends", () => {
     assert.throws(() => guestOf({ more: "(func $begin (loop $again (br $again))) (start $begin)" }), {
       reason: "fuel",
     });
   });
 
-  it("lets all messages go on, or none", () => {
+  it("passes all messages, or none", () => {
     assert.equal(guestOf({}).run([message()]), null);
     assert.deepEqual(guestOf({ run: "i64.const 0" }).run([message()]), []);
   });
@@ -101,7 +101,7 @@ describe("a guest", () => {
     ["by asking for memory", { run: "(loop $again (drop (memory.grow (i32.const 0))) (br $again)) (unreachable)" }],
     ["by code behind a block that is skipped", { run: skipped() }],
   ] as const) {
-    it(`is stopped when it runs for ever ${what}`, () => {
+    it(`is stopped when it runs forever ${what}`, () => {
       assert.equal(trapOf(text).reason, "fuel");
     });
   }
@@ -162,7 +162,7 @@ describe("a guest", () => {
     });
   });
 
-  it("pays for memory that it asks for, but not where the host has it ready", () => {
+  it("pays for memory that it asks for, but not if the host has it ready", () => {
     // It answers how many pages it had, less 100, as the QoS of its message.
     const run = `
       (i32.store (i32.const 8192) (i32.const 1))
@@ -180,7 +180,7 @@ describe("a guest", () => {
     assert.ok(guest.needsMemory);
   });
 
-  it("is told that there is no memory where it cannot pay for it, and can ask for less", () => {
+  it("gets an allocation failure if it lacks the fuel for the memory, and can ask for less", () => {
     const run = `
       (if (i32.ne (memory.grow (i32.const 200)) (i32.const -1)) (then (unreachable)))
       (if (i32.ne (memory.grow (i32.const 1)) (i32.const 1)) (then (unreachable)))
@@ -199,7 +199,7 @@ describe("a guest", () => {
     assert.deepEqual(hasImage, [true, false]);
   });
 
-  it("fails like any other where there is no memory to go on from an image", () => {
+  it("fails like any other guest if there is no memory to resume from an image", () => {
     const program = compileGuest(textModule({}), limits);
     const services = { clock: new ManualClock(), random: new SeededRandom(1), logger: silentLogger };
     const output = { messages: 2, bytes: 100 };
@@ -225,7 +225,7 @@ describe("a guest", () => {
     ["a payload outside of its memory", [8192, 44, 1, 0, 1, 0, 0, 0xffffffff, 1], /out of bounds/],
     ["a new message without a topic", [8192, 44, 1, -1, 1], /new message has no topic/],
   ] as const) {
-    it(`is not believed when it answers ${what}`, () => {
+    it(`is rejected when it returns ${what}`, () => {
       const [at, bytes, ...words] = answer as readonly number[];
       const stores = words.map((word, index) => `(i32.store (i32.const ${8192 + index * 4}) (i32.const ${word | 0}))`);
       const packed = (BigInt(at ?? 0) << 32n) | BigInt(bytes ?? 0);

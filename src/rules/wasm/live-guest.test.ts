@@ -41,7 +41,7 @@ function open(bytes: Uint8Array): Promise<LiveGuest> {
 describe("a guest in a file", () => {
   const data = `(data (i32.const 4096) "${"x".repeat(compiledHereMax)}")`;
 
-  it("is compiled in another thread when it is large, so that nobody waits", async (t) => {
+  it("is compiled in another thread if it is large, so that clients do not wait", async (t) => {
     t.mock.method(WebAssembly, "Module", () => assert.fail("it is compiled here"));
     const guest = await open(textModule({ memory: "4", more: data, run: "i64.const 0" }));
     assert.deepEqual(guest.run([message], { clock: new ManualClock(), logger: silentLogger }), []);
@@ -53,7 +53,7 @@ describe("a guest in a file", () => {
     assert.equal(instances.mock.callCount(), 1);
   });
 
-  it("holds up nobody when it takes for ever to start", async () => {
+  it("blocks no client if its start never ends", async () => {
     const forever = textModule({ more: "(func $begin (loop $again (br $again))) (start $begin)" });
     const file = join(temporaryFolder("guest"), "rule.wasm");
     writeFileSync(file, forever);
@@ -64,7 +64,7 @@ describe("a guest in a file", () => {
     assert.ok(process.threadCpuUsage(before).user < 300_000);
   });
 
-  it("goes on from where another thread has started it, so that its first message does not wait for that", async () => {
+  it("resumes from the state in which another thread started it, so that its first message does not wait", async () => {
     /** Takes a tenth of a second or two, and leaves traces in a global, in its memory and in the size of that. */
     const starting = `(global $ready (mut i32) (i32.const 0)) (global $left (mut i64) (i64.const 5000000))
       (func $begin
@@ -112,7 +112,7 @@ describe("a guest in a file", () => {
     assert.equal(threads.length, 2);
   });
 
-  it("draws other random numbers when it starts anew, also where it is too large to be started ahead", async () => {
+  it("draws different random numbers after a restart, even if it is too large to be prestarted", async () => {
     const more = `(import "env" "seed" (func $seed (result f64)))
       (func $begin
         (memory.fill (i32.const 65536) (i32.const 1) (i32.const 17000000))
@@ -158,7 +158,7 @@ describe("a guest in a file", () => {
   });
 
   const skip = existsSync("/proc/self/smaps") ? false : "only Linux tells which memory it has found";
-  it("finds memory ready for all that it may write to, where clients wait for it", { skip }, async () => {
+  it("finds all writable memory preallocated if clients wait for it", { skip }, async () => {
     const file = join(temporaryFolder("guest"), "rule.wasm");
     writeFileSync(file, textModule({ memory: "121" }));
     const guest = await LiveGuest.open({ file, name: "module", limits, output, isOnClientPath: true });
@@ -184,7 +184,7 @@ describe("a guest in a file", () => {
     guest.close();
   });
 
-  it("may take long to start also where it changes tables, of which there is no image", async () => {
+  it("may take long to start even if it changes tables, of which there is no image", async () => {
     const more = `(table $table 1 funcref) (global $left (mut i32) (i32.const 100000))
       (func $begin
         (table.set $table (i32.const 0) (ref.null func))

@@ -22,7 +22,7 @@ export function keepsTickets({ open }: JournalKind): void {
     await journal.settled();
   });
 
-  it("holds back what was recorded until it is safe, and nothing that comes after it and recorded nothing", async () => {
+  it("holds back what was recorded until it is durable, but no later work that recorded nothing", async () => {
     await using opened = await open();
     const { journal } = opened;
     journal.begin();
@@ -38,7 +38,7 @@ export function keepsTickets({ open }: JournalKind): void {
     assert.ok(journal.pending <= journal.committed);
   });
 
-  it("has made everything safe when it is closed", async () => {
+  it("has made everything durable when it is closed", async () => {
     await using opened = await open();
     const { journal } = opened;
     journal.begin();

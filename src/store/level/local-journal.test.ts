@@ -95,7 +95,7 @@ describe("the journal of the level local", () => {
     await journal.close();
   });
 
-  it("forgets all that belongs to a session that ended, also where the process ended before it could", async () => {
+  it("forgets all that belongs to a session that ended, even if the process ended before it could", async () => {
     using folder = testFolder();
     const journal = await openLocal(folder.path);
     journal.log.session(1, "c", 100);
@@ -115,7 +115,7 @@ describe("the journal of the level local", () => {
     await again.close();
   });
 
-  it("deletes bodies at start that a crash left without a queue, and counts anew those that have one", async () => {
+  it("deletes orphaned bodies at startup after a crash, and recounts the bodies that have a queue", async () => {
     using folder = testFolder();
     const journal = await openLocal(folder.path);
     journal.log.session(1, "c", 100);
@@ -142,7 +142,7 @@ describe("the journal of the level local", () => {
     await store.close();
   });
 
-  it("goes on with the expiry of a message by the time that passed while nothing ran", async () => {
+  it("counts the downtime towards the expiry of a message", async () => {
     using folder = testFolder();
     const open = async (clock: ManualClock): Promise<LocalJournal> => {
       const store = await LevelStore.open(folder.path);
@@ -190,7 +190,7 @@ describe("the journal of the level local", () => {
     assert.deepEqual(await away(new ManualClock(1_700_000_000_000), []), [10_000, 5000]);
   });
 
-  it("writes nothing behind a record that a full disk has cut off: the next start would not find it", async () => {
+  it("writes nothing after a record that a full disk has truncated: the next start would not find it", async () => {
     using folder = testFolder();
     const clock = new ManualClock();
     const store = await LevelStore.open(folder.path);
@@ -287,7 +287,7 @@ describe("the journal of the level local", () => {
     await assert.rejects(openLocal(other.path), failsWith("store_damaged", /no FORMAT file/));
   });
 
-  it("says that a store is damaged, and never begins an empty one in its place", async () => {
+  it("reports a corrupt store, and never replaces it with an empty one", async () => {
     using folder = testFolder();
     const journal = await openLocal(folder.path);
     journal.log.session(1, "c", 100);

@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 import { PageMemory } from "./page-memory.ts";
 
 describe("the memory of pages", () => {
-  it("is used again where it is large enough", () => {
+  it("is used again if it is large enough", () => {
     const memory = new PageMemory();
     const page = memory.take(20_000);
     memory.giveBack(page);

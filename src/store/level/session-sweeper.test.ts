@@ -46,7 +46,7 @@ async function openSwept(): Promise<Swept> {
 const sessions = Array.from({ length: 1000 }, (_, index) => index + 1);
 
 describe("the sweeper of ended sessions", () => {
-  it("looks once for all that left nothing behind: each look reads past everything that was deleted", async () => {
+  it("scans once for all sessions without data: each scan reads past all deleted keys", async () => {
     await using swept = await openSwept();
     swept.sweeper.add(sessions);
     await swept.sweeper.settled();

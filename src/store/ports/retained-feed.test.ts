@@ -54,7 +54,7 @@ test("a shard that was restored from another replica gets a snapshot", async () 
   assert.deepEqual(await setup().follow(), ["begin", "stored", "end"]);
 });
 
-test("a shard that is far behind gets a snapshot instead of the changes", async () => {
+test("a shard that lags far gets a snapshot instead of the changes", async () => {
   const { restore, commit, follow } = setup();
   restore();
   for (let count = 0; count < 40; count++) commit("large", 1024 * 1024);

@@ -100,7 +100,7 @@ describe("the gauges", () => {
     while ((await admin.metric("akasa_connections")) > 0);
   });
 
-  it("tell sessions whose client is away from the others", async () => {
+  it("distinguish offline sessions from connected sessions", async () => {
     await using admin = await startTestAdmin();
     await away(admin, "a");
     await away(admin, "b");
@@ -235,7 +235,7 @@ describe("the counters of connections and sessions", () => {
     assert.equal(await admin.metric("akasa_connections_refused_total"), 1);
   });
 
-  it("count who never sent a CONNECT", async () => {
+  it("count connections that never sent a CONNECT", async () => {
     await using admin = await startTestAdmin({ connect_timeout_seconds: 10 }, { manualClock: true });
     const silent = await RawClient.open(admin, 4);
     await RawClient.connected(admin, 4);
@@ -245,7 +245,7 @@ describe("the counters of connections and sessions", () => {
     assert.equal(await admin.metric("akasa_protocol_errors_total"), 0);
   });
 
-  it("count who broke a rule", async () => {
+  it("count protocol violations", async () => {
     await using admin = await startTestAdmin();
     const client = await RawClient.connected(admin, 5);
     client.publish("wild/#", "x");
@@ -254,7 +254,7 @@ describe("the counters of connections and sessions", () => {
     assert.equal(await admin.metric("akasa_connections_refused_total"), 0);
   });
 
-  it("count who fell silent", async () => {
+  it("count keep alive timeouts", async () => {
     await using admin = await startTestAdmin({ min_keep_alive: 0 }, { manualClock: true });
     const client = await RawClient.connected(admin, 4, { keepAlive: 10 });
     await admin.advance(16_000);
@@ -262,7 +262,7 @@ describe("the counters of connections and sessions", () => {
     assert.equal(await admin.metric("akasa_keep_alive_timeouts_total"), 1);
   });
 
-  it("count take-overs", async () => {
+  it("count takeovers", async () => {
     await using admin = await startTestAdmin();
     const first = await RawClient.connected(admin, 4, { clientId: "a" });
     await RawClient.connected(admin, 4, { clientId: "a" });

@@ -23,7 +23,7 @@ export function endsProperly(kind: WireKind): void {
     assert.ok(peer.inbox.bytes.equals(packet), "what is appended after end is not sent, what came before is");
   });
 
-  it("closes our direction also where there is nothing to send", async () => {
+  it("closes our direction even if there is nothing to send", async () => {
     await using wire = await kind.open();
     const { channel, peer } = await wire.connect();
     channel.end();
@@ -72,7 +72,7 @@ export function endsProperly(kind: WireKind): void {
     assert.equal(owner.ended, 1);
   });
 
-  it("reports the peer's end only when input goes on, not while it is paused", { skip }, async () => {
+  it("reports the peer's end only when input resumes, not while it is paused", { skip }, async () => {
     await using wire = await kind.open();
     const { channel, owner, peer } = await wire.connect();
     owner.onReceived = () => channel.pause();
@@ -87,7 +87,7 @@ export function endsProperly(kind: WireKind): void {
     assert.equal(owner.length, 100);
   });
 
-  it("closes at once where it is destroyed, and says so in a later turn", async () => {
+  it("closes immediately when it is destroyed, and reports that in a later turn", async () => {
     await using wire = await kind.open();
     const { channel, owner, peer } = await wire.connect();
     channel.destroy();
@@ -136,7 +136,7 @@ export function endsProperly(kind: WireKind): void {
     assert.equal(owner.closed, 0);
   });
 
-  it("stands a crowd whose streams break under a fan-out", async () => {
+  it("survives many streams that break during a fan-out", async () => {
     await using wire = await kind.open();
     const crowd = kind.variant === true ? 240 : 1200;
     const streams = [];

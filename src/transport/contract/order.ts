@@ -101,7 +101,7 @@ export function keepsOrder(kind: WireKind): void {
     }
   });
 
-  it("keeps order and content where one turn brings more than the arena holds", async () => {
+  it("keeps order and content if one turn brings more than the arena holds", async () => {
     await using wire = await kind.open();
     const streams = [await wire.connect(), await wire.connect()];
     const channels = streams.map(({ channel }) => channel);

@@ -64,12 +64,12 @@ export function passesOn(kind: WireKind): void {
     await checkPatches(wire, sizes, false);
   });
 
-  it("does so for receivers who are slow to take what they had before", async () => {
+  it("does so for receivers that are slow to read earlier output", async () => {
     await using wire = await kind.open();
     await checkPatches(wire, sizes, true);
   });
 
-  it("passes received bytes on from where they lie, however fast more of them come", async () => {
+  it("forwards received bytes from the receive buffer, however fast more of them come", async () => {
     await using wire = await kind.open();
     const [source, one, two] = [await wire.connect(), await wire.connect(), await wire.connect()];
     const { turn } = wire;

@@ -36,7 +36,7 @@ export function bearsSlowPeers(kind: WireKind): void {
     assert.equal(stream.owner.drained, 1);
   });
 
-  it("sends what waits and then closes, where it is ended while the peer does not read", async () => {
+  it("sends what waits and then closes, if it is ended while the peer does not read", async () => {
     await using wire = await kind.open();
     const stream = await wire.connect();
     const sent = await stall(wire, stream, drainReportedAbove);
@@ -85,7 +85,7 @@ export function bearsSlowPeers(kind: WireKind): void {
     assert.ok(owner.received.equals(Buffer.concat([patterned(10, 0), ...pieces])));
   });
 
-  it("delivers nothing to who pauses a channel when it is accepted, and all of it later", async () => {
+  it("delivers nothing to an owner that pauses a channel on accept, and everything later", async () => {
     await using wire = await kind.open();
     wire.onAccepted = (channel) => channel.pause();
     const { channel, owner, peer } = await wire.connect();
