@@ -24,6 +24,7 @@ const coreSystemTests = [
   "start-cost",
   "stopping",
   "streams",
+  "system-entries",
   "websocket",
 ];
 

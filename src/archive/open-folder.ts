@@ -1,6 +1,6 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { type Clock, silentLogger, systemClock, AkasaError } from "../base/mod.ts";
+import { type Clock, silentLogger, systemClock, AkasaError, withoutSystemEntries } from "../base/mod.ts";
 import { isDataFolder, LevelStore, type LevelStoreOptions, LocalJournal, type StoreVisitor } from "../store/mod.ts";
 
 /** Returns a frozen clock whose monotonic time equals wall clock time, so that stored timestamps pass unchanged. */
@@ -74,7 +74,7 @@ export async function emptyFolder(path: string): Promise<void> {
 
 /** Returns no entries for a missing directory. Opening the store reports any other error. */
 async function entriesOf(path: string): Promise<readonly string[]> {
-  return readdir(path).catch(() => []);
+  return withoutSystemEntries(await readdir(path).catch(() => []));
 }
 
 async function open(path: string, visitor: FolderVisitor, options: LevelStoreOptions = {}): Promise<LocalJournal> {

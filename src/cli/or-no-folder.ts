@@ -1,6 +1,7 @@
 import { existsSync } from "node:fs";
 import { readdir, rmdir } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
+import { withoutSystemEntries } from "../base/mod.ts";
 
 /**
  * Runs a task that may create a data directory. If the task fails, removes the directories that it created, unless they
@@ -8,7 +9,7 @@ import { dirname, resolve } from "node:path";
  */
 export async function orNoFolder<Result>(path: string, run: () => Promise<Result>): Promise<Result> {
   const missing = missingFolders(path);
-  const isNew = missing.length > 0 || (await readdir(path).catch(() => null))?.length === 0;
+  const isNew = missing.length > 0 || (await readdir(path).then(withoutSystemEntries, () => null))?.length === 0;
   try {
     return await run();
   } catch (error) {

@@ -3,7 +3,7 @@ import { basename, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Command, Option } from "commander";
 
-import { AkasaError } from "../base/mod.ts";
+import { AkasaError, withoutSystemEntries } from "../base/mod.ts";
 
 interface Language {
   /** The build command, run in the project directory. */
@@ -65,7 +65,7 @@ export function addRuleNew(rule: Command): void {
 
 /** @throws AkasaError `usage` if the folder is not empty */
 function createRule(folder: string, language: keyof typeof ruleLanguages): string {
-  if (existsSync(folder) && readdirSync(folder).length > 0) {
+  if (existsSync(folder) && withoutSystemEntries(readdirSync(folder)).length > 0) {
     throw new AkasaError("usage", `${folder}: is not empty; expected a new folder`);
   }
   cpSync(join(templates, language), folder, { recursive: true });

@@ -3,7 +3,7 @@ import { readdirSync, statSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 import { checkServerIdentity, type ConnectionOptions, getCACertificates } from "node:tls";
-import { readPemFile, AkasaError, systemReason } from "../base/mod.ts";
+import { readPemFile, AkasaError, systemReason, withoutSystemEntries } from "../base/mod.ts";
 import { SetupError } from "./setup-error.ts";
 
 /** The `tls` section of a connection. */
@@ -72,7 +72,9 @@ function readFolder(folder: string): readonly string[] {
 
 function certificateFiles(folder: string): readonly string[] {
   try {
-    const paths = readdirSync(folder).flatMap((name) => (certificateName.test(name) ? [join(folder, name)] : []));
+    const paths = withoutSystemEntries(readdirSync(folder)).flatMap((name) =>
+      certificateName.test(name) ? [join(folder, name)] : [],
+    );
     // CA folders often contain broken symbolic links.
     return paths.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile() === true);
   } catch (error) {

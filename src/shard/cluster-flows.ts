@@ -1,5 +1,6 @@
 // Connects the placement of flows in a cluster to a shard. Loaded on demand.
 import { readdirSync } from "node:fs";
+import { withoutSystemEntries } from "../base/mod.ts";
 import type { FlowAssignment, FlowRunner, FlowsDependencies, PlacementDependencies, SlotReport } from "../flow/mod.ts";
 import { ClaimOutcome } from "../session/mod.ts";
 import type { Shard } from "./shard.ts";
@@ -64,7 +65,8 @@ function placementOf(shard: Shard, dependencies: FlowsDependencies, node: ShardN
 
 function flowFilesIn(directory: string | null): readonly string[] {
   try {
-    return (directory === null ? [] : readdirSync(directory)).flatMap((name) => /^(.+)\.ya?ml$/.exec(name)?.[1] ?? []);
+    const names = directory === null ? [] : withoutSystemEntries(readdirSync(directory));
+    return names.flatMap((name) => /^(.+)\.ya?ml$/.exec(name)?.[1] ?? []);
   } catch {
     // A node that cannot read its flows directory gets no flows.
     return [];

@@ -2,7 +2,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
-import { readPemFile, AkasaError } from "../../base/mod.ts";
+import { readPemFile, AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 
 /** Concatenates the certificates of a `capath` directory and of additional files in PEM format. */
 export function joinAuthorities(
@@ -23,7 +23,7 @@ export function joinAuthorities(
 export function hasOnlyHashedAuthorities(folder: string): boolean {
   try {
     const hashed = new Set(hashedFiles(folder).flatMap(certificatesOf));
-    const files = readdirSync(folder).filter((name) => /\.(pem|crt|cer|\d+)$/i.test(name));
+    const files = withoutSystemEntries(readdirSync(folder)).filter((name) => /\.(pem|crt|cer|\d+)$/i.test(name));
     const all = files.flatMap((name) => certificatesOf(join(folder, name)));
     return hashed.size > 0 && all.every((pem) => hashed.has(pem));
   } catch {

@@ -1,7 +1,7 @@
 import { readdirSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 
-import { notUtf8, readTextFile, systemReason, undecodable, AkasaError } from "../../base/mod.ts";
+import { notUtf8, readTextFile, systemReason, undecodable, AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import { mountedPath } from "./mounted-path.ts";
 
 /** A line of a mosquitto configuration that is neither empty nor a comment. */
@@ -69,7 +69,7 @@ function readLines(file: string, mainFolder: string): ConfLine[] {
 function readFolder(folder: string, mainFolder: string): IncludedFile[] {
   let names: string[];
   try {
-    names = readdirSync(folder);
+    names = withoutSystemEntries(readdirSync(folder));
   } catch (error) {
     return [{ ok: false, error: `${folder}: cannot be read (${systemReason(error)})` }];
   }

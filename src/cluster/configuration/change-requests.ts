@@ -3,7 +3,15 @@
 import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, unlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { AkasaError, type Clock, finishNow, pause, randomToken, stateFolderOf } from "../../base/mod.ts";
+import {
+  AkasaError,
+  type Clock,
+  finishNow,
+  pause,
+  randomToken,
+  stateFolderOf,
+  withoutSystemEntries,
+} from "../../base/mod.ts";
 import { keepProcessAlive } from "../node/retry.ts";
 import { digestOf } from "./document.ts";
 import { readIfPresent } from "./document-disk.ts";
@@ -58,7 +66,7 @@ export class RequestInbox {
   }
 
   async #list(): Promise<string[]> {
-    const names = await readdir(this.#folder).catch((): string[] => []);
+    const names = withoutSystemEntries(await readdir(this.#folder).catch((): string[] => []));
     if (this.#closed) return [];
     if (names.includes(basename(this.#marker))) return names;
     await mkdir(this.#folder, { recursive: true, mode: 0o700 });

@@ -3,7 +3,15 @@ import { once } from "node:events";
 import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
-import { cannotListen, type Clock, pause, readPemFile, systemReason, AkasaError } from "../../base/mod.ts";
+import {
+  cannotListen,
+  type Clock,
+  pause,
+  readPemFile,
+  systemReason,
+  AkasaError,
+  withoutSystemEntries,
+} from "../../base/mod.ts";
 import type { MemberSettings } from "./etcd-process.ts";
 import { portOf } from "./etcd-members.ts";
 import { memberOf } from "../../config/mod.ts";
@@ -33,7 +41,7 @@ export function memberFolders({ data_dir, cluster }: ClusterNodeConfig, name: st
 
 /** True if the directory contains an etcd write-ahead log. */
 export async function hasMemberData(folder: string): Promise<boolean> {
-  return (await readdir(join(folder, "member", "wal")).catch(() => [])).length > 0;
+  return withoutSystemEntries(await readdir(join(folder, "member", "wal")).catch(() => [])).length > 0;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { readdir, stat, utimes } from "node:fs/promises";
-import { join, sep } from "node:path";
-import { type Clock, type Logger, pause, AkasaError } from "../../base/mod.ts";
+import { join } from "node:path";
+import { type Clock, type Logger, pause, AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import { saveDocuments } from "../configuration/document-store.ts";
 import { changeSharedBans, readSharedBans } from "../node/shared-bans.ts";
 import { type ClusterState, readClusterState } from "../node/membership.ts";
@@ -227,9 +227,13 @@ async function restoreTimes(path: string, changedAt: number): Promise<void> {
 }
 
 async function entriesOf(path: string): Promise<string[]> {
-  const entries = await readdir(path, { recursive: true }).catch(() => []);
-  // Skip etcd's files: etcd writes even while no message is stored.
-  return entries.filter((entry) => entry.split(sep)[0] !== membersFolder).map((entry) => join(path, entry));
+  const entries: string[] = [];
+  // Listing a file fails, so a file has no entries.
+  for (const name of withoutSystemEntries(await readdir(path).catch(() => []))) {
+    // Skip etcd's files: etcd writes even while no message is stored.
+    if (name !== membersFolder) entries.push(join(path, name), ...(await entriesOf(join(path, name))));
+  }
+  return entries;
 }
 
 /**

@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, open, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError } from "../../base/mod.ts";
+import { AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import { formatFile } from "../../store/mod.ts";
 import { membersFolder } from "../etcd/member-config.ts";
 
@@ -23,7 +23,7 @@ function isUnfinished(path: string): boolean {
 /** @throws AkasaError `usage` unless the directory is missing, empty, or the result of an unfinished restore */
 export async function checkRestoreTarget(path: string): Promise<void> {
   const leftovers = isUnfinished(path) ? [stagingFolder, ...movedEntries] : [];
-  if (!existsSync(path) || (await readdir(path)).every((name) => leftovers.includes(name))) return;
+  if (!existsSync(path) || withoutSystemEntries(await readdir(path)).every((name) => leftovers.includes(name))) return;
   const advice = "a restore never overwrites data; set data_dir to a new directory";
   throw new AkasaError("usage", `data_dir: ${path} is not empty: ${advice}`);
 }
@@ -42,7 +42,7 @@ export async function beginRestore(path: string): Promise<string> {
 /** Moves the contents of the complete data directory `staged` into place. */
 export async function commitRestore(path: string, staged: string): Promise<void> {
   await writeFile(join(staged, restoredFile), "", { flush: true });
-  for (const name of await readdir(staged)) {
+  for (const name of withoutSystemEntries(await readdir(staged))) {
     if (name !== formatFile) await rename(join(staged, name), join(path, name));
   }
   await syncFolder(path);

@@ -1,7 +1,7 @@
 // Reads and validates the flow and connection files in the flows directory.
 import { readdirSync, statSync } from "node:fs";
 import { join, parse } from "node:path";
-import { AkasaError, isError, isMisspelling } from "../../base/mod.ts";
+import { AkasaError, isError, isMisspelling, withoutSystemEntries, isSystemEntry } from "../../base/mod.ts";
 import { type FileDraft, readSettingsFile, settingsError } from "../../config/mod.ts";
 import { isTopicFilter } from "../../protocol/mod.ts";
 import type {
@@ -79,7 +79,7 @@ export function readFlowFile(
 
 /** True if the name is valid for a flow or connection. */
 export function isFlowName(name: string): boolean {
-  return fileName.test(`${name}.yaml`);
+  return fileName.test(`${name}.yaml`) && !isSystemEntry(`${name}.yaml`);
 }
 
 /** The path of a flow's file. */
@@ -105,7 +105,7 @@ function orError<Result>(run: () => Result): Result | Error {
 /** The paths of the YAML files in a directory. Empty if the directory does not exist. */
 export function yamlFiles(directory: string): string[] {
   try {
-    const names = readdirSync(directory).filter((name) => fileName.test(name));
+    const names = withoutSystemEntries(readdirSync(directory)).filter((name) => fileName.test(name));
     return names.toSorted().map((name) => join(directory, name));
   } catch (error) {
     // The directory does not exist yet.

@@ -1,6 +1,6 @@
 import { mkdir, readdir, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { isError, systemReason, AkasaError } from "../../base/mod.ts";
+import { isError, systemReason, AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import { formatVersion } from "../events/event-type.ts";
 
 /** One-line text file with the storage format version of a data directory. */
@@ -42,7 +42,7 @@ export async function prepareDataFolder(path: string): Promise<DataFolder> {
   try {
     // Stored messages are private to the broker's user.
     await makeFolder(path);
-    const files = await readdir(path);
+    const files = withoutSystemEntries(await readdir(path));
     // A database without FORMAT is accepted: the process exited before it could write the file.
     if (files.some((name) => name !== databaseFolder && name !== newFormatFile)) {
       throw new AkasaError(

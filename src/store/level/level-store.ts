@@ -1,6 +1,6 @@
 import { open, readdir, stat, truncate } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError } from "../../base/mod.ts";
+import { AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import { movePosition, positionEvent } from "../events/position-event.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type BatchCounts, BatchTarget } from "./batch-target.ts";
@@ -178,7 +178,7 @@ export class LevelStore implements JournalDatabase {
   }
 
   async flush(logs: "all" | "older" = "all"): Promise<void> {
-    const names = (await readdir(this.#folder)).filter((name) => name.endsWith(".log"));
+    const names = withoutSystemEntries(await readdir(this.#folder)).filter((name) => name.endsWith(".log"));
     names.sort((one, other) => Number.parseInt(one, 10) - Number.parseInt(other, 10));
     for (const name of logs === "all" ? names : names.slice(0, -1)) {
       const file = await open(join(this.#folder, name), "r+").catch((error: unknown) => {
