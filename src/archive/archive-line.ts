@@ -5,6 +5,7 @@ import { AkasaError } from "../base/mod.ts";
 import { queueKeys, streamKeys } from "../config/mod.ts";
 import type { DeliveryFailure, QueueDefinition, QueueTotals, StreamDefinition } from "../store/mod.ts";
 import type { MessageLine } from "./message-line.ts";
+import type { MissingMessages } from "./missing-messages.ts";
 
 /** Version of the export format. */
 export const archiveVersion = 1;
@@ -155,6 +156,8 @@ export interface HeadLine {
 /** The last line. An export without it is truncated. */
 export interface EndLine {
   readonly kind: "end";
+  /** Present only if the export is incomplete. */
+  readonly missing?: readonly MissingMessages[];
 }
 
 /** A line of an export. A session's line precedes all lines that refer to the session. */
@@ -244,6 +247,15 @@ const queueMessageFields = {
   message: destinationMessage,
 };
 
+const missingMessages = Type.Union([
+  Type.Object({ from: Type.Literal("sessions"), messages: count }, exact),
+  Type.Object({ from: Type.Literal("queue"), name: Type.String(), messages: count }, exact),
+  Type.Object(
+    { from: Type.Literal("stream"), name: Type.String(), messages: count, firstOffset: offset, lastOffset: offset },
+    exact,
+  ),
+]);
+
 const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.Object> } = {
   "akasa-export": Type.Object({ kind: Type.String(), version: count }, exact),
   session: Type.Object(
@@ -304,7 +316,7 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
     { ...queueMessageFields, failure: Type.Enum(["rejected", "timeout", "disconnected"]), failedAt: time },
     exact,
   ),
-  end: Type.Object({ kind: Type.String() }, exact),
+  end: Type.Object({ kind: Type.String(), missing: Type.Optional(Type.Array(missingMessages)) }, exact),
 };
 
 /** Maximum JSON nesting depth. An export needs five levels, for user properties. */

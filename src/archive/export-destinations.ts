@@ -1,14 +1,15 @@
 import { LastTopic, type LocalJournal, type ReadStreams, readMessage } from "../store/mod.ts";
 import type { DestinationLine } from "./archive-line.ts";
 import { type MessageLine, messageToLine } from "./message-line.ts";
+import type { MissingMessages } from "./missing-messages.ts";
 import { type FoundDestination, queueEntries, readDestinations, streamPages } from "./read-destinations.ts";
 
 /** What the export of streams and queues needs from the rest of the export. */
 export interface DestinationExport {
   /** Returns null for a session that is not exported. */
   readonly clientIdOf: (session: number) => string | null;
-  /** Called with the number of messages that are missing or corrupt. */
-  readonly onLost: (messages: number) => void;
+  /** Called once for each stream or queue with missing or corrupt messages. */
+  readonly onMissing: (missing: MissingMessages) => void;
 }
 
 interface Source extends DestinationExport {
@@ -45,8 +46,13 @@ export async function* destinationLines(
 
 async function* streamLines(found: FoundDestination, source: Source): AsyncGenerator<readonly DestinationLine[]> {
   const stream = found.definition.name;
+  const gaps = { messages: 0, firstOffset: 0, lastOffset: 0 };
   for await (const { start, lost, bytes, bounds, timestamps } of streamPages(source.read, found)) {
-    if (lost > 0) source.onLost(lost);
+    if (lost > 0) {
+      if (gaps.messages === 0) gaps.firstOffset = start - lost;
+      gaps.lastOffset = start - 1;
+      gaps.messages += lost;
+    }
     yield Array.from(timestamps, (timestamp, index) => ({
       kind: "stream-message",
       stream,
@@ -55,6 +61,7 @@ async function* streamLines(found: FoundDestination, source: Source): AsyncGener
       message: source.messageOf(bytes.subarray(bounds[index * 2], bounds[index * 2 + 1])),
     }));
   }
+  if (gaps.messages > 0) source.onMissing({ from: "stream", name: stream, ...gaps });
   const { cursors } = await source.read({ kind: "cursorsOfStream", id: found.id, limit: Infinity });
   yield cursors.flatMap(({ session, filter, offset }) => {
     const clientId = source.clientIdOf(session);
@@ -77,5 +84,5 @@ async function* queueLines(found: FoundDestination, source: Source): AsyncGenera
       yield [{ kind: "queue-message", queue, offset, attempts: entry.failedAttempts, message }];
     }
   }
-  if (left > 0) source.onLost(left);
+  if (left > 0) source.onMissing({ from: "queue", name: queue, messages: left });
 }

@@ -4,12 +4,13 @@ import type { Publication, QueuedMessage, StoredDelayed, StoredMessage } from ".
 import { type ArchiveLine, archiveVersion, type QueueEntryLine, type SessionLine } from "./archive-line.ts";
 import { destinationLines } from "./export-destinations.ts";
 import { messageToLine } from "./message-line.ts";
+import type { MissingMessages } from "./missing-messages.ts";
 import { type FolderReports, type FolderVisitor, openUnread } from "./open-folder.ts";
 
 /** Callbacks of an export. */
 export interface ExportReports extends FolderReports {
   /** Called with the number of messages that are missing or corrupt and therefore not exported. */
-  readonly onLost?: (messages: number) => void;
+  readonly onLost?: (messages: number, missing: MissingMessages) => void;
 }
 
 /** The first line of every export. */
@@ -45,16 +46,20 @@ export async function* exportLines(path: string, reports: ExportReports = {}): A
       for (const line of lines) yield textOf(line);
       onProgress(lines.length);
     }
-    for await (const page of journal.queuedMessages({ isWanted: (session) => found.has(session), onLost })) {
+    let lost = 0;
+    const countLost = (messages: number): void => void (lost += messages);
+    for await (const page of journal.queuedMessages({ isWanted: (session) => found.has(session), onLost: countLost })) {
       for (const message of page) yield textOf(queuedLine(message, found));
       onProgress(page.length);
     }
+    const missing: MissingMessages[] = lost === 0 ? [] : [{ from: "sessions", messages: lost }];
     const clientIdOf = (session: number): string | null => (found.has(session) ? found.clientId(session) : null);
-    for await (const lines of destinationLines(journal, { clientIdOf, onLost })) {
+    for await (const lines of destinationLines(journal, { clientIdOf, onMissing: (entry) => missing.push(entry) })) {
       for (const line of lines) yield textOf(line);
       onProgress(lines.length);
     }
-    yield textOf({ kind: "end" });
+    for (const entry of missing) onLost(entry.messages, entry);
+    yield textOf(missing.length === 0 ? { kind: "end" } : { kind: "end", missing });
   } finally {
     await journal.close();
   }

@@ -6,6 +6,7 @@ import type { EventLog, LocalJournal } from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, badLine, LineParser, type QueuedLine } from "./archive-line.ts";
 import { type DestinationCounts, DestinationImporter } from "./import-destinations.ts";
 import { messageFromLine } from "./message-line.ts";
+import type { MissingMessages } from "./missing-messages.ts";
 import { emptyFolder, makeFolder, type OnProgress } from "./open-folder.ts";
 
 /** Totals of an import. */
@@ -16,6 +17,8 @@ export interface ImportedCounts extends DestinationCounts {
   queuedMessages: number;
   retainedMessages: number;
   delayedMessages: number;
+  /** Present only if the export is incomplete. */
+  missing?: readonly MissingMessages[];
 }
 
 /** Bytes of events per commit. */
@@ -128,6 +131,7 @@ class LineImporter {
     switch (line.kind) {
       case "end":
         this.#destinations.finish();
+        if (line.missing !== undefined) this.counts.missing = line.missing;
         return;
       case "akasa-export":
         if (line.version !== archiveVersion) {

@@ -34,8 +34,10 @@ export interface FolderSummary extends DestinationSummaries {
 
 /** Options of {@link inspectFolder}. */
 export interface InspectOptions extends FolderReports {
-  /** True to read and verify every message of the streams and queues. */
+  /** True to read and verify every message of the sessions, streams and queues. */
   readonly verifies?: boolean;
+  /** Called with a number of missing or corrupt messages in the queues of sessions. */
+  readonly onLost?: (messages: number) => void;
 }
 
 /**
@@ -47,6 +49,11 @@ export async function inspectFolder(path: string, options: InspectOptions = {}):
   const journal = await openFolder(path, totals, options);
   const { storeBytes } = journal.statistics;
   await using _ = { [Symbol.asyncDispose]: () => journal.close() };
+  const { verifies = false, onLost = () => {}, onProgress = () => {} } = options;
+  if (verifies) {
+    const isWanted = (session: number): boolean => totals.sessions.has(session);
+    for await (const page of journal.queuedMessages({ isWanted, onLost })) onProgress(page.length);
+  }
   const destinations = await summarizeDestinations(journal, options);
   const sessions = [...totals.sessions.values()].toSorted(
     (one, other) => other.queuedBytes - one.queuedBytes || (one.clientId < other.clientId ? -1 : 1),

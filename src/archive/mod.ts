@@ -6,4 +6,5 @@ export { type ExportReports, exportLines, headLine } from "./export-lines.ts";
 export { exportText } from "./export-text.ts";
 export { type ImportedCounts, importLines } from "./import-lines.ts";
 export { importMosquitto } from "./import-mosquitto.ts";
+export { describeMissing, type MissingMessages } from "./missing-messages.ts";
 export { type FolderSummary, inspectFolder, type SessionSummary } from "./inspect-folder.ts";

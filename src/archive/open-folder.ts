@@ -48,7 +48,7 @@ export async function openUnread(
   if (!(await isDataFolder(path))) {
     throw new AkasaError("file_missing", `${path}: not an Akasa data folder (it has no FORMAT file)`);
   }
-  return open(path, visitor, reports);
+  return open(path, visitor, { ...reports, repairsOnCopy: true });
 }
 
 /**

@@ -17,6 +17,7 @@ export { LevelStore, type LevelStoreOptions } from "./level/level-store.ts";
 export { LocalJournal, type LocalJournalDependencies } from "./level/local-journal.ts";
 export type { QueuedMessage } from "./level/read-all-queues.ts";
 export { type EntryVisitor, type LastNumbers, type LogPosition, noEntries, type PageRead } from "./level/restore.ts";
+export { removeCopy } from "./level/temporary-copy.ts";
 export type { LocalJournalLimits } from "./level/store-writer.ts";
 export { noListener, type StoreListener, StoreWriter, type TurnEvents } from "./level/store-writer.ts";
 export type { PackedValues } from "./packed-values.ts";

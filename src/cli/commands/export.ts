@@ -4,10 +4,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 
-import { copyDataFolder, type ExportReports, exportLines } from "../../archive/mod.ts";
+import { copyDataFolder, type ExportReports, exportLines, type MissingMessages } from "../../archive/mod.ts";
 import { AkasaError } from "../../base/mod.ts";
+import { ExitCode } from "../exit-code.ts";
 import { Progress } from "../output/progress.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";
+import { missingText } from "../output/report-missing.ts";
+import { CommandError } from "../report-error.ts";
 
 /** Characters per write. One write per line would dominate the run time. */
 const writtenCharacters = 256 * 1024;
@@ -34,10 +37,10 @@ export function addExport(program: Command): void {
 
 async function writeExport(folder: string): Promise<void> {
   using progress = new Progress("lines exported");
-  let lost = 0;
+  const missing: MissingMessages[] = [];
   const reports: ExportReports = {
     onProgress: progress.add,
-    onLost: (messages) => void (lost += messages),
+    onLost: (_, entry) => void missing.push(entry),
     onInterrupted: reportInterrupted,
   };
   let text = "";
@@ -49,10 +52,8 @@ async function writeExport(folder: string): Promise<void> {
     if (!hasCapacity) await once(process.stdout, "drain");
   }
   process.stdout.write(text);
-  if (lost === 0) return;
-  progress[Symbol.dispose]();
-  const what = `${lost} messages are missing in the store or damaged`;
-  process.stderr.write(`akasa: ${folder}: ${what}; the export has everything else\n`);
+  if (missing.length === 0) return;
+  throw new CommandError(ExitCode.failure, `${folder}: the export is incomplete. ${missingText(missing)}`);
 }
 
 /**

@@ -2,6 +2,7 @@ import type { Command } from "commander";
 
 import { exportText, type ImportedCounts, importLines } from "../../archive/mod.ts";
 import { Progress } from "../output/progress.ts";
+import { reportMissing } from "../output/report-missing.ts";
 
 /** `akasa import` */
 export function addImport(program: Command): void {
@@ -14,6 +15,7 @@ export function addImport(program: Command): void {
       const counts = await importLines(folder, exportText(process.stdin), progress.add);
       progress[Symbol.dispose]();
       process.stdout.write(`${folder}: ${describeCounts(counts)}\n`);
+      reportMissing(counts);
     });
 }
 

@@ -23,11 +23,13 @@ export function addInspect(program: Command): void {
     .description("Summarize the data directory of a stopped broker.")
     .argument("<data-dir>", "the data directory (data_dir in the configuration)")
     .option("--sessions <n>", "number of sessions to list, longest queues first", sessionCount, 20)
-    .option("--verify", "also verify every message of the streams and queues; fail if one is corrupt")
+    .option("--verify", "also verify every message of the sessions, streams and queues; fail if one is corrupt")
     .option("--json", "print everything as one JSON object")
     .action(async (folder: string, options: InspectOptions) => {
       using progress = new Progress("entries read");
-      const reports = { onProgress: progress.add, onInterrupted: reportInterrupted };
+      let lost = 0;
+      const onLost = (messages: number): void => void (lost += messages);
+      const reports = { onProgress: progress.add, onInterrupted: reportInterrupted, onLost };
       const summary = await inspectFolder(folder, { ...reports, verifies: options.verify === true });
       progress[Symbol.dispose]();
       process.stdout.write(options.json === true ? `${JSON.stringify(summary)}\n` : table(summary, options.sessions));
@@ -35,11 +37,12 @@ export function addInspect(program: Command): void {
         (sum, each) => sum + (each.corruptMessages ?? 0),
         0,
       );
-      if (corrupt === 0) return;
-      throw new CommandError(
-        ExitCode.failure,
-        `${folder}: ${corrupt} messages of streams or queues are missing or corrupt`,
-      );
+      const losses = [
+        ...(lost === 0 ? [] : [`${lost} queued messages of sessions or flows`]),
+        ...(corrupt === 0 ? [] : [`${corrupt} messages of streams or queues`]),
+      ];
+      if (losses.length === 0) return;
+      throw new CommandError(ExitCode.failure, `${folder}: ${losses.join(" and ")} are missing or corrupt`);
     });
 }
 

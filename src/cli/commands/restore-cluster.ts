@@ -8,6 +8,7 @@ import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { Progress } from "../output/progress.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";
+import { reportMissing } from "../output/report-missing.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 import { linesOf } from "./export.ts";
@@ -34,6 +35,7 @@ export async function restoreFrom(source: string, { config: file }: { readonly c
       "Users, access rules, API keys, rules and flows are files, and are not part of a backup. The new cluster uses each " +
       "node's files as they are: copy the current files to every node first, or removed users can log in again.\n",
   );
+  reportMissing(result);
 }
 
 /** @throws AkasaError if the source is neither a file nor a data directory */
@@ -57,14 +59,10 @@ async function* linesOfFolder(source: string, copy: string): AsyncGenerator<stri
     () => false,
   );
   if (isLockable) await symlink(resolve(source, lock), join(copy, lock));
-  let lost = 0;
-  const reports = { onLost: (messages: number) => void (lost += messages), onInterrupted: reportInterrupted };
   try {
-    yield* linesOf(copy, reports, `${copy}-settled`);
+    yield* linesOf(copy, { onInterrupted: reportInterrupted }, `${copy}-settled`);
   } catch (error) {
     if (!(error instanceof AkasaError) || error.code !== "store_locked") throw error;
     throw new AkasaError("store_locked", `${source}: a broker is using this data directory; stop it first`);
   }
-  if (lost === 0) return;
-  process.stderr.write(`akasa: ${source}: ${lost} messages are missing or damaged, and are not restored\n`);
 }

@@ -1,9 +1,10 @@
-import { mkdtemp, readdir, rmdir, unlink } from "node:fs/promises";
+import { mkdtemp, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { headLine } from "../../archive/mod.ts";
 import type { Clock, Logger } from "../../base/mod.ts";
 import { TaskWorker } from "../../runtime/mod.ts";
 import type { Config } from "../../config/mod.ts";
+import { removeCopy } from "../../store/mod.ts";
 
 /** The input of the backup thread. */
 export interface BackupTask {
@@ -62,19 +63,6 @@ export async function removeCopies({ data_dir: folder }: Config): Promise<void> 
   // A missing directory is reported by the backup itself.
   for (const name of await readdir(folder).catch(() => [])) {
     if (ownFolder.test(name)) await removeCopy(join(folder, name));
-  }
-}
-
-/** Removes files sequentially. `rm` would queue tens of thousands of operations ahead of I/O that clients wait for. */
-async function removeCopy(path: string): Promise<void> {
-  try {
-    for (const entry of await readdir(path, { withFileTypes: true })) {
-      const inner = join(path, entry.name);
-      await (entry.isDirectory() ? removeCopy(inner) : unlink(inner));
-    }
-    await rmdir(path);
-  } catch {
-    // The copy only wastes space and is removed at the next startup. The backup itself is still complete.
   }
 }
 

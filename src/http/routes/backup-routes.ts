@@ -34,9 +34,10 @@ export function addBackupRoutes(
       schema: {
         summary: "Download a consistent backup of the store, for akasa import",
         description: [
-          "Newline-delimited JSON in the format of akasa export. Empty lines are keep-alives. A backup",
-          `that ends without \`{"kind":"end"}\` is truncated; see the log. The backup is aborted if the client reads less than`,
-          "256 KiB per minute.",
+          "Newline-delimited JSON in the format of akasa export. Empty lines are keep-alives. A backup is",
+          `complete only if its last line is \`{"kind":"end"}\`. If that line also has \`missing\`, the listed messages were`,
+          "missing or corrupt in the store. A backup without an end line is truncated; see the log. The backup is aborted",
+          "if the client reads less than 256 KiB per minute.",
         ].join("\n"),
         produces: ["application/x-ndjson"],
         response: { 200: Type.String() },

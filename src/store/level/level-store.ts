@@ -14,6 +14,7 @@ import { migrate } from "./migrate.ts";
 import { type Database, openDatabase } from "./open-database.ts";
 import { type LogPosition, positionOf } from "./restore.ts";
 import { openValue, ValueChecksummer } from "./sealed-value.ts";
+import { removeTemporaryCopies, type TemporaryCopy, temporaryCopy } from "./temporary-copy.ts";
 
 /** A database that a journal writes to. */
 export interface JournalDatabase {
@@ -37,10 +38,18 @@ export interface JournalDatabase {
   close(): Promise<void>;
 }
 
-/** Callbacks of {@link LevelStore.open}. */
+/** Options of {@link LevelStore.open}. */
 export interface LevelStoreOptions {
   /** Called for a torn write from the previous run, which is ignored. */
   readonly onInterrupted?: (write: InterruptedWrite) => void;
+  /** True for a command that only reads. If a table needs a repair, the store continues on a temporary copy. */
+  readonly repairsOnCopy?: boolean;
+}
+
+interface OpenedStore {
+  readonly database: Database;
+  readonly reserve: DiskReserve;
+  readonly repairsOnCopy: boolean;
 }
 
 /** The LevelDB database in a data directory. */
@@ -49,22 +58,29 @@ export class LevelStore implements JournalDatabase {
   readonly #folder: string;
   readonly #reserve: DiskReserve;
   #database: Database;
+  readonly #repairsOnCopy: boolean;
+  /** The copy with the repaired tables; resolves to null if it cannot be made. Null before the first repair. */
+  #repairCopy: Promise<TemporaryCopy | null> | null = null;
+  /** The database of the data directory while the store runs on the copy. It stays open to hold the lock. */
+  #original: Database | null = null;
 
   /** By number: the tables that were complete at the first measurement. Their sizes never change. */
   #tableSizes: ReadonlyMap<number, number> | null = null;
 
-  private constructor(path: string, folder: string, opened: { database: Database; reserve: DiskReserve }) {
+  private constructor(path: string, folder: string, opened: OpenedStore) {
     this.#path = path;
     this.#folder = folder;
     this.#database = opened.database;
     this.#reserve = opened.reserve;
+    this.#repairsOnCopy = opened.repairsOnCopy;
   }
 
   /**
    * @throws AkasaError `store_locked`, `store_damaged`, `store_too_new`, `store_too_old`, `file_unwritable`,
    *   `file_unreadable`
    */
-  static async open(path: string, { onInterrupted = () => {} }: LevelStoreOptions = {}): Promise<LevelStore> {
+  static async open(path: string, options: LevelStoreOptions = {}): Promise<LevelStore> {
+    const { onInterrupted = () => {}, repairsOnCopy = false } = options;
     const { database: folder, isNew, version } = await prepareDataFolder(path);
     for (const { truncateTo, ...write } of isNew ? [] : await checkDatabase(folder)) {
       if (truncateTo !== undefined) await truncate(write.file, truncateTo);
@@ -92,8 +108,9 @@ export class LevelStore implements JournalDatabase {
           await reserve.restore(released);
         }
       });
+      await removeTemporaryCopies(path);
       await reserve.keep();
-      return new LevelStore(path, folder, { database, reserve });
+      return new LevelStore(path, folder, { database, reserve, repairsOnCopy });
     } catch (error) {
       throw isOutOfSpace(error) && !isNew ? fullDisk(path, await reserve.needed(), error) : error;
     }
@@ -173,8 +190,10 @@ export class LevelStore implements JournalDatabase {
     // Keep the database open, and so readable, unless reopening can succeed.
     const isOpen = this.#database.status === "open";
     if (isOpen && !(await this.#reserve.hasSpace())) throw new Error("No space left on device to reopen the store");
-    await this.#database.close();
-    this.#database = await openDatabase(this.#folder, false, await this.#reserve.writeBufferBytes());
+    const copy = await this.#repairCopy;
+    if (copy !== null) this.#original ??= this.#database;
+    if (this.#database !== this.#original) await this.#database.close();
+    this.#database = await openDatabase(copy?.folder ?? this.#folder, false, await this.#reserve.writeBufferBytes());
   }
 
   async flush(logs: "all" | "older" = "all"): Promise<void> {
@@ -222,7 +241,12 @@ export class LevelStore implements JournalDatabase {
   }
 
   async repair(lastSpace: KeySpace): Promise<readonly RepairedTable[]> {
-    return (await import("./files/repair-tables.ts")).repairTables(this.#folder, lastSpace);
+    const { repairTables } = await import("./files/repair-tables.ts");
+    if (!this.#repairsOnCopy) return repairTables(this.#folder, lastSpace);
+    // Without a copy, the reads that need the corrupt table keep failing.
+    const copy = await (this.#repairCopy ??= temporaryCopy(this.#path).catch(() => null));
+    const tables = copy === null ? [] : await repairTables(copy.folder, lastSpace);
+    return tables.map(({ file }) => ({ file, needsReopen: true }));
   }
 
   async guarded<T>(read: () => Promise<T>): Promise<T> {
@@ -233,8 +257,10 @@ export class LevelStore implements JournalDatabase {
     }
   }
 
-  close(): Promise<void> {
-    return this.#database.close();
+  async close(): Promise<void> {
+    await this.#database.close();
+    await (await this.#repairCopy)?.remove();
+    await this.#original?.close();
   }
 }
 

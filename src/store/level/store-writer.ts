@@ -174,6 +174,8 @@ export class StoreWriter {
    * find anything written after that record.
    */
   #isTorn = false;
+  /** Counts the repairs that reads see only after a reopen. */
+  #repairsForReopen = 0;
   /** Settles when reopening the failed database has finished; null if no reopen is running. */
   #reopening: Promise<void> | null = null;
   /** The pending write of the time record. A commit waits for its outcome. */
@@ -226,7 +228,10 @@ export class StoreWriter {
       },
       repairTables: async (lastSpace) => {
         const tables = await this.#store.repair(lastSpace);
-        if (tables.some(({ isEmptied }) => isEmptied)) this.#isTorn = true;
+        if (tables.some(({ needsReopen }) => needsReopen)) {
+          this.#isTorn = true;
+          this.#repairsForReopen++;
+        }
         return tables.map(({ file }) => file);
       },
       onQueueDeleted: (entries) => this.#garbage.deleted(entries),
@@ -447,16 +452,19 @@ export class StoreWriter {
     }
   }
 
-  /** Repeats a read after a repair if LevelDB could not parse a table. */
+  /** Repeats a read if LevelDB could not parse a table, or if a repair has replaced a table during the read. */
   async #readRepairing<T>(read: () => Promise<T>): Promise<T> {
+    const repairs = this.#repairsForReopen;
+    if (this.#recovering !== null) await this.#recovering;
     try {
-      return await read();
+      const result = await read();
+      if (repairs === this.#repairsForReopen) return result;
     } catch (error) {
-      if (!isTableError(error)) throw error;
-      await this.#streams.repair(KeySpace.block);
-      await this.#reopenIfTorn();
-      return read();
+      if (isTableError(error)) await this.#streams.repair(KeySpace.block);
+      else if (repairs === this.#repairsForReopen) throw error;
     }
+    await this.#reopenIfTorn();
+    return read();
   }
 
   /** Reads messages forwarded to a shard: see {@link readForwardedPage}. */

@@ -1,10 +1,11 @@
 // LevelDB cannot skip a table block that it fails to parse: each iterator that passes the block fails, and a compaction
-// that reads it fails all later writes. Streams tolerate missing messages, so such a block is replaced in place with an
-// empty block. All other data is left as it is, and the original file is saved first.
-import { mkdir, open, readdir, writeFile } from "node:fs/promises";
+// that reads it fails all later writes. Streams tolerate missing messages, so such a block is replaced with an empty
+// block. All other data is left as it is, and the original file is saved first. A table that has hard links in another
+// directory, such as the copy for a backup, is never written to: a repaired file takes its name.
+import { mkdir, open, readdir, rename, rm, stat, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
-import { AkasaError } from "../../../base/mod.ts";
+import { AkasaError, randomToken } from "../../../base/mod.ts";
 import { KeySpace } from "../../events/store-keys.ts";
 import { maskedCrc32c } from "./crc32c.ts";
 import { findManifest, readIfThere, tableNumber } from "./live-files.ts";
@@ -19,8 +20,8 @@ type Patch = readonly [position: number, bytes: Buffer];
 /** A table whose corrupt stream data has been discarded. */
 export interface RepairedTable {
   readonly file: string;
-  /** True if the whole table was discarded. An open database may still have the table's old index in memory. */
-  readonly isEmptied: boolean;
+  /** True if an open database may still have the old file open, or its index in memory. */
+  readonly needsReopen: boolean;
 }
 
 /**
@@ -47,11 +48,27 @@ async function repairTable(file: string, firstSpace: number, size: number): Prom
   const corrupt = corruptBlocksOf(bytes, firstSpace);
   if (corrupt === null ? firstSpace < KeySpace.piece : corrupt.length === 0) return null;
   await saveOriginal(file, bytes);
+  const patches = corrupt?.map(emptyBlock) ?? emptyTable(size);
+  const isShared = (await stat(file)).nlink > 1;
+  await (isShared ? replaceTable(file, bytes, patches) : patchFile(file, patches));
+  return { file, needsReopen: isShared || corrupt === null };
+}
+
+async function replaceTable(file: string, bytes: Buffer, patches: readonly Patch[]): Promise<void> {
+  const replacement = `${file}.${randomToken()}.new`;
+  try {
+    await writeFile(replacement, bytes);
+    await patchFile(replacement, patches);
+    await rename(replacement, file);
+  } finally {
+    await rm(replacement, { force: true });
+  }
+}
+
+async function patchFile(file: string, patches: readonly Patch[]): Promise<void> {
   await using handle = await open(file, "r+");
-  for (const [at, patch] of corrupt?.map(emptyBlock) ?? emptyTable(size))
-    await handle.write(patch, 0, patch.length, at);
+  for (const [at, patch] of patches) await handle.write(patch, 0, patch.length, at);
   await handle.datasync();
-  return { file, isEmptied: corrupt === null };
 }
 
 /** Copies a table to the data directory's `corrupt` folder, from which an operator can still recover its messages. */

@@ -1,0 +1,22 @@
+// The record of what an export lacks, which is part of its last line.
+import { localName, tenantOf } from "../protocol/mod.ts";
+
+/** Messages that were missing or corrupt in the store. A stream's lie between its two offsets, inclusive. */
+export type MissingMessages = { readonly messages: number } & (
+  | { readonly from: "sessions" }
+  | { readonly from: "queue"; readonly name: string }
+  | { readonly from: "stream"; readonly name: string; readonly firstOffset: number; readonly lastOffset: number }
+);
+
+/** Returns a phrase such as `3 messages of queue "jobs"; 1 queued messages of sessions or flows`. */
+export function describeMissing(missing: readonly MissingMessages[]): string {
+  return missing.map(describe).join("; ");
+}
+
+function describe(entry: MissingMessages): string {
+  if (entry.from === "sessions") return `${entry.messages} queued messages of sessions or flows`;
+  const tenant = tenantOf(entry.name);
+  const name = JSON.stringify(`${tenant === undefined ? "" : `${tenant}/`}${localName(entry.name)}`);
+  const offsets = entry.from === "stream" ? ` between offsets ${entry.firstOffset} and ${entry.lastOffset}` : "";
+  return `${entry.messages} messages of ${entry.from} ${name}${offsets}`;
+}
