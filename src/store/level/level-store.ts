@@ -4,6 +4,8 @@ import { AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import { movePosition, positionEvent } from "../events/position-event.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type BatchCounts, BatchTarget } from "./batch-target.ts";
+import { clearRange } from "./clear-range.ts";
+import { checkFreeSpace } from "./copy-data-folder.ts";
 import { damagedStore } from "./damaged-store.ts";
 import { codeOf, prepareDataFolder, writeFormat } from "./data-folder.ts";
 import { DiskReserve, isOutOfSpace } from "./disk-reserve.ts";
@@ -15,6 +17,16 @@ import { type Database, openDatabase } from "./open-database.ts";
 import { type LogPosition, positionOf } from "./restore.ts";
 import { openValue, ValueChecksummer } from "./sealed-value.ts";
 import { removeTemporaryCopies, type TemporaryCopy, temporaryCopy } from "./temporary-copy.ts";
+
+/** A point-in-time view of a database, for reading only. */
+export interface DatabaseCopy {
+  readonly database: Database;
+  /** Never rejects. */
+  close(): Promise<void>;
+}
+
+/** A copy only converts its logs to tables, so a small buffer is enough. */
+const copyBufferBytes = 4 * 1024 * 1024;
 
 /** A database that a journal writes to. */
 export interface JournalDatabase {
@@ -33,6 +45,12 @@ export interface JournalDatabase {
   compact(): Promise<void>;
   /** Discards the corrupt stream data in the tables that begin in or before a key space. Reads all these tables. */
   repair(lastSpace: KeySpace): Promise<readonly RepairedTable[]>;
+  /**
+   * Opens a hard-linked copy for a long read. While an iterator or snapshot is open, a compaction keeps old versions
+   * of a key and may split them between two tables. LevelDB 1.20 can later move only the newer version to the next
+   * level, which restores the old value. Nothing writes to the copy, so it has no such versions.
+   */
+  openCopy?(): Promise<DatabaseCopy>;
   /** Runs a read, and reports its errors as corruption with the data directory's path. */
   guarded<T>(read: () => Promise<T>): Promise<T>;
   close(): Promise<void>;
@@ -63,6 +81,10 @@ export class LevelStore implements JournalDatabase {
   #repairCopy: Promise<TemporaryCopy | null> | null = null;
   /** The database of the data directory while the store runs on the copy. It stays open to hold the lock. */
   #original: Database | null = null;
+
+  /** The copies from {@link openCopy} that have not been removed yet. */
+  readonly #copies = new Set<Promise<DatabaseCopy>>();
+  #isClosed = false;
 
   /** By number: the tables that were complete at the first measurement. Their sizes never change. */
   #tableSizes: ReadonlyMap<number, number> | null = null;
@@ -146,8 +168,8 @@ export class LevelStore implements JournalDatabase {
     // Clearing is not atomic, and data without a position would be taken for the data of a standalone broker.
     await this.#database.put(key, new ValueChecksummer().seal(key, value));
     await this.flush();
-    await this.#database.clear({ lt: key });
-    await this.#database.clear({ gt: key });
+    await clearRange(this.#database, { lt: key });
+    await clearRange(this.#database, { gt: key });
   }
 
   /**
@@ -249,6 +271,33 @@ export class LevelStore implements JournalDatabase {
     return tables.map(({ file }) => ({ file, needsReopen: true }));
   }
 
+  openCopy(): Promise<DatabaseCopy> {
+    const opening = this.#openCopy(() => this.#copies.delete(opening));
+    this.#copies.add(opening);
+    opening.catch(() => this.#copies.delete(opening));
+    return opening;
+  }
+
+  async #openCopy(onRemoved: () => void): Promise<DatabaseCopy> {
+    if (this.#isClosed) throw new Error("the store is closed");
+    // The logs are copied and converted to tables, and must leave space for the store's own writes.
+    await checkFreeSpace(this.#path, 3 * (await this.#reserve.needed()));
+    const copy = await temporaryCopy(this.#path);
+    const database = await openDatabase(copy.folder, false, copyBufferBytes).catch(async (error: unknown) => {
+      await copy.remove();
+      throw error;
+    });
+    const remove = async (): Promise<void> => {
+      await database.close().catch(() => {
+        // The copy has no data of its own.
+      });
+      await copy.remove();
+      onRemoved();
+    };
+    let removing: Promise<void> | null = null;
+    return { database, close: () => (removing ??= remove()) };
+  }
+
   async guarded<T>(read: () => Promise<T>): Promise<T> {
     try {
       return await read();
@@ -258,6 +307,9 @@ export class LevelStore implements JournalDatabase {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
+    // The next process that gets the lock removes all copies.
+    await Promise.allSettled(Array.from(this.#copies, async (copy) => (await copy).close()));
     await this.#database.close();
     await (await this.#repairCopy)?.remove();
     await this.#original?.close();

@@ -18,6 +18,7 @@ import { isOutOfSpace } from "./disk-reserve.ts";
 import { unsyncedMarker } from "./files/unsynced-tail.ts";
 import { LastWriteWins } from "./last-write-wins.ts";
 import type { JournalDatabase } from "./level-store.ts";
+import { LongReads } from "./long-reads.ts";
 import { PageMemory } from "./page-memory.ts";
 import { type QueuedMessage, type QueuesRequest, readAllQueues } from "./read-all-queues.ts";
 import { readQueue } from "./read-queue.ts";
@@ -152,6 +153,7 @@ export class StoreWriter {
   };
   readonly #sweeper: SessionSweeper;
   readonly #streams: StreamHost;
+  readonly #longReads: LongReads;
   /** The stream writes of the current batch. A retry reuses them, so that its events are applied only once. */
   #streamChanges: KeyChanges | null = null;
   /** Resolves when the running writes of the streams' maintenance have ended. */
@@ -203,6 +205,7 @@ export class StoreWriter {
     this.#pace = services.pace;
     this.#logger = services.logger;
     this.time = services.time ?? new StoreTime(services.pace);
+    this.#longReads = new LongReads(store, this.#logger);
     this.#sweeper = new SessionSweeper({
       database: () => this.#writableDatabase(),
       counts: this.#counts.bodies,
@@ -284,6 +287,7 @@ export class StoreWriter {
     }
     await this.#recordTime();
     await this.#measureStore();
+    this.#longReads.expectWrites();
     return found;
   }
 
@@ -355,7 +359,7 @@ export class StoreWriter {
 
   /** Passes a snapshot of the store to the visitor, without blocking writes. */
   scan(visitor: EntryVisitor, onPage: PageRead): Promise<LastNumbers> {
-    return this.#store.guarded(() => scan(this.#store.database, visitor, new BodyCounts(), onPage));
+    return this.#longReads.run((database) => scan(database, visitor, new BodyCounts(), onPage));
   }
 
   /** The messages in the queues of all sessions. */
@@ -364,8 +368,12 @@ export class StoreWriter {
   }
 
   /** Yields a snapshot of all entries for {@link LevelStore.fill}, without blocking writes. */
-  async *copy(): AsyncGenerator<StoreEntries> {
-    const iterator = this.#store.database.iterator({ fillCache: false, highWaterMarkBytes: 1 << 20 });
+  copy(): AsyncGenerator<StoreEntries> {
+    return this.#longReads.pages((database) => this.#entriesOf(database));
+  }
+
+  async *#entriesOf(database: Database): AsyncGenerator<StoreEntries> {
+    const iterator = database.iterator({ fillCache: false, highWaterMarkBytes: 1 << 20 });
     // The log position comes last, because it marks the copy as complete.
     const isPosition = ([key]: StoreEntries[number]): boolean => key[0] === KeySpace.position;
     const position: StoreEntries[number][] = [];
@@ -395,7 +403,7 @@ export class StoreWriter {
 
   /** Reports the index of each session's shard, or null if there was only one shard. */
   async presences(report: (session: number, shardIndex: number | null) => void): Promise<void> {
-    await this.#store.guarded(() => readShardIndexes(this.#store.database, report));
+    await this.#longReads.run((database) => readShardIndexes(database, report));
   }
 
   /**

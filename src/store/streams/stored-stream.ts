@@ -300,14 +300,20 @@ export class StoredStream {
     if (inTail !== null) return inTail;
     const mayMatch = blockTest(filter);
     const gt = offsetKey(KeySpace.blockIndex, this.id, this.#first.offset);
-    const range = { gt, lte: offsetKey(KeySpace.blockIndex, this.id, end.tailStart), reverse: true, fillCache: false };
-    for await (const [key, stored] of this.#dependencies.database().iterator(range)) {
-      const summary = readSummary(key, stored);
-      const block = summary !== null && mayMatch(summary) ? await this.block(summary) : null;
-      const offset = block === null ? null : findIn(block);
-      if (offset !== null) return offset;
+    // The search can read the whole stream, and no iterator may stay open that long: see `JournalDatabase.openCopy`.
+    for (let lt = offsetKey(KeySpace.blockIndex, this.id, end.tailStart + 1); ;) {
+      const range = { gt, lt, reverse: true, limit: summariesPerRead, fillCache: false };
+      const entries = await this.#dependencies.database().iterator(range).all();
+      for (const [key, stored] of entries) {
+        const summary = readSummary(key, stored);
+        const block = summary !== null && mayMatch(summary) ? await this.block(summary) : null;
+        const offset = block === null ? null : findIn(block);
+        if (offset !== null) return offset;
+      }
+      const last = entries.at(-1)?.[0];
+      if (last === undefined || last.compare(lt) >= 0) return 0;
+      lt = last;
     }
-    return 0;
   }
 }
 

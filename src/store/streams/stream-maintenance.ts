@@ -1,5 +1,6 @@
 import type { Timer } from "../../base/mod.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { clearRange } from "../level/clear-range.ts";
 import { type Database, isTableError } from "../level/open-database.ts";
 import { ValueChecksummer } from "../level/sealed-value.ts";
 import type { Catalog } from "./catalog.ts";
@@ -169,7 +170,7 @@ export class StreamMaintenance {
         if (!hasKeys && (await database.approximateSize(gte, lt)) === 0) return;
         // A table that has both a key and its deletion is not rewritten, so write the keys to a table first.
         await database.compactRange(lt, lt);
-        await database.clear({ gte, lt });
+        await clearRange(database, { gte, lt });
         await database.compactRange(gte, lt);
       });
       if (!isCleared) return;
@@ -275,7 +276,7 @@ function excessOf({ garbageBytes, liveBytes }: Progress): number {
  */
 async function clearBlocks(database: Database, id: number, { deletedTo }: Progress, to: number): Promise<number> {
   for (const space of blockSpaces) {
-    await database.clear({ gt: offsetKey(space, id, deletedTo), lte: offsetKey(space, id, to) });
+    await clearRange(database, { gt: offsetKey(space, id, deletedTo), lte: offsetKey(space, id, to) });
   }
   return database.approximateSize(offsetKey(KeySpace.block, id, deletedTo), offsetKey(KeySpace.block, id, to));
 }
