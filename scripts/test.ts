@@ -70,6 +70,9 @@ const fixedShardTests = [
   "tensorflow",
   "user-databases",
   "import-go-auth",
+  "incomplete-backup",
+  "released-data",
+  "system-entries",
 ];
 const sameWithShards = new RegExp(`/(?:${fixedShardTests.join("|")})\\b`);
 
