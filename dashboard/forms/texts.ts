@@ -76,6 +76,7 @@ const chinese: KeyLabels = {
   dead_letters: "死信",
   pause_after: "暂停阈值",
   paused: "暂停",
+  max_values: "值的数量上限",
   timeout_seconds: "超时（秒）",
   filter: "主题过滤器",
   refuse_unless: "不满足则拒绝",

@@ -17,6 +17,7 @@ export { attachedSummary, errorDetail, errorSummary, errorSummaryWithStack, with
 export { type LogFields, type Logger, plainFields, silentLogger } from "./log.ts";
 export type { Loop } from "./loop.ts";
 export { LogFeed, type LogLine, withoutDetails } from "./log-feed.ts";
+export { configuredValuesMax, defaultValuesMax, exceedsValues, mayExceedValues, measureJson } from "./json-size.ts";
 export { memoryAvailable, memoryFraction } from "./memory-available.ts";
 export { editDistance, isMisspelling, nearest } from "./nearest.ts";
 export { networkOf, unmappedAddress } from "./network-of.ts";

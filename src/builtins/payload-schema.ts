@@ -1,7 +1,14 @@
 import { resolve } from "node:path";
 import type { ValidateFunction } from "ajv";
 
-import { notUtf8, readTextFile, undecodable } from "../base/mod.ts";
+import {
+  configuredValuesMax,
+  defaultValuesMax,
+  exceedsValues,
+  notUtf8,
+  readTextFile,
+  undecodable,
+} from "../base/mod.ts";
 import { filterCovers, ReasonCode, type TopicFilter, type TopicName } from "../protocol/mod.ts";
 import {
   checkNames,
@@ -10,6 +17,7 @@ import {
   type Hooks,
   listOption,
   noTopicChanges,
+  numberOption,
   type RawOptions,
   refuse,
   topicChanges,
@@ -26,6 +34,8 @@ export interface TopicSchema {
 /** Options of {@link payloadSchema}. */
 export interface PayloadSchemaOptions {
   readonly schemas: readonly TopicSchema[];
+  /** Payloads with more values and keys are refused. Default: one per 2 KiB of V8 heap limit, at most 1,000,000. */
+  readonly valuesMax?: number;
 }
 
 interface Check {
@@ -42,7 +52,9 @@ const schemaBytesMax = 16 * 1024 * 1024;
  * @param directory base directory for schema paths; default: the working directory
  */
 export function payloadSchema(options: PayloadSchemaOptions, directory: string = "."): Hooks {
-  checkNames(options, ["schemas"]);
+  checkNames(options, ["schemas", "valuesMax"]);
+  const valuesMax = numberOption("valuesMax", options.valuesMax, [1, configuredValuesMax], defaultValuesMax);
+  const tooLarge = refuse(ReasonCode.payloadFormatInvalid, `the payload has more than ${valuesMax} values`);
   const compiler = new SchemaCompiler();
   const checks = listOption("schemas", options.schemas).map((entry) => checkOf(entry, directory, compiler));
   const hooks: DescribedHooks = {
@@ -57,6 +69,7 @@ export function payloadSchema(options: PayloadSchemaOptions, directory: string =
         if (!filterCovers(filter, message.topic as TopicName)) continue;
         if (!parsed) {
           const text = message.payload.toString("utf8");
+          if (exceedsValues(text, valuesMax)) return tooLarge;
           try {
             value = JSON.parse(text);
           } catch {

@@ -19,6 +19,24 @@ async function run(rule: object, payload: Buffer | string, file = "rule.yaml"): 
   return outcome.kind === "published" ? outcome.message.payload.toString("latin1") : outcome.kind;
 }
 
+describe("a rule with max_values", () => {
+  const [small, large] = [3, 30].map((length) => JSON.stringify({ t: 1, list: Array.from({ length }, () => 0) }));
+  const rules = [
+    { refuse_unless: "payload.t == 1" },
+    { where: "has(payload.t)", refuse_unless: "payload.t == 1" },
+    { where: "payload.t == 1", refuse_unless: "size < 50", on_error: "pass" },
+    { decode: "json", refuse_unless: "payload.t == 1", on_error: "pass" },
+    { where: "raw.json().t == 1", refuse_unless: "size < 50" },
+    { where: "text.decode('json').t == 1", refuse_unless: "size < 50" },
+  ];
+  for (const rule of rules) {
+    it(`refuses a payload with more values: ${JSON.stringify(rule)}`, async () => {
+      assert.equal(await run({ ...rule, max_values: 10 }, small ?? ""), small);
+      assert.equal(await run({ ...rule, max_values: 10 }, large ?? ""), "refused");
+    });
+  }
+});
+
 describe("a rule with decode", () => {
   const cases = [
     ["leaves the payload unchanged", { refuse_unless: "payload.t == 21" }, cbor, cbor.toString("latin1")],

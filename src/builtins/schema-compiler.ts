@@ -47,6 +47,8 @@ export class SchemaCompiler {
       // Ajv reads `code` only when it generates standalone source files.
       code: { regExp: Object.assign(compilePattern, { code: "compilePattern" }) },
       strict: false,
+      // Otherwise every payload would have the keys `constructor` and `toString`.
+      ownProperties: true,
       strictSchema: "log",
       // `format` is only an annotation (JSON Schema 2020-12, section 7.2.1).
       validateFormats: false,

@@ -318,6 +318,16 @@ export const httpKeys = {
       "addresses. Other hosts are rejected to prevent DNS rebinding attacks.",
     ],
   },
+  max_values: {
+    type: ["integer", "null"],
+    minimum: 1,
+    maximum: 100_000_000,
+    default: null,
+    description: [
+      "Maximum number of values and keys in a JSON request body, and in a payload that the topic explorer decodes.",
+      "null: one per 2 KiB of the V8 heap limit, at most 1,000,000.",
+    ],
+  },
   base_path: {
     type: "string",
     pattern: "^((/[A-Za-z0-9_~-][A-Za-z0-9._~-]*)+/?|/)$",

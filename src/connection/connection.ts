@@ -186,6 +186,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     try {
       if (this.rateLimiter !== null) this.rateLimiter.bytes(end - start);
       if (this.connectBytes === 0) recognizeProtocol(this, bytes[start] as number);
+      if (this.context.hookBudget.isSpent && this.#mayPublish(bytes[start] as number)) this.rest();
       if (this.#buffersInput) {
         if (this.#watchesLogin && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);
         if (this.#watchesLogin) this.channel.pause();
@@ -207,6 +208,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.lastReceived = this.context.turn.now;
     handleFrame(this, first, bytes, start, end);
     return !this.#buffersInput && !this.isOver;
+  }
+
+  /** True if input that starts with this byte may begin or complete a PUBLISH. */
+  #mayPublish(first: number): boolean {
+    return this.phase === "open" && (this.partial !== null || first >> 4 === PacketType.publish);
   }
 
   /** True while the client waits for its authentication and has sent nothing since CONNECT: see `Hold.login`. */

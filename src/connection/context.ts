@@ -20,6 +20,7 @@ import { EndedConnections } from "./connection-record.ts";
 import { RefusedClients } from "./refused-clients.ts";
 import { Takeovers } from "./takeovers.ts";
 import { closeOnError } from "./close.ts";
+import { HookBudget } from "./hook-budget.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { OfflinePendingRetained } from "./pending-retained-offline.ts";
 import { OutputReserve } from "./output-reserve.ts";
@@ -118,6 +119,7 @@ export class ConnectionContext {
   readonly #pausedForStore = new Set<Connection>();
   /** Callbacks to run when the last connection has closed. */
   readonly #waitingForEnd: (() => void)[] = [];
+  readonly hookBudget: HookBudget = new HookBudget();
   #unfinished: Connection[] = [];
   /** Closing connections. The value is true if the connection limiter no longer counts the connection. */
   readonly #closing = new Map<Connection, boolean>();
@@ -193,24 +195,37 @@ export class ConnectionContext {
 
   /** Continues postponed work. Called at the end of each turn. */
   runUnfinished(): void {
+    this.hookBudget.renew();
     if (this.#unfinished.length === 0) return;
+    const waiting = this.#continueConnections();
+    // They come first in the next turn, so that every publisher gets its share.
+    if (waiting.length > 0) {
+      this.#unfinished = waiting.concat(this.#unfinished);
+      this.turn.again();
+    }
+    this.hookBudget.renew();
+  }
+
+  /** Returns the connections for which this turn had no time. */
+  #continueConnections(): Connection[] {
+    const waiting: Connection[] = [];
     const connections = this.#unfinished;
     this.#unfinished = [];
     const { turn } = this;
     const end = connections.length > connectionsPerClockCheck ? turn.elapsed + unfinishedMilliseconds : Infinity;
     for (let index = 0; index < connections.length; index++) {
       if (index > 0 && index % connectionsPerClockCheck === 0 && turn.elapsed >= end) {
-        this.#unfinished = connections.slice(index).concat(this.#unfinished);
-        turn.again();
-        return;
+        return waiting.concat(connections.slice(index));
       }
       const connection = connections[index] as Connection;
       try {
-        connection.runPostponed();
+        if (this.hookBudget.isSpent && (connection.held & Hold.turn) !== 0) waiting.push(connection);
+        else connection.runPostponed();
       } catch (error) {
         closeOnError(connection, error);
       }
     }
+    return waiting;
   }
 
   /** Bytes that wait for the next commit. */

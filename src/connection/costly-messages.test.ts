@@ -66,3 +66,34 @@ test("what a client sent before its connection breaks off counts, also where it 
   for (let turn = 0; turn < 20; turn++) await broker.settled();
   assert.deepEqual([statistics.messagesPublished, statistics.willsPublished, context.connections.size], [60, 0, 1]);
 });
+
+for (const [publishers, each] of [
+  [1, 50],
+  [50, 1],
+  [10, 5],
+] as const) {
+  test(`a ping is not blocked by slow hooks for ${each} messages from each of ${publishers} clients`, async () => {
+    const clock = new ManualClock();
+    let calls = 0;
+    const beforePublish = (): void => {
+      calls++;
+      clock.advance(14);
+    };
+    await using broker = new MemoryBroker({}, { clock, hooks: { beforePublish } });
+    const [other, clients] = [broker.stream(), Array.from({ length: publishers }, () => broker.stream())];
+    for (const [index, client] of [other, ...clients].entries()) client.connect(`c${index}`);
+    await broker.settled();
+    for (const client of [other, ...clients]) client.take();
+    for (const client of clients) client.send(...Array.from({ length: each }, (_, number) => message(number)));
+    other.send({ type: "pingreq" });
+    while (other.inbox.length === 0) await new Promise((resolve) => setImmediate(resolve));
+    assert.ok(calls <= 8, `${calls} messages were handled before the ping`);
+    while (clients.some(({ inbox }) => inbox.length < each)) await broker.settled();
+    for (const client of clients) {
+      assert.deepEqual(
+        client.take().map((packet) => (packet.type === "puback" ? packet.packetId : 0)),
+        Array.from({ length: each }, (_, number) => number + 1),
+      );
+    }
+  });
+}

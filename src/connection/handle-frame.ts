@@ -53,6 +53,7 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
     handlePublish(connection, session, first, bytes, start, end);
     if (claims !== null) waitForShards(connection, claims);
     if (router.effort >= effortPerClockCheck) yieldIfTurnIsLong(connection);
+    if (connection.context.hookBudget.isSpent && connection.phase === "open") connection.rest();
     return;
   }
   checkFlags(first, connection.version);

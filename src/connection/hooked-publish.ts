@@ -37,10 +37,12 @@ export function publishThroughHooks(
   frame: PublishFrame,
   topic: Topic,
 ): PacketSteps | null {
-  const { live, dependencies } = connection.context;
+  const { live, dependencies, turn, hookBudget } = connection.context;
   const { hooks } = dependencies;
   const message = new HookMessage(live, new ConnectedClient(session.clientId, connection));
+  const begin = turn.elapsed;
   const verdict = runHooks(hooks, message);
+  hookBudget.use(turn.elapsed - begin);
   if (!(verdict instanceof Promise)) return checkAndFinish(connection, session, frame, message, topic, verdict);
   message.keep();
   const origin = { qos: frame.qos, packetId: frame.packetId };

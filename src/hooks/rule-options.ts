@@ -49,6 +49,8 @@ export interface RuleOptions {
   readonly on_error?: RuleFailure;
   /** Expressions that read a larger payload as text or JSON fail. Default: 256 KiB. */
   readonly max_text_bytes?: number;
+  /** Maximum number of values and keys in a decoded payload. Default: depends on the format and the V8 heap limit. */
+  readonly max_values?: number;
   /** @deprecated Use `max_text_bytes`. */
   readonly text_bytes_max?: number;
 }
@@ -76,5 +78,6 @@ export const ruleOptionNames: readonly (keyof RuleOptions)[] = [
   "user_properties",
   "on_error",
   "max_text_bytes",
+  "max_values",
   "text_bytes_max",
 ];

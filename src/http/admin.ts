@@ -104,7 +104,7 @@ export function startAdmin(options: AdminOptions): Promise<Admin> {
       health: () => healthOf(broker, build, uptime()),
       metrics: listener.prometheus ? new Metrics({ read: readNow, clock }) : null,
       async addApi(server, callers, reloadAccounts) {
-        await addApi(server, { ...api, ...callers, reloadAccounts });
+        await addApi(server, { ...api, ...callers, reloadAccounts, valuesMax: listener.max_values });
         await addDashboard(server, listener.frame_ancestors);
       },
     };
@@ -162,6 +162,7 @@ async function serve(
   const basePath = listener.base_path.replace(/\/$/, "");
   const sessions = new BrowserSessions(clock, { secure: isSecure, path: `${basePath}/` });
   const isTrustedProxy = addressMatcher(listener.trusted_proxies ?? []);
+  const { max_values: valuesMax } = listener;
   const callers = {
     logger,
     clock,
@@ -180,7 +181,7 @@ async function serve(
   // DNS rebinding cannot reach the listener through a proxy or over TLS.
   const isExposed = isLoopback && !isSecure && listener.proxy_mode === null;
   const isForeign = (request: IncomingMessage): boolean => isExposed && isRebound(request, listener.allowed_hosts);
-  const app = await createHttpApp({ health, metrics, logger, clock, basePath, isForeign, extend });
+  const app = await createHttpApp({ health, metrics, logger, clock, basePath, valuesMax, isForeign, extend });
   const close = async (timeoutMilliseconds: number): Promise<void> => {
     const deadline = clock.after(timeoutMilliseconds, () => app.server.closeAllConnections());
     handshakes?.close();

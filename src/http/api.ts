@@ -2,7 +2,7 @@
 import fastifySwagger from "@fastify/swagger";
 import type { FastifyError, FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { Type } from "typebox";
-import { type LogFeed, type Logger, randomToken, AkasaError } from "../base/mod.ts";
+import { defaultValuesMax, type LogFeed, type Logger, randomToken, AkasaError } from "../base/mod.ts";
 import type { Broker } from "../broker/mod.ts";
 import { AllowedMethods } from "./allowed-methods.ts";
 import { ApiAccess, type AccessDependencies } from "./auth/api-access.ts";
@@ -69,6 +69,8 @@ export interface ApiDependencies extends Omit<AccessDependencies, "audit"> {
   readonly control: ConfigControl | null;
   /** Loads the key file and the users file if they have changed. */
   readonly reloadAccounts: () => Promise<void>;
+  /** `listeners.http.max_values`; null or absent for the default. */
+  readonly valuesMax?: number | null;
   /** Whether to also serve the EMQX-compatible routes. */
   readonly hasEmqxRoutes: boolean;
   /** Returns true if the address belongs to an HTTP proxy whose X-Forwarded-For header is trusted. */
@@ -171,7 +173,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addSubscriptionRoutes(api, broker);
       addTenantRoutes(api, broker);
       addTopicRoutes(api, broker);
-      addTopicExplorerRoutes(api, { broker, clock, logger });
+      addTopicExplorerRoutes(api, { broker, clock, logger, valuesMax: dependencies.valuesMax ?? null });
       addTraceRoutes(api, broker);
       addExplainRoutes(api, broker, new PasswordTests({ clock, logger, audit }));
       const endRevokedStreams = addEventRoutes(api, access, { broker, clock, read, log });
@@ -184,7 +186,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addDefinitionRoutes(api, files);
       addBanRoutes(api, files);
       addAccessRoutes(api, files);
-      addUserRoutes(api, files);
+      addUserRoutes(api, files, dependencies.valuesMax ?? defaultValuesMax);
       addAccountRoutes(api, files);
       addCapabilityRoutes(api, files);
       addConfigRoutes(api, files);

@@ -1,6 +1,6 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { fastify, type FastifyError, type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { type Clock, type Logger, nameOfPart } from "../base/mod.ts";
+import { type Clock, defaultValuesMax, exceedsValues, type Logger, nameOfPart } from "../base/mod.ts";
 import type { Health } from "./health.ts";
 import type { Metrics } from "../telemetry/mod.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
@@ -15,6 +15,8 @@ export interface HttpAppDependencies {
   readonly clock: Clock;
   /** A prefix such as `/akasa` that is removed from the paths that have it. Default: none. */
   readonly basePath?: string;
+  /** Maximum number of values in a JSON body. Null or absent: the default. */
+  readonly valuesMax?: number | null;
   /** Returns true for a request that must be rejected regardless of its path. */
   readonly isForeign?: (request: IncomingMessage) => boolean;
   /** Adds further routes. */
@@ -40,6 +42,7 @@ export async function createHttpApp({
   logger,
   clock,
   basePath = "",
+  valuesMax,
   isForeign = () => false,
   extend,
 }: HttpAppDependencies): Promise<FastifyInstance> {
@@ -65,6 +68,7 @@ export async function createHttpApp({
   });
   app.server.maxConnections = connectionsMax;
   limitPipelines(app.server);
+  limitJson(app, valuesMax ?? defaultValuesMax);
   app.addHook("onRequest", async ({ raw }, reply) => {
     if (!isForeign(raw)) return;
     const message = "use localhost or 127.0.0.1, or add this host to listeners.http.allowed_hosts";
@@ -133,6 +137,16 @@ function limitBody(clock: Clock, request: FastifyRequest, reply: FastifyReply): 
     }
   });
   raw.once("close", () => deadline.cancel());
+}
+
+/** Rejects a JSON body with too many values before it is parsed. */
+function limitJson(app: FastifyInstance, valuesMax: number): void {
+  const parse = app.getDefaultJsonParser("error", "error");
+  app.addContentTypeParser<string>("application/json", { parseAs: "string" }, (request, body, done) => {
+    if (!exceedsValues(body, valuesMax)) return void parse(request, body, done);
+    const message = `the body has more than ${valuesMax} values (listeners.http.max_values)`;
+    return done(Object.assign(new Error(message), { statusCode: 413 }));
+  });
 }
 
 /** Decodes the names `.` and `..`, which are valid names but must be escaped in URLs. */

@@ -1,7 +1,7 @@
 // Decodes one payload for display, with the decoders of flows and rules. Loaded on first use.
 import { dirname } from "node:path";
 import { errorDetail, stringifyJson } from "../base/mod.ts";
-import { BirthTable, Decoder, type Format, formatsOf, plainValue, sparkplugTopicOf } from "../rules/mod.ts";
+import { BirthTable, Decoder, type Format, formatsOf, plainValue, sparkplugTopicOf, ValueLimit } from "../rules/mod.ts";
 import type { OperationShard } from "./operation.ts";
 
 /** A message to decode. */
@@ -11,6 +11,8 @@ export interface EncodedMessage {
   readonly contentType?: string;
   /** The preceding Sparkplug birth, which defines the aliases. */
   readonly birth?: { readonly topic: string; readonly payload: Uint8Array };
+  /** The configured limit on values. Null or absent: the default. */
+  readonly valuesMax?: number | null;
 }
 
 /** Arguments of the `decodePayload` operation. */
@@ -62,12 +64,16 @@ function declaredFormatOf({ topic, contentType = "" }: EncodedMessage): Format |
   return /msgpack|messagepack/i.test(contentType) ? "msgpack" : null;
 }
 
-function attempt(decode: unknown, { topic, payload, birth }: EncodedMessage, directory: string): DecodedPayload {
+function attempt(
+  decode: unknown,
+  { topic, payload, birth, valuesMax }: EncodedMessage,
+  directory: string,
+): DecodedPayload {
   let format = "";
   try {
     const formats = formatsOf(decode);
     format = formats.map((one) => (typeof one === "string" ? one : "protobuf")).join(",");
-    const decoder = new Decoder(formats, { directory, bytesMax });
+    const decoder = new Decoder(formats, { directory, bytesMax, limit: new ValueLimit(valuesMax ?? undefined) });
     const context = { births: new BirthTable(), at: 0, isRetry: false };
     if (birth !== undefined && formats.includes("sparkplug")) {
       decoder.decode(birth.payload, { ...context, topic: birth.topic, number: 1 });

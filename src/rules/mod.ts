@@ -3,11 +3,13 @@
  * loads this layer only if it has a rule or a flow.
  */
 export { birthLimits, type BirthRecord, BirthTable, type SequenceCheck } from "./decoders/birth-table.ts";
+export { mapOf, memoryOf } from "./decoders/decoded-value.ts";
 export { type Decoded, Decoder } from "./decoders/decoder.ts";
 export { type Format, formatsOf, protoFilesOf } from "./decoders/formats.ts";
 export type { SparkplugProblem } from "./decoders/sparkplug-problems.ts";
 export { rebirthPayload } from "./decoders/sparkplug-schema.ts";
 export { birthTopicOf, certificatesPrefix, type MessageContext, sparkplugTopicOf } from "./decoders/sparkplug.ts";
+export { bytesPerValue, isTooManyValues, TooManyValues, ValueLimit } from "./decoders/value-limit.ts";
 export { translateEmqxSql, type TranslatedRule } from "./expressions/emqx-sql.ts";
 export { TranslationError } from "./expressions/emqx-values.ts";
 export { type Expression, Expressions, type ExpressionsOptions } from "./expressions/expressions.ts";

@@ -301,6 +301,25 @@ describe("payload schema", () => {
     });
   }
 
+  it("refuses a payload with more than valuesMax values, and accepts the next one", async (t) => {
+    const broker = await brokerOf(t, payloadSchema({ schemas: [{ filter: "#", schema: {} }], valuesMax: 3 }));
+    const publisher = await connected(broker, "p");
+    for (const payload of ["[1,2,3]", "[1,2]"]) publisher.publish("a", payload, { qos: 1 });
+    await broker.settled();
+    const codes = publisher.take().map((packet) => (packet as AckPacket).reasonCode);
+    assert.deepEqual(codes, [ReasonCode.payloadFormatInvalid, ReasonCode.noMatchingSubscribers]);
+  });
+
+  it("treats constructor as an ordinary key", async (t) => {
+    const required = { required: ["constructor"], properties: { toString: { type: "string" } } };
+    const broker = await brokerOf(t, payloadSchema({ schemas: [{ filter: "#", schema: required }] }));
+    const publisher = await connected(broker, "p");
+    for (const payload of ["{}", '{"constructor":1}']) publisher.publish("a", payload, { qos: 1 });
+    await broker.settled();
+    const codes = publisher.take().map((packet) => (packet as AckPacket).reasonCode);
+    assert.deepEqual(codes, [ReasonCode.payloadFormatInvalid, ReasonCode.noMatchingSubscribers]);
+  });
+
   it("lets pass what fits, and topics that it is not about", async (t) => {
     const broker = await brokerOf(t, hooks());
     const publisher = await connected(broker, "p");

@@ -12,6 +12,17 @@ import { tenantFiles } from "../kit/tenants-under-test.ts";
 type Tree = ApiSchemas["TopicTree"];
 type Detail = ApiSchemas["TopicDetail"];
 
+it("listeners.http.max_values limits request bodies and decoded payloads", { timeout: 120_000 }, async () => {
+  await using api = await startTestApi({ listeners: { http: { max_values: 10 } } });
+  const message = { topic: "a", payload: JSON.stringify(Array.from({ length: 10 }, () => 0)), retain: true };
+  assert.equal((await api.request("/messages", { method: "POST", body: [message, message] })).status, 413);
+  const csv = { method: "POST", headers: { "content-type": "text/csv" }, body: "name,".repeat(11) };
+  assert.equal((await api.request("/users", csv)).status, 413);
+  assert.equal((await api.request("/messages", { method: "POST", body: message })).status, 200);
+  const { retained } = (await api.json("/topics/detail?topic=a&decode=json")) as Detail;
+  assert.match(retained?.decoded?.error ?? "", /more than 10 values/);
+});
+
 describe("the topic explorer's API", { timeout: 120_000 }, () => {
   let api: TestApi;
   const publish = (topic: string, payload: string | Buffer, more: object = {}): Promise<unknown> =>

@@ -71,5 +71,7 @@ export interface FlowDefinition {
   readonly paused: boolean;
   /** `pause_after` is null if the flow pauses only for dead letters that suggest a configuration error. */
   readonly dead_letters: { readonly messages: number; readonly pause_after: number | null };
+  /** Absent: the default, which depends on the V8 heap limit. */
+  readonly max_values?: number;
   readonly timeout_seconds: number;
 }

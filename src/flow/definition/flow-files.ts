@@ -133,7 +133,8 @@ interface SourceKeys extends Omit<SourceDefinition, "connection"> {
   readonly http: boolean;
 }
 
-type FlowFile = Omit<FlowDefinition, "name" | "connection" | "target" | "source"> & {
+type FlowFile = Omit<FlowDefinition, "name" | "connection" | "target" | "source" | "max_values"> & {
+  readonly max_values: number | null;
   readonly source: SourceKeys | null;
   readonly to: Settings & { readonly connection: string | null };
 };
@@ -147,7 +148,7 @@ function readFlow(file: string | FileDraft, connections: Connections): FlowDefin
   const path = typeof file === "string" ? file : file.path;
   const { name } = parse(path);
   const invalid = (problem: string): AkasaError => settingsError(file, problem);
-  const { to, source, ...rest } = readSettingsFile(file, flowSchema) as FlowFile;
+  const { to, source, max_values, ...rest } = readSettingsFile(file, flowSchema) as FlowFile;
   const problem = sourceProblem(rest.from, source) ?? stepsProblem(rest.steps);
   if (problem !== null) throw invalid(problem);
   const named = (key: string, wanted: string): ConnectionDefinition => {
@@ -187,7 +188,16 @@ function readFlow(file: string | FileDraft, connections: Connections): FlowDefin
     throw error;
   }
   const { topics = [], qos = 1 } = source ?? {};
-  return { ...rest, name, source: source === null ? null : { connection: origin, topics, qos }, connection, target };
+  // Absent instead of null, because stored pauses have a digest of the definition that earlier releases computed.
+  const limit = max_values === null ? {} : { max_values };
+  return {
+    ...rest,
+    ...limit,
+    name,
+    source: source === null ? null : { connection: origin, topics, qos },
+    connection,
+    target,
+  };
 }
 
 function sourceProblem(from: readonly string[], source: SourceKeys | null): string | null {

@@ -1,4 +1,5 @@
 // The schema of flow files.
+import { configuredValuesMax } from "../../base/mod.ts";
 import { type KeySchema, section } from "../../config/mod.ts";
 
 /** A key that takes an expression, or a YAML number or boolean as a literal. */
@@ -157,5 +158,12 @@ export const flowSchema: KeySchema = section("A flow.", {
     },
   }),
   paused: { type: "boolean", default: false, description: "Queue messages without writing them." },
+  max_values: {
+    ...positiveInteger,
+    type: ["integer", "null"],
+    maximum: configuredValuesMax,
+    default: null,
+    description: "Maximum number of values and keys in a decoded payload. null: depends on the V8 heap limit.",
+  },
   timeout_seconds: { ...positiveInteger, maximum: 3600, default: 30, description: "Timeout of each write." },
 });

@@ -8,11 +8,13 @@ import {
   Decoder,
   type Format,
   formatsOf,
+  memoryOf,
   type MessageContext,
   protoFilesOf,
   type SequenceCheck,
   type SparkplugProblem,
   sparkplugTopicOf,
+  type ValueLimit,
 } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import type { BatchMessage } from "../batch.ts";
@@ -101,16 +103,6 @@ function sequenceCheckOf(filters: readonly string[], node: string): SequenceChec
   return reads("DDEATH") ? "all" : "withoutDeaths";
 }
 
-/** A rough estimate in bytes. A small payload can decode to a large value. */
-function memoryOf(value: unknown): number {
-  if (typeof value === "string") return 16 + value.length;
-  if (value instanceof Uint8Array) return 100 + value.length;
-  if (typeof value !== "object" || value === null) return 16;
-  let bytes = 64;
-  for (const inner of Object.values(value)) bytes += memoryOf(inner);
-  return bytes;
-}
-
 /** The output of a `decode` step. */
 export interface DecodedSlice {
   readonly decoded: StepMessage[];
@@ -185,11 +177,11 @@ export class DecodeStep {
   }
 
   /** Call before each batch. @throws TypeError if the `.proto` file has never been valid */
-  open(): void {
+  open(limit: ValueLimit): void {
     this.#seen = 0;
     if (this.#dependencies === null) return;
     const { directory, clock, logger } = this.#dependencies;
-    this.#decoder ??= new Decoder(this.#formats, { directory, bytesMax });
+    this.#decoder ??= new Decoder(this.#formats, { directory, bytesMax, limit });
     if (clock.now() < this.#nextRefreshAt) return;
     this.#nextRefreshAt = clock.now() + refreshMilliseconds;
     try {

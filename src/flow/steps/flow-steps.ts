@@ -1,7 +1,9 @@
-import { nextTurn, withSummary } from "../../base/mod.ts";
+import { assert, defaultValuesMax, nextTurn, withSummary } from "../../base/mod.ts";
 import {
+  bytesPerValue,
   type Expression,
   Expressions,
+  isTooManyValues,
   type MessageNames,
   plainValue,
   presentValue,
@@ -9,6 +11,7 @@ import {
   TimeReader,
   UnknownUserName,
   UnreadablePayload,
+  ValueLimit,
 } from "../../rules/mod.ts";
 import type { BatchMessage } from "../batch.ts";
 import type { Row } from "../driver.ts";
@@ -42,7 +45,7 @@ interface BatchRun {
   readonly made: Map<number, number>;
   /** Retried dead letters, by the number of modules that they have passed. */
   readonly entering: Map<number, StepMessage[]>;
-  /** Messages that wait before a `for_each` or `decode` step, innermost step last. */
+  /** Messages that wait before a step, or before the expressions of the sink, innermost step last. */
   readonly deferred: { readonly step: number; readonly messages: readonly StepMessage[] }[];
 }
 
@@ -51,6 +54,9 @@ interface BatchRun {
  * one message stay together, so their ids do not depend on the other messages in the batch.
  */
 const slicePartsMax = 5000;
+
+/** A step that has decoded this much defers the remaining messages of the batch until its results are written. */
+const sliceBytesMax = defaultValuesMax * bytesPerValue;
 
 const absent = Symbol("absent");
 
@@ -62,7 +68,7 @@ class Failure {
 
   constructor(name: string, expression: Expression, error: unknown) {
     this.reason = `${name}: ${expression.text}: ${problemIn(error)}`;
-    this.lacksField = isMissingKey(error) || error instanceof UnreadablePayload;
+    this.lacksField = isMissingKey(error) || error instanceof UnreadablePayload || isTooManyValues(error);
   }
 
   of(message: StepMessage): StepFailure {
@@ -93,6 +99,8 @@ export interface StepsOptions {
   readonly states: StepStates;
   /** Absent in a dry run. */
   readonly live?: LiveDecoding;
+  /** The `max_values` of the flow. Absent: the default. */
+  readonly valuesMax?: number | undefined;
   /** Called with the output of each step. */
   readonly onStep?: (place: string, messages: readonly StepMessage[]) => void;
   /** Called with shadow module statistics, by step index. If absent, shadow modules do not run. */
@@ -104,6 +112,7 @@ export class FlowSteps {
   readonly #steps: readonly Step[];
   readonly #values: Fields;
   readonly #onStep: StepsOptions["onStep"];
+  readonly #limit: ValueLimit;
 
   /**
    * @param values the sink's expressions, by name
@@ -118,7 +127,9 @@ export class FlowSteps {
     origin: { readonly hasSource: boolean } = { hasSource: false },
   ) {
     const unavailable = unavailableNames(origin);
-    let expressions = new Expressions({ unavailable });
+    const limit = new ValueLimit(options?.valuesMax);
+    this.#limit = limit;
+    let expressions = new Expressions({ unavailable, limit });
     const compile = (place: string, text: ExpressionText, type?: "bool"): Expression =>
       located(place, () => expressions.compile(String(text), type));
     this.#onStep = options?.onStep;
@@ -129,7 +140,7 @@ export class FlowSteps {
     let kept: readonly string[] = [];
     const define = (...variables: readonly string[]): void => {
       names = [...new Set(variables)];
-      expressions = new Expressions({ names, unavailable });
+      expressions = new Expressions({ names, unavailable, limit });
     };
     this.#steps = steps.map((step, index): Step => {
       if (step.where !== undefined) {
@@ -197,13 +208,18 @@ export class FlowSteps {
   async run(batch: readonly BatchMessage[]): Promise<StepsResult> {
     const modules = this.#modules();
     // Only opening can throw. The caller then repeats the run, so no module may have seen the batch by then.
-    for (const step of this.#steps) if (step.kind === "decode") step.decode.open();
+    for (const step of this.#steps) if (step.kind === "decode") step.decode.open(this.#limit);
     for (const module of modules) await module.open();
     // A marker is not a message, even if the flow no longer has the Sparkplug step that reads it from the batch.
-    const messages = batch.map(stepMessageOf).filter(({ publication }) => publication.publisherId !== birthsPublisher);
+    const messages = batch
+      .map((message, place) => stepMessageOf(message, place, this.#limit))
+      .filter(({ publication }) => publication.publisherId !== birthsPublisher);
     // A retried dead letter enters after the last module that it has passed.
     const entering = Map.groupBy(messages, ({ source }) => Math.min(source.checkpoint?.modules ?? 0, modules.length));
-    return this.#runFrom(0, entering.get(0) ?? [], { batch, made: new Map(), entering, deferred: [] });
+    const first = entering.get(0) ?? [];
+    // A message keeps its parsed payload, so nothing may refer to it after its slice.
+    entering.delete(0);
+    return this.#runFrom(0, first, { batch, made: new Map(), entering, deferred: [] });
   }
 
   /** Runs the steps from index `start` on. */
@@ -215,36 +231,72 @@ export class FlowSteps {
     let messages = input;
     for (const [index, step] of this.#steps.entries()) {
       if (index < start) continue;
-      if (step.kind === "where")
-        messages = messages.filter((message) => isTrue(step, message, unparsable, failIn(step.place)));
-      else if (step.kind === "select") messages = selected(step.fields, messages, failIn(step.place));
-      else if (step.kind === "time") messages = timed(step, messages, failIn(step.place));
+      const [given, fail] = [messages, failIn(step.place)];
+      const mapSlice = (apply: (message: StepMessage) => StepMessage | null): StepMessage[] =>
+        Array.from(this.#sliceOf(given, index, run), apply).filter((message) => message !== null);
+      if (step.kind === "where") messages = mapSlice((one) => (isTrue(step, one, unparsable, fail) ? one : null));
+      else if (step.kind === "select") messages = mapSlice((one) => selected(step.fields, one, fail));
+      else if (step.kind === "time") messages = mapSlice((one) => timed(step, one, fail));
       else if (step.kind === "decode") {
-        const { decoded, left } = step.decode.run(messages, run.batch, failIn(step.place));
+        // Births must be applied in order, so the step does not see the messages that an earlier step has deferred.
+        const batch = run.batch.slice(0, deferred.at(-1)?.messages[0]?.source.place);
+        const { decoded, left } = step.decode.run(messages, batch, fail);
         if (left.length > 0) deferred.push({ step: index, messages: left });
         messages = decoded;
       } else if (step.kind === "for_each") {
-        const { parts, left } = splitSlice(step, messages, made, failIn(step.place));
-        if (left.length > 0) deferred.push({ step: index, messages: left });
+        const parts: StepMessage[] = [];
+        for (const message of this.#sliceOf(messages, index, run, () => parts.length >= slicePartsMax)) {
+          const values = evaluated([["for_each", step.list]], message.names);
+          if (values instanceof Failure) fail(values.of(message));
+          else split(message, values["for_each"], step.names, { made, parts, partsMax: step.partsMax, fail });
+        }
         messages = parts;
       } else {
         const { position } = step;
         const output = await step.module.run(messages, { position, made });
-        output.failures.forEach(failIn(step.place));
+        output.failures.forEach(fail);
         messages = merged(output.results, entering.get(position));
         entering.delete(position);
       }
       this.#onStep?.(step.place, messages);
     }
     const rows = new Map<Row, number>();
-    for (const message of messages) {
+    for (const message of this.#sliceOf(messages, this.#steps.length, run)) {
       const values = evaluated(this.#values, message.names);
       if (values instanceof Failure) failures.push({ ...values.of(message), step: "an expression in `to`" });
       else rows.set(new StepRow(message, values, run.batch[message.source.place]), message.source.place);
     }
-    const rest = deferred.pop();
-    const next = rest === undefined ? null : () => nextTurn().then(() => this.#runFrom(rest.step, rest.messages, run));
+    const next = deferred.length === 0 ? null : this.#continuationOf(run);
     return { rows, problems: problemsOf(failures), failures, unparsable, next };
+  }
+
+  /** The caller may keep the function, so it must not refer to messages, which keep their parsed payloads. */
+  #continuationOf(run: BatchRun): () => Promise<StepsResult> {
+    return async () => {
+      await nextTurn();
+      const rest = run.deferred.pop();
+      assert(rest !== undefined, "each slice is continued once");
+      return this.#runFrom(rest.step, rest.messages, run);
+    };
+  }
+
+  /** Yields messages until a step has used its memory, and defers the rest. The parts of a message stay together. */
+  *#sliceOf(
+    messages: readonly StepMessage[],
+    step: number,
+    { deferred }: BatchRun,
+    isFull?: () => boolean,
+  ): Generator<StepMessage, undefined, undefined> {
+    const end = this.#limit.decodedBytes + sliceBytesMax;
+    for (let index = 0; index < messages.length; index++) {
+      const message = messages[index] as StepMessage;
+      const mayEnd = this.#limit.decodedBytes > end || isFull?.() === true;
+      if (mayEnd && message.source.place !== messages[index - 1]?.source.place) {
+        deferred.push({ step, messages: messages.slice(index) });
+        return;
+      }
+      yield message;
+    }
   }
 
   /** Number of completed module calls, which shows whether a long run is making progress. */
@@ -308,13 +360,17 @@ function dependenciesOf(options: StepsOptions | null, step: number): ModuleDepen
   return onShadow === undefined ? dependencies : { ...dependencies, onShadow: (reading) => onShadow(step, reading) };
 }
 
-function stepMessageOf({ number, publication, retry }: BatchMessage, place: number): StepMessage {
+function stepMessageOf({ number, publication, retry }: BatchMessage, place: number, limit: ValueLimit): StepMessage {
   const id = retry?.id ?? number;
-  if (retry === undefined) return new StepMessage({ place, number }, id, publication);
+  if (retry === undefined) return new StepMessage({ place, number, limit }, id, publication);
   const { modules, parts } = retry;
   const time = retry.time === undefined ? undefined : new TimeReader({}).read(retry.time, 0);
   const checkpoint = modules > 0 && { checkpoint: { id, modules, publication, inputId: id, time } };
-  return new StepMessage({ place, number, time, ...checkpoint, ...(parts && { retried: parts }) }, id, publication);
+  return new StepMessage(
+    { place, number, limit, time, ...checkpoint, ...(parts && { retried: parts }) },
+    id,
+    publication,
+  );
 }
 
 function merged(results: StepMessage[], retried: readonly StepMessage[] | undefined): StepMessage[] {
@@ -322,53 +378,27 @@ function merged(results: StepMessage[], retried: readonly StepMessage[] | undefi
   return [...results, ...retried].toSorted((one, other) => one.source.place - other.source.place);
 }
 
-function selected(
-  fields: Fields,
-  messages: readonly StepMessage[],
-  fail: (failure: StepFailure) => void,
-): StepMessage[] {
-  return messages.flatMap((message) => {
-    const values = evaluated(fields, message.names);
-    if (!(values instanceof Failure)) return [message.select(values)];
-    fail(values.of(message));
-    return [];
-  });
+function selected(fields: Fields, message: StepMessage, fail: (failure: StepFailure) => void): StepMessage | null {
+  const values = evaluated(fields, message.names);
+  if (!(values instanceof Failure)) return message.select(values);
+  fail(values.of(message));
+  return null;
 }
 
 function timed(
   { from, reader }: Extract<Step, { kind: "time" }>,
-  messages: readonly StepMessage[],
+  message: StepMessage,
   fail: (failure: StepFailure) => void,
-): StepMessage[] {
-  return messages.flatMap((message) => {
-    try {
-      const value = presentValue(from.evaluate(message.names), absent);
-      // Without the optional field, `at` keeps its value.
-      if (value === absent) return [message.at(message.source.time ?? new Date(message.receivedAt))];
-      return [message.at(reader.read(value, message.receivedAt))];
-    } catch (error) {
-      fail(new Failure("time", from, error).of(message));
-      return [];
-    }
-  });
-}
-
-/** Returns the parts, and the messages that are left for the next slice. */
-function splitSlice(
-  { list, names, partsMax: limit }: Extract<Step, { kind: "for_each" }>,
-  messages: readonly StepMessage[],
-  made: BatchRun["made"],
-  fail: (failure: StepFailure) => void,
-): { readonly parts: StepMessage[]; readonly left: readonly StepMessage[] } {
-  const parts: StepMessage[] = [];
-  for (const [index, message] of messages.entries()) {
-    const isNext = message.source.place !== messages[index - 1]?.source.place;
-    if (isNext && parts.length >= slicePartsMax) return { parts, left: messages.slice(index) };
-    const values = evaluated([["for_each", list]], message.names);
-    if (values instanceof Failure) fail(values.of(message));
-    else split(message, values["for_each"], names, { made, parts, partsMax: limit, fail });
+): StepMessage | null {
+  try {
+    const value = presentValue(from.evaluate(message.names), absent);
+    // Without the optional field, `at` keeps its value.
+    if (value === absent) return message.at(message.source.time ?? new Date(message.receivedAt));
+    return message.at(reader.read(value, message.receivedAt));
+  } catch (error) {
+    fail(new Failure("time", from, error).of(message));
+    return null;
   }
-  return { parts, left: [] };
 }
 
 /** A missing key counts as false: it is how a condition selects one kind of device. Other errors are recorded. */
@@ -385,6 +415,7 @@ function isTrue(
   } catch (error) {
     // The condition might accept the message, so it is kept as a dead letter.
     if (error instanceof UnknownUserName) fail({ message, reason: error.message });
+    else if (isTooManyValues(error)) fail(new Failure("where", condition, error).of(message));
     else if (!isMissingKey(error)) failed.push({ message, step: place, error });
     return false;
   }

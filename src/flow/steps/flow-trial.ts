@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
 
-import { type Logger, parseJson, silentLogger, systemClock } from "../../base/mod.ts";
+import { defaultValuesMax, exceedsValues, type Logger, parseJson, silentLogger, systemClock } from "../../base/mod.ts";
 import { encodeForwardedProperties } from "../../codec/mod.ts";
 import {
   localName,
@@ -85,6 +85,7 @@ export class FlowTrial {
     this.#steps = new FlowSteps(definition.steps, expressionsOf(definition.connection.system, definition.target), {
       dependencies: { directory, clock: systemClock, logger },
       states: {},
+      valuesMax: definition.max_values,
       onStep: (name, messages) => {
         if (this.#stepOutputs.at(-1)?.payloads.length !== 0)
           this.#stepOutputs.push({ name, payloads: messages.map(payloadText) });
@@ -206,6 +207,7 @@ function payloadText({ publication }: StepMessage): string {
 
 function jsonOrText(payload: Buffer): unknown {
   const text = payload.toString("utf8");
+  if (exceedsValues(text, defaultValuesMax)) return text;
   try {
     return parseJson(text);
   } catch {

@@ -2,7 +2,15 @@
  * Serializes the payloads that a JavaScript module returns. A module that reads a payload with `JSON.parse` rounds
  * large numbers, even those that it only copies. Their original digits are restored here.
  */
-import { ExactNumber, mayHaveExactNumbers, parseJson, stringifyJson } from "../../base/mod.ts";
+import {
+  defaultValuesMax,
+  ExactNumber,
+  exceedsValues,
+  mayHaveExactNumbers,
+  parseJson,
+  stringifyJson,
+} from "../../base/mod.ts";
+import { mapOf, TooManyValues } from "../../rules/mod.ts";
 
 /** A double with this many characters does not appear in a module's result by coincidence. */
 const distinctiveLength = 16;
@@ -50,7 +58,8 @@ class OriginalNumbers {
   #restored(value: unknown, original: unknown): unknown {
     if (typeof value === "object" && value !== null && !Array.isArray(value)) {
       const members = (typeof original === "object" ? original : null) as Readonly<Record<string, unknown>> | null;
-      return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, this.#restored(one, members?.[key])]));
+      const before = (key: string): unknown => (Object.hasOwn(members ?? {}, key) ? members?.[key] : undefined);
+      return mapOf(Object.entries(value).map(([key, one]) => [key, this.#restored(one, before(key))]));
     }
     if (original !== undefined && JSON.stringify(value) === JSON.stringify(original, rounded)) return original;
     // The positions in a changed list say nothing: the module may have sorted or filtered it.
@@ -76,15 +85,20 @@ function rounded(this: Readonly<Record<string, unknown>>, key: string, value: un
 
 /** Serializes the output payloads of one call of a module. */
 export class ModulePayloads {
+  readonly #valuesMax: number;
   #input: Buffer | undefined;
   #originals: OriginalNumbers | null = null;
+
+  constructor(valuesMax: number = defaultValuesMax) {
+    this.#valuesMax = valuesMax;
+  }
 
   /**
    * @param input the payload of the message that the output comes from
    * @throws TypeError the output cannot be serialized
    */
   bytesOf(output: unknown, input: Buffer | undefined): Uint8Array {
-    if (input !== this.#input) [this.#input, this.#originals] = [input, originalsIn(input)];
+    if (input !== this.#input) [this.#input, this.#originals] = [input, originalsIn(input, this.#valuesMax)];
     const originals = this.#originals;
     if (output instanceof Uint8Array) {
       if (originals === null) return output;
@@ -103,9 +117,11 @@ function hasBigInt(value: unknown): boolean {
   return typeof value === "object" && value !== null ? Object.values(value).some(hasBigInt) : typeof value === "bigint";
 }
 
-function originalsIn(payload: Buffer | undefined): OriginalNumbers | null {
+/** @throws TooManyValues if the numbers cannot be checked, so that none is rounded unnoticed */
+function originalsIn(payload: Buffer | undefined, valuesMax: number): OriginalNumbers | null {
   const text = payload?.toString().trimStart() ?? "";
   if (!mayHaveExactNumbers(text)) return null;
+  if (/^[[{]/.test(text) && exceedsValues(text, valuesMax)) throw new TooManyValues(valuesMax);
   try {
     const originals = new OriginalNumbers(parseJson(text));
     return originals.hasExactNumbers ? originals : null;

@@ -123,8 +123,8 @@ function withdraw(failed: ReadonlyMap<StepMessage, string>, start: number, { res
 const nothing = Buffer.alloc(0);
 
 function sourceAfter(from: StepMessage, id: number | bigint, publication: Publication, modules: number): StepSource {
-  const { place, number, retried, time } = from.source;
-  const source = { place, number, time, checkpoint: { modules, id, publication, inputId: from.id, time } };
+  const { place, number, retried, time, limit } = from.source;
+  const source = { place, number, time, limit, checkpoint: { modules, id, publication, inputId: from.id, time } };
   // The module was inserted before the `for_each` step after the parts were rejected.
   return retried === undefined || id !== from.id ? source : { ...source, retried };
 }

@@ -83,7 +83,9 @@ export class ModuleStep implements StepModule {
       messages[index]?.publication.userName === null ? withUnknownUser(message) : { ...message },
     );
     const outputs = runToCompletion<unknown>(this.#run, () => this.#module.run(copies));
-    return outputs instanceof Promise ? outputs.then((late) => resultsOf(late, given)) : resultsOf(outputs, given);
+    const convert = (returned: unknown): ModuleResult[] =>
+      resultsOf(returned, given, messages[0]?.source.limit?.valuesMax);
+    return outputs instanceof Promise ? outputs.then(convert) : convert(outputs);
   }
 
   reload(): Promise<void> {
@@ -202,11 +204,11 @@ function failUnknown(): never {
 }
 
 /** @throws TypeError the module returned something other than a list of messages */
-function resultsOf(outputs: unknown, given: readonly FlowMessage[]): ModuleResult[] {
+function resultsOf(outputs: unknown, given: readonly FlowMessage[], valuesMax: number | undefined): ModuleResult[] {
   if (!Array.isArray(outputs)) throw new TypeError("run() must return an array of messages");
   const indexes = new Map<unknown, number>();
   for (let index = 0; index < given.length; index++) indexes.set(given[index]?.id, index);
-  const payloads = new ModulePayloads();
+  const payloads = new ModulePayloads(valuesMax);
   return outputs.map((output: unknown) => resultOf(output, given, indexes, payloads));
 }
 

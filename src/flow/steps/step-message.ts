@@ -20,6 +20,7 @@ import {
   plainValue,
   presentValue,
   unknownUserName,
+  type ValueLimit,
   variableOf,
 } from "../../rules/mod.ts";
 import { Publication, type PublicationTopic } from "../../store/mod.ts";
@@ -199,6 +200,8 @@ export interface StepSource {
   readonly place: number;
   /** Message number in the flow. */
   readonly number: number;
+  /** The `max_values` of the flow. Absent: the default. */
+  readonly limit?: ValueLimit | undefined;
   /** Absent if the message has not passed a module. */
   readonly checkpoint?: Checkpoint;
   /** The index of the element in each `for_each` step since the last module. Absent if there was none. */
@@ -267,6 +270,7 @@ export class StepMessage {
       id,
       userName,
       textBytesMax: Infinity,
+      limit: source.limit,
       readsSwitches: true,
     };
     this.names =
@@ -295,6 +299,13 @@ export class StepMessage {
   /** The same message after a module has passed it on unchanged. As in a retry, only its publication remains. */
   withSource(source: StepSource): StepMessage {
     return new StepMessage(source, this.id, this.publication);
+  }
+
+  /** The same message without its decoded values, to be kept until the batch ends. A part keeps its first bytes. */
+  withoutValues(partBytesMax: number): StepMessage {
+    if (this.source.path === undefined) return new StepMessage(this.source, this.id, this.#publication);
+    const payload = Buffer.from(this.publication.payload.subarray(0, partBytesMax));
+    return new StepMessage(this.source, this.id, withParts(this.#publication, { payload }));
   }
 
   /** The same message with a selected payload, whose keys become variables. */

@@ -44,6 +44,11 @@ const partsPerLetterMax = 500;
 
 const shownElementBytes = 200;
 
+/** Keeps only what a dead letter needs. The decoded payloads of a whole batch may not fit in memory. */
+export function withoutValues(rejection: Rejection): Rejection {
+  return { ...rejection, message: rejection.message.withoutValues(shownElementBytes) };
+}
+
 /** @param redact removes the connection's secrets from a reason */
 export function deadMessageOf(
   index: number,

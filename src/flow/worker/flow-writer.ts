@@ -20,7 +20,7 @@ import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
 import { BlockingRows } from "./blocking-rows.ts";
-import { type DeadMessage, deadMessageOf, type Rejection } from "./dead-message.ts";
+import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
 import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
 import { DeadlineExceeded, withDeadline } from "./with-deadline.ts";
 
@@ -174,7 +174,8 @@ export class FlowWriter {
     let storedRows = 0;
     for (let slice: StepsResult | null = await (prepared ?? this.#runSteps(messages)); slice !== null;) {
       const { rows, failures, next }: StepsResult = slice;
-      for (const { step, ...failure } of failures) rejections.push({ ...failure, summary: `${step} failed` });
+      for (const { step, ...failure } of failures)
+        rejections.push(withoutValues({ ...failure, summary: `${step} failed` }));
       for (const index of rows.values()) written.set(index, (written.get(index) ?? 0) + 1);
       for (const { message } of slice.unparsable) unparsable.add(message.source.place);
       sampled = addUnparsable(sampled, { unparsableSamples: samplesOf(slice.unparsable) });
@@ -195,7 +196,8 @@ export class FlowWriter {
             return;
           }
           // A sink may reject the null of an optional field.
-          rejections.push({ ...why, message: row.input, lacksField: Object.values(row.values).includes(null) });
+          const lacksField = Object.values(row.values).includes(null);
+          rejections.push(withoutValues({ ...why, message: row.input, lacksField }));
         },
       };
       const isWritten = pending !== null && (await this.#wasWrittenEarly(pending, outcome));

@@ -156,7 +156,13 @@ class FlowThread {
       void this.#publish(flow, batch.take());
     };
     const live = { filters: definition.source?.topics ?? definition.from, publish };
-    const steps = new FlowSteps(definition.steps, expressions, { dependencies, states, onShadow, live });
+    const steps = new FlowSteps(definition.steps, expressions, {
+      dependencies,
+      states,
+      onShadow,
+      live,
+      valuesMax: definition.max_values,
+    });
     const writer = new FlowWriter({
       steps,
       open: (signal) => {

@@ -56,7 +56,7 @@ const lease =
   "The first request starts an index of the retained messages, the recently used topics and all new messages of one " +
   "tenant. The index is discarded 30 seconds after the last request. Payloads require the operator role.";
 
-type Dependencies = ExplorerDependencies & { readonly broker: Broker };
+type Dependencies = ExplorerDependencies & { readonly broker: Broker; readonly valuesMax: number | null };
 
 /** Registers /topics/tree and /topics/detail. */
 export function addTopicExplorerRoutes(api: FastifyInstance, dependencies: Dependencies): void {
@@ -167,7 +167,11 @@ async function detailOf(
   const page = isValid && after === undefined ? await broker.call("retainedSamples", { topic }) : null;
   const retained = page?.items[0]?.sample;
   const formats = decode?.split(",") ?? [];
-  const decoder = new SampleDecoder(broker, explorer.index, topic, { flow, formats });
+  const decoder = new SampleDecoder(broker, explorer.index, topic, {
+    flow,
+    formats,
+    valuesMax: dependencies.valuesMax,
+  });
   const shown = async (message: NumberedSample): Promise<object> => {
     const decoded = viewpoint.mayReadPayloads && decode !== "none" ? await decoder.decode(message.sample) : null;
     return { ...shownSample(message, viewpoint), ...(decoded === null ? {} : { decoded }) };

@@ -68,7 +68,7 @@ const setting = "auth.password_file, or the authenticator's password_file,";
 type OfUser = { Params: Static<typeof userParameter>; Querystring: Static<typeof fileQuery> };
 
 /** Registers the /users routes. */
-export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
+export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valuesMax: number): void {
   const { broker, thread } = files;
   const config = { role: "admin" } as const;
   api.addSchema(User);
@@ -92,7 +92,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles): voi
       return { items, next, incomplete: false };
     },
   );
-  void api.register(async (scope) => addGenerateRoute(scope, files));
+  void api.register(async (scope) => addGenerateRoute(scope, files, valuesMax));
   api.put<OfUser & { Body: Static<typeof credentials> }>(
     "/users/:userName",
     {
@@ -153,10 +153,19 @@ function conditionOf(headers: FastifyRequest["headers"]): { readonly mustExist?:
 }
 
 /** @param scope a separate scope, because no other route reads CSV */
-function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles): void {
+function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, valuesMax: number): void {
   scope.addContentTypeParser("text/csv", { parseAs: "buffer" }, async (_request: unknown, body: Buffer) => {
     try {
-      return { users: parseUserList(decodeText(body), "the body") };
+      const text = decodeText(body);
+      if (
+        text
+          .matchAll(/\r\n?|[\n,;\t]/g)
+          .drop(valuesMax)
+          .next().done !== true
+      ) {
+        throw new Problem("too-large", `the body has more than ${valuesMax} cells (listeners.http.max_values)`);
+      }
+      return { users: parseUserList(text, "the body") };
     } catch (error) {
       throw error instanceof AkasaError ? new Problem("bad-request", error.message) : error;
     }

@@ -9,6 +9,8 @@ import type { TopicIndex } from "./topic-index.ts";
 export interface Decoding {
   readonly flow?: string | undefined;
   readonly formats: readonly string[];
+  /** Null: the default limit on values. */
+  readonly valuesMax: number | null;
 }
 
 /** The `decoded` field of a message. */
@@ -41,7 +43,7 @@ export class SampleDecoder {
 
   /** Returns null if the payload needs no decoding or has no known format. */
   async decode(sample: TopicSample): Promise<ShownDecoding | null> {
-    const { flow, formats } = this.#decoding;
+    const { flow, formats, valuesMax } = this.#decoding;
     const topic = this.#topic;
     const payload = Buffer.from(sample.payload, "latin1");
     const contentType = propertiesOfSample(sample)?.contentType ?? "";
@@ -53,7 +55,7 @@ export class SampleDecoder {
     if (payload.length < sample.payloadBytes) return failure("the payload is truncated");
     if (this.#room <= 0) return failure("too much data for one request; only newer messages were decoded");
     await nextTurn();
-    const message = { topic, payload, contentType, ...(await this.#birthBefore(sample)) };
+    const message = { topic, payload, contentType, valuesMax, ...(await this.#birthBefore(sample)) };
     const result = await (flow === undefined
       ? this.#broker.call("decodePayload", { ...message, formats })
       : this.#broker.call("decodeLikeFlow", { ...message, flow }));

@@ -8,12 +8,13 @@ import {
   doubleValue,
   integerValue,
   keyOf,
+  mapOf,
   mapValue,
   timestampValue,
-  tooManyValues,
   undecodable,
 } from "./decoded-value.ts";
 import { loadCbor } from "./libraries.ts";
+import { TooManyValues } from "./value-limit.ts";
 
 /** Converting a longer integer to decimal digits takes more than linear time. */
 const bignumBytesMax = 256;
@@ -47,7 +48,7 @@ export function cborDecoder(valuesMax: number): (bytes: Buffer) => unknown {
       return transparentTags.has(tag) ? content : { tag: integerValue(BigInt(value.tag.valueOf())), value: content };
     }
     if (Object.getPrototypeOf(value) !== Object.prototype) throw undecodable("the data has an unassigned simple value");
-    return Object.fromEntries(Object.entries(value).map(([key, inner]) => [key, convert(inner)]));
+    return mapOf(Object.entries(value).map(([key, inner]) => [key, convert(inner)]));
   };
   const integerOf = (value: unknown): bigint => {
     if (typeof value === "bigint") return value;
@@ -66,7 +67,8 @@ export function cborDecoder(valuesMax: number): (bytes: Buffer) => unknown {
   return (bytes) => {
     if (bytes.length > valuesMax) {
       const events = new SequenceEvents(bytes, options);
-      for (let count = 0; events.read() !== undefined; count++) if (count === valuesMax) throw tooManyValues(valuesMax);
+      for (let count = 0; events.read() !== undefined; count++)
+        if (count === valuesMax) throw new TooManyValues(valuesMax);
     }
     return convert(decode(bytes, options));
   };

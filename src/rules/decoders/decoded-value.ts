@@ -7,15 +7,6 @@ import { ExactNumber, withSummary } from "../../base/mod.ts";
 /** Maximum nesting depth of a binary format. Decoders and expressions traverse values recursively. */
 export const depthMax = 100;
 
-/** Maximum number of values in a binary payload. One byte can stand for an object that takes a hundred. */
-export function valuesMaxOf(bytesMax: number): number {
-  return Math.min(1_000_000, Math.max(1024, Math.floor(bytesMax / 8)));
-}
-
-export function tooManyValues(valuesMax: number): TypeError {
-  return undecodable(`the data has more than ${valuesMax} values`);
-}
-
 /**
  * An error for a payload that cannot be decoded.
  * @param problem must not quote the payload
@@ -68,9 +59,48 @@ export function keyOf(key: unknown): string {
   throw undecodable("a map key is not a string, number or boolean");
 }
 
+/** The largest array index. */
+const sparseIndex = 2 ** 32 - 2;
+
+/**
+ * An empty map whose memory use does not depend on its keys. V8 stores the key "1000" of an ordinary object in an array
+ * of 12 KB, unless the object has had a very large index.
+ */
+export function sparseMap(): Record<string, unknown> {
+  const map: Record<string, unknown> = { [sparseIndex]: null };
+  Reflect.deleteProperty(map, sparseIndex);
+  return map;
+}
+
+function startsWithDigit([key]: readonly [string, unknown]): boolean {
+  const code = key.charCodeAt(0);
+  return code >= 0x30 && code <= 0x39;
+}
+
+/** Like `Object.fromEntries`, for keys that a client has chosen. */
+export function mapOf(entries: readonly (readonly [string, unknown])[]): Record<string, unknown> {
+  if (!entries.some(startsWithDigit)) return Object.fromEntries(entries);
+  const map = sparseMap();
+  // An assignment would not create a key named __proto__.
+  for (const [key, value] of entries) {
+    Object.defineProperty(map, key, { value, enumerable: true, writable: true, configurable: true });
+  }
+  return map;
+}
+
+/** A rough estimate in bytes. A small payload can decode to a large value. */
+export function memoryOf(value: unknown): number {
+  if (typeof value === "string") return 16 + value.length;
+  if (value instanceof Uint8Array) return 100 + value.length;
+  if (typeof value !== "object" || value === null) return 16;
+  let bytes = 64;
+  for (const inner of Object.values(value)) bytes += memoryOf(inner);
+  return bytes;
+}
+
 /** Creates a map in which `__proto__` is an ordinary key. Rejects duplicates, such as 1 and "1", to lose no value. */
 export function mapValue(entries: readonly (readonly [string, unknown])[]): Record<string, unknown> {
-  const map = Object.fromEntries(entries);
+  const map = mapOf(entries);
   if (Object.keys(map).length < entries.length) throw undecodable("a map has a duplicate key");
   return map;
 }

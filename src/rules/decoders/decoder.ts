@@ -2,7 +2,7 @@ import { resolve } from "node:path";
 
 import { attachedSummary, errorDetail, isError, withSummary } from "../../base/mod.ts";
 import { cborDecoder } from "./cbor.ts";
-import { bufferOf, undecodable, valuesMaxOf } from "./decoded-value.ts";
+import { bufferOf, undecodable } from "./decoded-value.ts";
 import { decompress } from "./decompress.ts";
 import type { Format } from "./formats.ts";
 import { messagePackDecoder } from "./message-pack.ts";
@@ -18,12 +18,15 @@ import {
   decodePlain,
   decodeText,
 } from "./text-formats.ts";
+import { ValueLimit } from "./value-limit.ts";
 
 export interface DecoderOptions {
   /** Base directory for the paths of `.proto` files. */
   readonly directory: string;
   /** Size limit of the input, and of decompressed data. */
   readonly bytesMax: number;
+  /** Absent: the default limit on values. */
+  readonly limit?: ValueLimit | undefined;
 }
 
 /** A decoded payload. */
@@ -39,7 +42,6 @@ const textStages = {
   base64: decodeBase64,
   hex: decodeHex,
   text: decodeText,
-  json: decodeJson,
   number: decodeNumber,
   boolean: decodeBoolean,
   plain: decodePlain,
@@ -97,17 +99,19 @@ export class Decoder {
     return bufferOf(bytes);
   }
 
-  #stageOf(format: Format, { directory, bytesMax }: DecoderOptions): Stage {
+  #stageOf(format: Format, { directory, bytesMax, limit = new ValueLimit() }: DecoderOptions): Stage {
+    const valuesMax = limit.binaryValuesMax(bytesMax);
     if (typeof format !== "string") {
       const schema = new ProtoSchema(resolve(directory, format.protobuf), format.message);
       this.#schema = schema;
-      return (bytes) => decodeProtobuf(schema.type, bytes, valuesMaxOf(bytesMax));
+      return (bytes) => decodeProtobuf(schema.type, bytes, valuesMax);
     }
+    if (format === "json") return (bytes) => decodeJson(bytes, limit);
     if (format === "gzip") return (bytes) => decompress(bytes, bytesMax);
-    if (format === "cbor") return cborDecoder(valuesMaxOf(bytesMax));
-    if (format === "msgpack") return messagePackDecoder(valuesMaxOf(bytesMax));
+    if (format === "cbor") return cborDecoder(valuesMax);
+    if (format === "msgpack") return messagePackDecoder(valuesMax);
     if (format !== "sparkplug") return textStages[format];
-    const decoder = new SparkplugDecoder(bytesMax);
+    const decoder = new SparkplugDecoder(bytesMax, limit);
     return (bytes, context) => {
       if (context === null) throw undecodable("this format requires the decode key of a flow or rule");
       return decoder.decode(bytes, context);

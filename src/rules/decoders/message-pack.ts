@@ -9,10 +9,10 @@ import {
   keyOf,
   mapValue,
   timestampValue,
-  tooManyValues,
   undecodable,
 } from "./decoded-value.ts";
 import { loadMessagePack } from "./libraries.ts";
+import { TooManyValues } from "./value-limit.ts";
 
 /** Starts every string key while the library runs, which would reject `__proto__` and merge 1 with "1". */
 const keyMark = "$";
@@ -79,7 +79,7 @@ function layoutOf(type: number): Layout {
  * @returns the offset after the value
  */
 function checkValue(bytes: Buffer, start: number, depth: number, count: { values: number; valuesMax: number }): number {
-  if (++count.values > count.valuesMax) throw tooManyValues(count.valuesMax);
+  if (++count.values > count.valuesMax) throw new TooManyValues(count.valuesMax);
   if (depth > depthMax) throw undecodable(`the data is nested more than ${depthMax} levels deep`);
   const [kind, lengthBytes, fixedLength] = layoutOf(bytes[start] ?? 0);
   let at = start + 1 + lengthBytes;

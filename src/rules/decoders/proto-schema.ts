@@ -3,6 +3,7 @@ import { dirname, isAbsolute, join } from "node:path";
 import type { NamespaceBase, Root, Type } from "protobufjs";
 
 import { errorDetail, readTextFile } from "../../base/mod.ts";
+import { sparseMap } from "./decoded-value.ts";
 import { loadProtobuf, loadWellKnownFile } from "./libraries.ts";
 
 const fileBytesMax = 4 * 1024 * 1024;
@@ -54,6 +55,7 @@ export class ProtoSchema {
       else root.addJSON(wellKnown);
     }
     inFile(this.#path, () => root.resolveAll());
+    typesIn(root).forEach(useSparseMaps);
     return this.#select(own, typesIn(root));
   }
 
@@ -101,6 +103,18 @@ function wellKnownFile(name: string): Parameters<Root["addJSON"]>[0] | null {
   if (!name.startsWith("google/protobuf/")) return null;
   const file = name === "google/protobuf/descriptor.proto" ? loadWellKnownFile("descriptor") : null;
   return (file ?? loadProtobuf().common.get(name))?.nested ?? null;
+}
+
+/** Gives a type a message class whose maps stay small with numeric keys. */
+function useSparseMaps(type: Type): void {
+  const names = type.fieldsArray.filter(({ map }) => map).map(({ name }) => name);
+  if (names.length === 0) return;
+  type.ctor = class extends loadProtobuf().Message {
+    constructor() {
+      super();
+      for (const name of names) Reflect.set(this, name, sparseMap());
+    }
+  };
 }
 
 function typesIn({ nestedArray }: NamespaceBase): Type[] {

@@ -7,11 +7,12 @@ import {
   doubleValue,
   floatValue,
   integerValue,
+  mapOf,
   timestampValue,
-  tooManyValues,
   undecodable,
 } from "./decoded-value.ts";
 import { loadProtobuf } from "./libraries.ts";
+import { ProtobufSize } from "./protobuf-size.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -27,18 +28,10 @@ export function bitsOf(value: LongBits | number): bigint {
   return (BigInt(value.high >>> 0) << 32n) | BigInt(value.low >>> 0);
 }
 
-/** Parses at most `valuesMax` fields, because two bytes can make the library allocate an object. */
-export function parseMessage(type: Type, bytes: Uint8Array, valuesMax: number): unknown {
-  const reader = loadProtobuf().Reader.create(bytes);
-  if (bytes.length > valuesMax) {
-    const readTag = reader.tag.bind(reader);
-    let count = 0;
-    reader.tag = () => {
-      if (++count > valuesMax) throw tooManyValues(valuesMax);
-      return readTag();
-    };
-  }
-  return type.decode(reader);
+/** @throws Error if the message is malformed, or has more values than `size` still allows */
+export function parseMessage(type: Type, bytes: Uint8Array, size: ProtobufSize): unknown {
+  size.addMessage(type, bytes);
+  return type.decode(bytes);
 }
 
 export function decodeProtobuf(type: Type, bytes: Buffer, valuesMax: number): unknown {
@@ -47,16 +40,17 @@ export function decodeProtobuf(type: Type, bytes: Buffer, valuesMax: number): un
 
 /** Converts one decoded message to plain values. */
 class Conversion {
-  readonly #valuesMax: number;
+  readonly #input: ProtobufSize;
   /** Includes default values, which take no space in the input. */
-  #values = 0;
+  readonly #output: ProtobufSize;
 
   constructor(valuesMax: number) {
-    this.#valuesMax = valuesMax;
+    this.#input = new ProtobufSize(valuesMax);
+    this.#output = new ProtobufSize(valuesMax);
   }
 
   decode(type: Type, bytes: Uint8Array, depth: number): unknown {
-    return this.#message(type, parseMessage(type, bytes, this.#valuesMax) as Fields, depth);
+    return this.#message(type, parseMessage(type, bytes, this.#input) as Fields, depth);
   }
 
   #message(type: Type, message: Fields, depth: number): unknown {
@@ -73,18 +67,13 @@ class Conversion {
       if (field.hasPresence || isMessage(field.resolvedType)) return [];
       return [[name, this.#value(field, field.typeDefault, depth)]];
     });
-    this.#count(entries.length);
+    this.#output.add(entries.length);
     const fields = Object.fromEntries(entries);
     return type.fullName.startsWith(".google.protobuf.") ? this.#wellKnown(type, fields, depth) : fields;
   }
 
-  #count(values: number): void {
-    this.#values += values;
-    if (this.#values > this.#valuesMax) throw tooManyValues(this.#valuesMax);
-  }
-
   #list(field: FieldBase, list: readonly unknown[], depth: number): unknown[] {
-    this.#count(list.length);
+    this.#output.add(list.length);
     return list.map((one) => this.#value(field, one, depth));
   }
 
@@ -93,7 +82,7 @@ class Conversion {
     const { keyType } = field;
     const keyOf = (key: string): string =>
       Object.hasOwn(types.long, keyType) ? String(longOf(keyType, util.longFromHash(key))) : key;
-    return Object.fromEntries(Object.entries(map).map(([key, one]) => [keyOf(key), this.#value(field, one, depth)]));
+    return mapOf(Object.entries(map).map(([key, one]) => [keyOf(key), this.#value(field, one, depth)]));
   }
 
   #value({ type, resolvedType }: FieldBase, value: unknown, depth: number): unknown {

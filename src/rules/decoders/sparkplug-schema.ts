@@ -3,6 +3,7 @@ import type { Type } from "protobufjs";
 
 import { loadProtobuf } from "./libraries.ts";
 import { type LongBits, parseMessage } from "./protobuf.ts";
+import type { ProtobufSize } from "./protobuf-size.ts";
 
 const booleanType = 11;
 
@@ -102,10 +103,10 @@ export interface WirePayload {
 }
 
 /** Returns a function that parses a Sparkplug B payload without interpreting it. */
-export function sparkplugParser(valuesMax: number): (bytes: Uint8Array) => WirePayload {
+export function sparkplugParser(): (bytes: Uint8Array, size: ProtobufSize) => WirePayload {
   const type = payloadType();
-  return (bytes) => {
-    const payload = parseMessage(type, bytes, valuesMax) as WirePayload;
+  return (bytes, size) => {
+    const payload = parseMessage(type, bytes, size) as WirePayload;
     markAbsent(payload, ["timestamp", "seq", "uuid", "body"]);
     payload.metrics.forEach(markAbsentInMetric);
     return payload;

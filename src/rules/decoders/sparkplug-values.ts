@@ -130,6 +130,15 @@ export function arrayLengthMaxOf({ member, bytesValue }: WireValue, type: number
   return member === "bytesValue" && name.endsWith("Array") ? bytesValue.length / sizeOf(name.slice(0, -5)) : 0;
 }
 
+/** The number of elements, without decoding them; 0 if the value is not an array. */
+export function arrayLengthOf(value: WireValue, type: number): number {
+  const lengthMax = arrayLengthMaxOf(value, type);
+  if (lengthMax === 0) return 0;
+  const [name, bytes] = [typeNameOf(type), bufferOf(value.bytesValue)];
+  if (name === "StringArray") return bytes.reduce((count, byte) => count + Number(byte === 0), 0);
+  return name === "BooleanArray" && bytes.length >= 4 ? Math.min(lengthMax, bytes.readUInt32LE(0)) : lengthMax;
+}
+
 function bytesAs(name: string, bytes: Buffer): unknown {
   if (!name.endsWith("Array")) return bytes;
   const element = name.slice(0, -"Array".length);

@@ -1,13 +1,15 @@
 /** Decodes Sparkplug B messages, and resolves their aliases and data types from the preceding births. */
 import { localName, qualified, tenantOf } from "../../protocol/mod.ts";
 import type { Birth, BirthMetric, BirthScope, BirthTable, MessageOrder, SequenceCheck } from "./birth-table.ts";
-import { bufferOf, integerValue, mapValue, undecodable, valuesMaxOf } from "./decoded-value.ts";
+import { bufferOf, integerValue, mapOf, mapValue, undecodable } from "./decoded-value.ts";
 import { decompress } from "./decompress.ts";
 import { bitsOf, type LongBits } from "./protobuf.ts";
+import { ProtobufSize } from "./protobuf-size.ts";
 import { type SparkplugProblem, SparkplugProblems, textOf, textOrNull } from "./sparkplug-problems.ts";
 import { sparkplugParser, type WireMetric, type WirePayload, type WireTemplate } from "./sparkplug-schema.ts";
 import {
   arrayLengthMaxOf,
+  arrayLengthOf,
   dataSetOf,
   propertiesOf,
   typeNameOf,
@@ -16,6 +18,7 @@ import {
   valueOf,
 } from "./sparkplug-values.ts";
 import { decodeJson, decodeText } from "./text-formats.ts";
+import type { ValueLimit } from "./value-limit.ts";
 
 /** A message's place in the Sparkplug namespace. */
 export interface SparkplugTopic extends BirthScope {
@@ -89,6 +92,8 @@ interface Resolution {
   readonly unknownAlias: string;
   /** Bytes that names and arrays may still take: an alias can stand for a long name, and a bit for a boolean. */
   room: number;
+  /** Arrays are bytes in Protobuf, so their elements are counted later. */
+  readonly size: ProtobufSize;
 }
 
 const noMetrics: readonly BirthMetric[] = [];
@@ -102,20 +107,22 @@ const compressedUuid = Buffer.from("SPBV1.0_COMPRESSED");
 const shownProblemsMax = 20;
 
 export class SparkplugDecoder {
-  readonly #parse: (bytes: Uint8Array) => WirePayload;
+  readonly #parse: (bytes: Uint8Array, size: ProtobufSize) => WirePayload;
+  readonly #limit: ValueLimit;
   readonly #bytesMax: number;
   readonly #indexes = new WeakMap<readonly BirthMetric[], MetricIndex>();
 
   /** @param bytesMax the size limit of a payload, also after decompression */
-  constructor(bytesMax: number) {
+  constructor(bytesMax: number, limit: ValueLimit) {
     this.#bytesMax = bytesMax;
-    this.#parse = sparkplugParser(valuesMaxOf(bytesMax));
+    this.#parse = sparkplugParser();
+    this.#limit = limit;
   }
 
   /** @throws Error if the payload is malformed, or if none of its metrics can be read */
   decode(bytes: Buffer, context: MessageContext): unknown {
     const topic = sparkplugTopicOf(context.topic);
-    if (topic === null && /(?:^|\/)STATE\/[^/]+$/.test(context.topic)) return stateOf(bytes);
+    if (topic === null && /(?:^|\/)STATE\/[^/]+$/.test(context.topic)) return stateOf(bytes, this.#limit);
     try {
       return this.#decode(bytes, topic, context);
     } catch (error) {
@@ -125,14 +132,15 @@ export class SparkplugDecoder {
   }
 
   #decode(bytes: Buffer, topic: SparkplugTopic | null, context: MessageContext): unknown {
-    const payload = this.#parseInSequence(bytes, topic, context);
+    const size = new ProtobufSize(this.#limit.binaryValuesMax(this.#bytesMax));
+    const payload = this.#parseInSequence(bytes, topic, context, size);
     const birth = this.#birthFor(payload, topic, context);
     if (context.isObserved === true) return null;
     const timestamp = numberOf(payload.timestamp);
     const problems = new SparkplugProblems();
     const { uuid: givenUuid, body } = payload;
     const [uuid] = givenUuid === null ? [] : problems.attempt("metadata", () => textOf(givenUuid));
-    const resolution = { timestamp, problems, unknownAlias: unknownAliasIn(birth), room: 4 * this.#bytesMax };
+    const resolution = { timestamp, problems, unknownAlias: unknownAliasIn(birth), room: 4 * this.#bytesMax, size };
     const resolved = this.#resolve(payload.metrics, birth.metrics ?? noMetrics, resolution);
     const { all } = problems;
     if (all.length > 0) context.onProblems?.(all);
@@ -150,17 +158,22 @@ export class SparkplugDecoder {
   }
 
   /** Parses a payload, and applies its `seq` to the births. */
-  #parseInSequence(bytes: Buffer, topic: SparkplugTopic | null, context: MessageContext): WirePayload {
+  #parseInSequence(
+    bytes: Buffer,
+    topic: SparkplugTopic | null,
+    context: MessageContext,
+    size: ProtobufSize,
+  ): WirePayload {
     const { births, isRetry, sequenceCheck, mayBeOvertaken = false, isRetained = false, connection } = context;
-    if (topic === null || isRetry || !sequenced.test(topic.type)) return this.#uncompressed(this.#parse(bytes)).payload;
+    if (topic === null || isRetry || !sequenced.test(topic.type)) return this.#uncompressed(bytes, size).payload;
     const { node, type, isCopy } = topic;
     const check = sequenceCheck?.(node) ?? null;
     // A retained birth may be delivered long after it was published.
     const isOutOfSequence = check === null || isCopy || (isRetained && type.endsWith("BIRTH"));
     if (isOutOfSequence || type === "NBIRTH") births.restartSequence(node);
-    if (isOutOfSequence) return this.#uncompressed(this.#parse(bytes)).payload;
+    if (isOutOfSequence) return this.#uncompressed(bytes, size).payload;
     try {
-      const { payload, seq } = this.#uncompressed(this.#parse(bytes));
+      const { payload, seq } = this.#uncompressed(bytes, size);
       const message =
         seq === null ? null : { seq: seq.low >>> 0, repeatable: mayBeOvertaken ? bytes : null, connection };
       // Only a birth adds an edge node, so that the limits of the table also bound the sequences.
@@ -173,10 +186,11 @@ export class SparkplugDecoder {
   }
 
   /** Some libraries put `seq` only into the envelope of a compressed payload. */
-  #uncompressed(outer: WirePayload): { readonly payload: WirePayload; readonly seq: LongBits | null } {
+  #uncompressed(bytes: Buffer, size: ProtobufSize): { readonly payload: WirePayload; readonly seq: LongBits | null } {
+    const outer = this.#parse(bytes, size);
     const { uuid, body } = outer;
     const isCompressed = body !== null && uuid !== null && uuid.length > 0 && compressedUuid.equals(uuid);
-    const payload = isCompressed ? this.#parse(decompress(body, this.#bytesMax)) : outer;
+    const payload = isCompressed ? this.#parse(decompress(body, this.#bytesMax), size) : outer;
     return { payload, seq: payload.seq ?? outer.seq };
   }
 
@@ -204,12 +218,13 @@ export class SparkplugDecoder {
     for (const metric of given) {
       const [read] = resolution.problems.attempt("metric", () => this.#metricOf(metric, index, resolution));
       if (resolution.room < 0) throw tooLarge();
+      resolution.size.check();
       if (read === undefined) continue;
       metrics.push(read);
       // Templates are only in `metrics`. Repeating them here would double the size at each level of nesting.
       if (metric.member !== "template") values.push([read.name, read.value]);
     }
-    return { metrics, values: Object.fromEntries(values) };
+    return { metrics, values: mapOf(values) };
   }
 
   #metricOf(metric: WireMetric, index: MetricIndex, resolution: Resolution): { name: string; value: unknown } {
@@ -223,6 +238,7 @@ export class SparkplugDecoder {
     problems.metric = name;
     resolution.room -= name.length + 8 * arrayLengthMaxOf(metric, type);
     if (resolution.room < 0) throw tooLarge();
+    resolution.size.add(arrayLengthOf(metric, type));
     const isInteger = metric.isNull !== true && (metric.member === "intValue" || metric.member === "longValue");
     if (isInteger && type === 0 && known === undefined) throw problems.lacksBirth(untypedInteger());
     const timestamp = numberOf(metric.timestamp) ?? resolution.timestamp;
@@ -340,9 +356,10 @@ function templateHeadOf(template: WireTemplate, problems: SparkplugProblems): ob
 }
 
 /** The state of a host application: JSON since Sparkplug 3.0, and a word before. It has no metrics. */
-function stateOf(bytes: Buffer): unknown {
+function stateOf(bytes: Buffer, limit: ValueLimit): unknown {
   const word = decodeText(bytes).trim();
-  const state = word === "ONLINE" || word === "OFFLINE" ? { online: word === "ONLINE" } : decodeJson(bytes);
-  if (typeof state !== "object" || state === null) throw undecodable("a STATE message is not a JSON object");
+  const state = word === "ONLINE" || word === "OFFLINE" ? { online: word === "ONLINE" } : decodeJson(bytes, limit);
+  if (typeof state !== "object" || state === null || Array.isArray(state))
+    throw undecodable("a STATE message is not a JSON object");
   return { timestamp: null, seq: null, ...state, metrics: [], values: {} };
 }

@@ -3,16 +3,17 @@ import { isUtf8 } from "node:buffer";
 
 import { parseJson } from "../../base/mod.ts";
 import { undecodable } from "./decoded-value.ts";
-import { isNestedTooDeeply, nestingMax, repairedJson, withoutTrailingNuls } from "./lenient-json.ts";
+import { repairedJson, withoutTrailingNuls } from "./lenient-json.ts";
+import type { ValueLimit } from "./value-limit.ts";
 
 export function decodeText(bytes: Buffer): string {
   if (!isUtf8(bytes)) throw undecodable("the data is not UTF-8");
   return withoutTrailingNuls(bytes.toString().replace(/^\ufeff/, ""));
 }
 
-export function decodeJson(bytes: Buffer): unknown {
+export function decodeJson(bytes: Buffer, limit: ValueLimit): unknown {
   const text = decodeText(bytes);
-  if (isNestedTooDeeply(text)) throw undecodable(`the data is nested more than ${nestingMax} levels deep`);
+  limit.admitJson(text);
   try {
     return parseJson(text);
   } catch {

@@ -1,9 +1,11 @@
 // Validates the options of a rule and compiles its expressions.
 import { basename, resolve } from "node:path";
 
+import { configuredValuesMax } from "../../base/mod.ts";
 import { ReasonCode, type TopicFilter } from "../../protocol/mod.ts";
 import { Decoder } from "../decoders/decoder.ts";
 import { formatsOf, protoFilesOf } from "../decoders/formats.ts";
+import { ValueLimit } from "../decoders/value-limit.ts";
 import { type Expression, Expressions } from "../expressions/expressions.ts";
 import { type NamesOrigin, textBytesMax } from "../expressions/message-names.ts";
 import {
@@ -66,7 +68,9 @@ export function compileRule(
   protoFiles: readonly string[] | null = null,
 ): CompiledRule {
   checkNames(options, ruleOptionNames);
+  const limit = valueLimitOf(options);
   const expressions = new Expressions({
+    limit,
     unavailable: { id: "only flows number their messages. For a key of the payload, write payload.id" },
   });
   const compile = (name: string, value: unknown, type?: "bool" | "string" | "int"): Expression => {
@@ -101,7 +105,7 @@ export function compileRule(
     name: nameOf(options, filters),
     digest: "",
     filters,
-    decoder: decoderOf(options, from, protoFiles),
+    decoder: decoderOf(options, from, protoFiles, limit),
     protoFiles: protoFilesOf(options.decode),
     where: one("where", "bool"),
     refuseUnless: one("refuse_unless", "bool"),
@@ -119,22 +123,31 @@ export function compileRule(
     hasChanges: changeOptions.some((name) => options[name] !== undefined),
     onError: failureOf(options.on_error),
     onWhereError: whereFailureOf(options),
-    origin: { at: 0, textBytesMax: textLimitOf(options) },
+    origin: { at: 0, textBytesMax: textLimitOf(options), limit },
   };
 }
 
-function decoderOf(options: RuleOptions, directory: string, allowed: readonly string[] | null): Decoder | null {
+function decoderOf(
+  options: RuleOptions,
+  directory: string,
+  allowed: readonly string[] | null,
+  limit: ValueLimit,
+): Decoder | null {
   const { decode } = options;
   if (decode === undefined) return null;
   const bytesMax = textLimitOf(options);
   try {
     const added = protoFilesOf(decode).find((path) => allowed !== null && !allowed.includes(path));
     if (added !== undefined) throw new TypeError(`${added} is not a .proto file that this rule already uses`);
-    return new Decoder(formatsOf(decode), { directory, bytesMax });
+    return new Decoder(formatsOf(decode), { directory, bytesMax, limit });
   } catch (error) {
     if (!(error instanceof TypeError)) throw error;
     throw new OptionError("decode", `decode: ${error.message}`, error);
   }
+}
+
+function valueLimitOf({ max_values: given }: RuleOptions): ValueLimit {
+  return new ValueLimit(given === undefined ? given : numberOption("max_values", given, [1, configuredValuesMax], 0));
 }
 
 function textLimitOf(options: Readonly<Partial<Record<"max_text_bytes" | "text_bytes_max", number>>>): number {

@@ -1,8 +1,9 @@
 /** Functions that decode members of a payload and read numbers from bytes. */
 import { parseJson } from "../../base/mod.ts";
-import { bufferOf, doubleValue, floatValue, integerValue } from "../decoders/decoded-value.ts";
+import { bufferOf, doubleValue, floatValue, integerValue, memoryOf } from "../decoders/decoded-value.ts";
 import { Decoder } from "../decoders/decoder.ts";
 import { formatsOf } from "../decoders/formats.ts";
+import type { ValueLimit } from "../decoders/value-limit.ts";
 import { evaluationError } from "./evaluation-error.ts";
 import type { Functions, FunctionTable } from "./function-table.ts";
 import { textBytesMax } from "./message-names.ts";
@@ -49,17 +50,24 @@ const plainFunctions: Functions = {
   "bytes.hex(): string": (bytes: Uint8Array) => bufferOf(bytes).toString("hex"),
   "bytes.base64(): string": (bytes: Uint8Array) => bufferOf(bytes).toString("base64"),
   "bytes.string(): string": (bytes: Uint8Array) => bufferOf(bytes).toString(),
-  "bytes.json(): map": (bytes: Uint8Array) => parseJson(bufferOf(bytes).toString()),
 };
 
-export function addByteFunctions(functions: FunctionTable): void {
+export function addByteFunctions(functions: FunctionTable, limit: ValueLimit): void {
   functions.registerFunctions(plainFunctions);
+  functions.registerFunction("bytes.json(): map", (bytes: Uint8Array) => {
+    const text = bufferOf(bytes).toString();
+    limit.admitJson(text);
+    return parseJson(text);
+  });
+  const options = { directory: ".", bytesMax: textBytesMax, limit };
   const decoders = new Map<string, Decoder>();
   const decode = (data: Uint8Array | string, format: string): unknown => {
     // A string cannot name a `.proto` file.
-    const decoder = decoders.get(format) ?? new Decoder(formatsOf(format), { directory: ".", bytesMax: textBytesMax });
+    const decoder = decoders.get(format) ?? new Decoder(formatsOf(format), options);
     decoders.set(format, decoder);
-    return decoder.decode(typeof data === "string" ? Buffer.from(data) : data).value;
+    const { value } = decoder.decode(typeof data === "string" ? Buffer.from(data) : data);
+    limit.count(memoryOf(value));
+    return value;
   };
   functions.registerFunction("string.decode(string): dyn", decode);
   functions.registerFunction("bytes.decode(string): dyn", decode);

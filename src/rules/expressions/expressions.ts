@@ -1,5 +1,6 @@
 import { Environment } from "@marcbachmann/cel-js";
 
+import { ValueLimit } from "../decoders/value-limit.ts";
 import { addByteFunctions } from "./byte-functions.ts";
 import { containerFunctions } from "./container-functions.ts";
 import { conversions } from "./conversions.ts";
@@ -39,6 +40,8 @@ export interface ExpressionsOptions {
   readonly names?: readonly string[];
   /** Built-in names whose value is not known here, with the reason. An expression that uses one is rejected. */
   readonly unavailable?: Readonly<Record<string, string>>;
+  /** The limit for `decode()` and `json()`. Absent: the default. */
+  readonly limit?: ValueLimit;
 }
 
 /**
@@ -55,7 +58,7 @@ export class Expressions {
   readonly #evaluator: Evaluator;
   readonly #timeCalls: TimeCalls;
 
-  constructor({ names = [], unavailable = {} }: ExpressionsOptions = {}) {
+  constructor({ names = [], unavailable = {}, limit = new ValueLimit() }: ExpressionsOptions = {}) {
     const environment = new Environment({ enableOptionalTypes: true, homogeneousAggregateLiterals: false });
     const builtIn = Object.entries(namesOfMessage).filter(([name]) => !Object.hasOwn(unavailable, name));
     const variables = [
@@ -71,7 +74,7 @@ export class Expressions {
     for (const group of [conversions, containerFunctions, numberFunctions, stringFunctions, timeFunctions()]) {
       functions.registerFunctions(group);
     }
-    addByteFunctions(functions);
+    addByteFunctions(functions, limit);
     this.#timeCalls = new TimeCalls(functions);
     const matches = (text: string, pattern: string): boolean => this.#patterns.matches(text, pattern);
     functions.registerFunctions({ "matches(string, string): bool": matches, "string.matches(string): bool": matches });

@@ -1,9 +1,10 @@
 import { isUtf8 } from "node:buffer";
 
-import { parseJson, withSummary } from "../../base/mod.ts";
+import { defaultValuesMax, mayExceedValues, parseJson, withSummary } from "../../base/mod.ts";
 import type { Properties, Qos } from "../../protocol/mod.ts";
 import { bufferOf } from "../decoders/decoded-value.ts";
-import { isNestedTooDeeply, nestingMax, repairedJson, withoutTrailingNuls } from "../decoders/lenient-json.ts";
+import { repairedJson, withoutTrailingNuls } from "../decoders/lenient-json.ts";
+import { ValueLimit } from "../decoders/value-limit.ts";
 import type { PayloadMember } from "./payload-member.ts";
 
 /** The variables of every expression, with their CEL types. */
@@ -65,6 +66,8 @@ export interface NamesOrigin {
   readonly id?: number | bigint;
   /** A larger payload is not read as text or JSON. Default: {@link textBytesMax}. */
   readonly textBytesMax?: number;
+  /** Limits the values of a payload that is read as JSON. Absent: the default. */
+  readonly limit?: ValueLimit | undefined;
   /** The result of `decode`, which is used instead of parsing the payload. */
   readonly decoded?: { readonly value: unknown; readonly isUnparsed: boolean };
   /** True if a bare `ON` or `OFF` is a string in `payload`. Not in rules, whose conditions would accept more. */
@@ -98,6 +101,8 @@ export class MessageNames {
   #searches = 0;
   /** The JSON text, if it differs from the payload. */
   #repaired: string | null = null;
+  /** Why the payload exceeds a limit. Cached, because `all` and `exists` read it again for each element. */
+  #excess: unknown = null;
 
   constructor(message: NamedMessage, origin: NamesOrigin) {
     this.#message = message;
@@ -129,6 +134,8 @@ export class MessageNames {
     const { payloadMemory, payloadStart = 0, payloadBytes } = this.#message;
     if (payloadMemory === undefined || this.#searches === searchesMax) return member.valueIn(this.payload);
     if (payloadBytes > (this.#origin.textBytesMax ?? textBytesMax)) return undefined;
+    // The limit must not depend on how an expression is evaluated.
+    if (mayExceedValues(payloadBytes, this.#origin.limit?.valuesMax ?? defaultValuesMax)) return undefined;
     this.#searches++;
     return member.find(payloadMemory, payloadStart, payloadStart + payloadBytes);
   }
@@ -216,8 +223,12 @@ export class MessageNames {
 
   #parsed(): unknown {
     const text = this.text;
-    if (isNestedTooDeeply(text)) {
-      throw withSummary(new TypeError(`the payload is nested more than ${nestingMax} levels deep`));
+    if (this.#excess instanceof Error) throw this.#excess;
+    try {
+      (this.#origin.limit ?? new ValueLimit()).admitJson(text);
+    } catch (error) {
+      this.#excess = error;
+      throw error;
     }
     try {
       return parseJson(text);

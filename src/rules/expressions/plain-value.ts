@@ -1,6 +1,7 @@
 import { Optional } from "@marcbachmann/cel-js";
 
 import { ExactNumber } from "../../base/mod.ts";
+import { mapOf } from "../decoders/decoded-value.ts";
 
 /**
  * Converts a CEL value to a JSON-compatible value. Integers become numbers, or strings if a number would be inexact.
@@ -32,7 +33,7 @@ function plainObject(value: object): unknown {
   for (const [key, inner] of entries) {
     const plain = plainValue(inner);
     if (plain === inner) continue;
-    changed ??= Object.fromEntries(entries);
+    changed ??= mapOf(entries);
     // An assignment would not create a key named __proto__.
     Object.defineProperty(changed, key, { value: plain, enumerable: true, writable: true, configurable: true });
   }
