@@ -1,3 +1,5 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import { RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
 import {
   type Clock,
@@ -46,7 +48,7 @@ import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessag
 import { openSystemTopics } from "./system-topics.ts";
 import type { SystemStats } from "./system-values.ts";
 import { type LocalClient, type LocalClientOptions, placementsClientId } from "../session/mod.ts";
-import { StoreTime } from "../store/mod.ts";
+import { formatFile, StoreTime } from "../store/mod.ts";
 import { Shard } from "./shard.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 
@@ -342,7 +344,7 @@ type StopFlows = () => Promise<void>;
  * a cluster then spreads them over its nodes. Returns null if this shard never runs flows.
  */
 async function openFlows(
-  { flows_dir: directory, shards }: Config,
+  { flows_dir: directory, shards, data_dir: dataDirectory }: Config,
   shard: Shard,
   node: ShardNode | null,
   services: { clock: Clock; logger: Logger },
@@ -361,7 +363,20 @@ async function openFlows(
     retainedSourceCheck: () => shard.context.retainedSourceCheck(),
   };
   const { streams } = actions;
-  const dependencies = { directory, openClient, publish, sessions, storage, wallTimeOf, streams, ...services };
+  // A file in a directory without a store would keep a store from being created there.
+  const hasStore = shard.journal.log !== null && existsSync(join(dataDirectory, formatFile));
+  const crashFile = hasStore ? join(dataDirectory, `FLOWS-${(mesh?.shard ?? 0) % Number(shards)}`) : undefined;
+  const dependencies = {
+    directory,
+    crashFile,
+    openClient,
+    publish,
+    sessions,
+    storage,
+    wallTimeOf,
+    streams,
+    ...services,
+  };
   if (!isFirst && node !== null) return (await import("./cluster-flows.ts")).acceptFlows(shard, dependencies, node);
   let stop: StopFlows;
   // The queues in a former cluster node's data may belong to other shards.

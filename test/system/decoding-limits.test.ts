@@ -7,7 +7,7 @@ import { type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
 
-const smallHeap = ["env", "NODE_OPTIONS=--max-old-space-size=256"];
+const smallHeap = ["env", "AKASA_DURABILITY=local", "NODE_OPTIONS=--max-old-space-size=256"];
 
 /** Writes flow files, each of which reads the topic of its name and publishes to `out`. */
 function flowsFolder(flows: Readonly<Record<string, readonly object[]>>): string {
@@ -45,7 +45,7 @@ const repeated = <Item>(length: number, item: Item): Item[] => Array.from({ leng
 const select = { select: { n: "size(payload)" } };
 
 async function start(flows: Readonly<Record<string, readonly object[]>>): Promise<AkasaProcess> {
-  return startAkasaProcess(`durability: local\nshards: 1\nflows_dir: ${flowsFolder(flows)}\n`, smallHeap);
+  return startAkasaProcess(`shards: 1\nflows_dir: ${flowsFolder(flows)}\n`, smallHeap);
 }
 
 for (const [format, steps] of Object.entries({

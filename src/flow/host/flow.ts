@@ -1,4 +1,4 @@
-import type { Clock, Logger, Timer } from "../../base/mod.ts";
+import { type Clock, type Logger, nextTurn, type Timer } from "../../base/mod.ts";
 import {
   filterCovers,
   flowSubscriptionsOf,
@@ -11,6 +11,7 @@ import { DropReason, type LocalClient, type LocalClientOptions } from "../../ses
 import type { Publication } from "../../store/mod.ts";
 import type { Streams } from "../../streams/mod.ts";
 import { BatchWriter } from "../batch.ts";
+import { type CrashSuspects, poisonReason, type Treatment } from "./crash-suspects.ts";
 import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
@@ -103,10 +104,18 @@ export interface FlowDependencies {
   readonly tryNow: () => void;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable across redeliveries. */
   readonly wallTimeOf: (timestamp: number) => number;
+  /** Absent: no message is suspected of a crash. */
+  readonly suspects?: CrashSuspects;
   /** Returns null while no trace is running. */
   readonly tap?: () => FlowTap | null;
   readonly clock: Clock;
   readonly logger: Logger;
+}
+
+/** A complete batch. Unless it is `normal`, it has one message. */
+interface ReadyBatch {
+  readonly bytes: Buffer<ArrayBuffer>;
+  readonly treatment: Treatment;
 }
 
 /** Additional batches read ahead from the session. This bounds memory use while the sink is unavailable. */
@@ -142,7 +151,9 @@ export class Flow implements WaitingFlow {
   #isLoadingBirths = false;
   readonly #batch = new BatchWriter();
   readonly #recent: RecentMessages;
-  readonly #ready: Buffer<ArrayBuffer>[] = [];
+  readonly #ready: ReadyBatch[] = [];
+  /** The treatment of the batch that was sent last. */
+  #treatment: Treatment = "normal";
   /** Number of batches in the flow thread. */
   #sent = 0;
   /** Batches that the flow thread may write at a time. It has one more, which it prepares meanwhile. */
@@ -267,6 +278,7 @@ export class Flow implements WaitingFlow {
     // Ignore late results after the flow has closed.
     if (this.#sent === 0) return;
     this.#sent--;
+    this.#reportToSuspects();
     const { written, filtered, unparsable = 0, expired, dead, deadSummary = "" } = result;
     this.#written += written;
     this.#filtered += filtered;
@@ -441,13 +453,18 @@ export class Flow implements WaitingFlow {
   }
 
   #receive(publication: Publication, number: number): void {
-    const { clock, wallTimeOf } = this.#dependencies;
+    const { clock, wallTimeOf, suspects } = this.#dependencies;
     this.#recent.note(contentOf(publication));
     this.#sources?.noteTopic(publication.topic.name);
-    this.#batch.add(publication, number, wallTimeOf(publication.receivedAt));
+    const arrived = wallTimeOf(publication.receivedAt);
+    const treatment = suspects?.treatmentOf(this.definition.name, publication, arrived) ?? "normal";
+    if (treatment !== "normal" && this.#batch.messages > 0) {
+      this.#ready.push({ bytes: this.#batch.take(), treatment: "normal" });
+    }
+    this.#batch.add(publication, number, arrived);
     const { messages, bytes, milliseconds } = this.definition.batch;
-    if (this.#batch.messages >= messages || this.#batch.bytes >= bytes) {
-      this.#ready.push(this.#batch.take());
+    if (treatment !== "normal" || this.#batch.messages >= messages || this.#batch.bytes >= bytes) {
+      this.#ready.push({ bytes: this.#batch.take(), treatment });
       this.#advance();
     } else {
       this.#timer ??= clock.after(milliseconds, () => {
@@ -461,16 +478,36 @@ export class Flow implements WaitingFlow {
   /** Sends batches that are full or due to the flow thread, while it has capacity. */
   #advance(): void {
     while (!this.#isPaused && !this.#isLoadingBirths && this.#sent <= this.#writesMax) {
+      // A suspect is alone in the flow thread, so that a crash cannot be the fault of its neighbors.
+      if (this.#sent > 0 && (this.#treatment !== "normal" || (this.#ready[0]?.treatment ?? "normal") !== "normal"))
+        return;
       let next = this.#ready.shift();
       if (next === undefined && this.#isDue && this.#sent < this.#writesMax && this.#batch.messages > 0) {
-        next = this.#batch.take();
+        next = { bytes: this.#batch.take(), treatment: "normal" };
         this.#isDue = false;
       }
       if (next === undefined) return;
       this.#sent++;
-      if (this.#sources === null) this.#dependencies.send(next);
-      else void this.#sendWhenCommitted(this.#sources, next);
+      this.#treatment = next.treatment;
+      if (next.treatment === "poison") void this.#rejectPoison();
+      else if (this.#sources === null) this.#dependencies.send(next.bytes);
+      else void this.#sendWhenCommitted(this.#sources, next.bytes);
     }
+  }
+
+  async #rejectPoison(): Promise<void> {
+    // The session may be in the middle of delivering the message.
+    await nextTurn();
+    const dead = [{ index: 0, reason: poisonReason }];
+    this.done({ written: 0, filtered: 0, expired: [], dead, deadSummary: poisonReason });
+  }
+
+  /** Call before the oldest batch is acknowledged. */
+  #reportToSuspects(): void {
+    const { suspects, wallTimeOf } = this.#dependencies;
+    const oldest = this.#client.message(0);
+    if (this.#treatment === "poison") suspects?.onDeadLetter(this.definition.name);
+    else if (oldest !== null) suspects?.onCompleted(this.definition.name, wallTimeOf(oldest.receivedAt));
   }
 
   async #sendWhenCommitted(sources: StreamSources, batch: Buffer<ArrayBuffer>): Promise<void> {

@@ -1,17 +1,15 @@
 import { resolve } from "node:path";
 import { type Clock, type Logger, pollFiles, systemReason, type Timer, AkasaError } from "../../base/mod.ts";
 import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
-import { decodeForwardedProperties } from "../../codec/mod.ts";
-import { localName, type Properties, type Qos, tenantField } from "../../protocol/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
-import type { Publication } from "../../store/mod.ts";
 import type { Streams } from "../../streams/mod.ts";
 import { BatchWriter, readBatch } from "../batch.ts";
 import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { hasQueue } from "../definition/has-queue.ts";
 import { Bridges, type BridgeStorage } from "./bridges.ts";
 import { changeFlow, type FlowChange } from "./change-flow.ts";
+import { CrashSuspects } from "./crash-suspects.ts";
 import { Flow, type FlowStatus, type FlowTap } from "./flow.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
@@ -22,6 +20,7 @@ import { IncomingFlow, later, type SentMessage, type SentReport } from "./incomi
 import { birthsClientIdOf } from "./stored-births.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
+import { type PublishedMessage, publishedMessageOf } from "./published-message.ts";
 import { readDraft } from "./read-draft.ts";
 import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
 import type { FlowShare } from "../placement/flow-share.ts";
@@ -52,6 +51,8 @@ export interface FlowsDependencies {
   readonly streams?: () => Promise<Streams | null>;
   /** Returns true while orphaned flows must keep their positions in streams. Default: never. */
   readonly keepsPositions?: () => boolean;
+  /** The file that records crashes of the flow thread. Absent: no message survives the process. */
+  readonly crashFile?: string | undefined;
   /** Absent: this shard runs all flows. */
   readonly share?: FlowShare;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable for a stored message. */
@@ -67,18 +68,6 @@ export interface ConnectionStatus {
   readonly system: string;
   /** The error in the file; empty if it is valid. */
   readonly problem: string;
-}
-
-/** A message that a flow publishes on this broker. */
-export interface PublishedMessage {
-  readonly topic: string;
-  readonly tenant?: string;
-  readonly payload: Uint8Array;
-  readonly qos: Qos;
-  readonly retain: boolean;
-  readonly properties: Readonly<Properties>;
-  readonly publisherId: string;
-  readonly userName?: string;
 }
 
 interface OpenFlow {
@@ -155,6 +144,7 @@ export class Flows {
   #signature: string | null = null;
   /** The last error from reading the directory; empty after a success. */
   #unreadable = "";
+  readonly #suspects: CrashSuspects;
   readonly #thread: WriterThread;
   readonly #timer: Timer | null = null;
   #last = 0;
@@ -171,9 +161,11 @@ export class Flows {
   constructor(dependencies: FlowsDependencies) {
     this.#dependencies = dependencies;
     const { directory, clock, logger } = dependencies;
+    this.#suspects = new CrashSuspects(dependencies.crashFile ?? null, logger);
     this.#thread = new WriterThread({
       clock,
       logger,
+      openMarkFile: () => this.#suspects.open(),
       onMessage: (message, reply) => this.#receive(message, reply),
       onCrash: (crash) => this.#onCrash(crash),
     });
@@ -492,6 +484,7 @@ export class Flows {
     this.#flows.clear();
     await this.#bridges.stop();
     await this.#thread.stop();
+    this.#suspects.close();
     this.#endTests();
   }
 
@@ -519,7 +512,7 @@ export class Flows {
     const record = this.#bridges.recordOf(definition);
     this.#thread.post({ kind: "open", flow: number, definition, directory: this.#directory ?? ".", states, ...record });
     const { openClient, wallTimeOf, streams, clock, logger } = this.#dependencies;
-    const services = { openClient, wallTimeOf, streams, clock, logger };
+    const services = { openClient, wallTimeOf, streams, clock, logger, suspects: this.#suspects };
     const send = (bytes: Uint8Array<ArrayBuffer>): void => {
       this.#thread.post({ kind: "batch", flow: number, bytes }, [bytes.buffer]);
     };
@@ -539,6 +532,8 @@ export class Flows {
     const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);
     if (pauseReason === null) flow.resume();
     else if (pauseReason !== undefined) flow.pause(pauseReason);
+    const crashReason = this.#suspects.takePauseReason(name, { hasQueue: !isIncoming });
+    if (crashReason !== null) flow.pause(crashReason);
     this.#storePause(flow);
     flow.begin();
     const connection = sourceBridgeOf(definition)?.name ?? flow.read().connection;
@@ -623,13 +618,18 @@ export class Flows {
   }
 
   /** Restarts all flows immediately. Unacknowledged messages are redelivered to the next thread. */
-  #onCrash({ flow: number, problem }: ThreadCrash): void {
+  #onCrash({ flow: number, problem, wasBlocked, mark }: ThreadCrash): void {
     const { logger } = this.#dependencies;
     this.#endTests();
     if (this.#stopping) return;
     const paused = this.#pausedFlows();
-    const culprit = this.#byNumber(number)?.flow.definition.name;
-    if (culprit !== undefined) {
+    const crashed = this.#byNumber(number)?.flow;
+    const culprit = crashed?.definition.name;
+    // A shadow module must not cause dead letters. Another attempt at a blocking message would stall all flows again.
+    const hasShadow = crashed?.definition.steps.some(({ shadow }) => shadow !== undefined) === true;
+    const isPoison = !hasShadow && this.#suspects.onCrash(mark);
+    const isRetried = crashed instanceof Flow && mark?.flow === culprit && !hasShadow && (isPoison || !wasBlocked);
+    if (culprit !== undefined && !isRetried) {
       paused.set(culprit, problem);
       logger.error("flow module crashed the worker thread; flow paused, other flows restarted", {
         flow: culprit,
@@ -700,6 +700,8 @@ export class Flows {
     }
     // A closing flow may still receive results.
     const flow = open?.flow ?? this.#closing.get(message.flow);
+    if (message.kind === "done" && flow instanceof IncomingFlow)
+      this.#suspects.onCompleted(flow.definition.name, Infinity);
     if (message.kind === "done") flow?.done(message.result);
     else if (message.kind === "update") flow?.onUpdate(message.update);
     else if (flow !== undefined) this.#bridges.saveRecordOf(flow.definition, message.record);
@@ -774,21 +776,4 @@ export class Flows {
       logger.error("cannot read the flows directory; keeping the current flows", { problem });
     }
   }
-}
-
-function publishedMessageOf(publication: Publication): PublishedMessage {
-  const { topic, payload, qos, retain, publisherId, userName, messageExpiryInterval: expiry } = publication;
-  const { bytes, propertiesStart, propertiesEnd } = publication;
-  const forwarded = decodeForwardedProperties(bytes, propertiesStart, propertiesEnd);
-  const properties = expiry < 0 ? forwarded : { ...forwarded, messageExpiryInterval: expiry };
-  return {
-    topic: localName(topic.name),
-    ...tenantField(topic.name),
-    payload,
-    qos,
-    retain,
-    properties,
-    publisherId: localName(publisherId),
-    ...(userName === null ? {} : { userName }),
-  };
 }

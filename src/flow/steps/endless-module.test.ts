@@ -95,6 +95,7 @@ class TestFlows implements AsyncDisposable {
 }
 
 const passes = 'function run(messages) { mark("passed"); return messages; }';
+const exitsWhileLoading = "function run() {}; process.exit(1);";
 const endless = 'function run() { mark("begun"); mark("loops"); for (;;); }';
 const endlessLater = `async function run() {
   mark("begun");
@@ -137,7 +138,7 @@ describe("a program that never ends", () => {
 
 it("programs that end the thread of all flows pause theirs one after the other, and these stay paused", async () => {
   await using running = new TestFlows();
-  for (const name of ["one", "two"]) running.write(name, "function run() { process.exit(1); }");
+  for (const name of ["one", "two"]) running.write(name, exitsWhileLoading);
   const flows = running.open();
   for (const name of ["one", "two"]) running.publish(name, "1");
   const problem = "a module crashed the flow thread";
@@ -147,7 +148,7 @@ it("programs that end the thread of all flows pause theirs one after the other, 
 
 it("a flow that was let go on stays so when another one ends the thread, whatever its file says", async () => {
   await using running = new TestFlows();
-  running.write("bad", "function run() { process.exit(1); }");
+  running.write("bad", exitsWhileLoading);
   running.write("good", passes, { from: ["good"], paused: true });
   const flows = running.open();
   flows.control("good", "resume");
@@ -157,6 +158,19 @@ it("a flow that was let go on stays so when another one ends the thread, whateve
   running.publish("good", "2");
   await running.until(0.1, () => running.published.length > 0);
   assert.deepEqual(running.published, ["2"]);
+  await running.stop(flows);
+});
+
+it("a message that crashes the flow thread twice becomes a dead letter, and its neighbors are written", async () => {
+  await using running = new TestFlows();
+  const run =
+    'function run(all) { if (all.some(({ payload }) => String(payload) === "bad")) process.exit(1); return all; }';
+  running.write("picky", run);
+  const flows = running.open();
+  for (const payload of ["1", "bad", "3"]) running.publish("picky", payload);
+  await running.until(0.1, () => running.published.includes("3"));
+  assert.deepEqual(running.published, ["1", "3"]);
+  assert.deepEqual([flows.get("picky")?.read().state, flows.get("picky")?.read().deadLetters], ["running", 1]);
   await running.stop(flows);
 });
 

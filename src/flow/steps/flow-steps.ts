@@ -16,6 +16,7 @@ import {
 import type { BatchMessage } from "../batch.ts";
 import type { Row } from "../driver.ts";
 import type { ExpressionText, StepDefinition } from "../definition/flow-definition.ts";
+import type { BeginWork } from "../worker/batch-mark.ts";
 import { birthsPublisher, DecodeStep, decodesSparkplug, type LiveDecoding } from "./decode-step.ts";
 import { unavailableNames } from "./flow-names.ts";
 import { ElementNames, metricPartsMax, partsMax, split } from "./for-each-step.ts";
@@ -41,6 +42,7 @@ type Step = { readonly place: string } & (
 /** The progress of a batch through the steps. */
 interface BatchRun {
   readonly batch: readonly BatchMessage[];
+  readonly beginWork: BeginWork | undefined;
   /** Number of additional messages that have been derived from each message, by batch index. */
   readonly made: Map<number, number>;
   /** Retried dead letters, by the number of modules that they have passed. */
@@ -203,9 +205,10 @@ export class FlowSteps {
 
   /**
    * Runs all steps on a batch. Failures of individual messages are part of the result.
+   * @param beginWork marks the batch while the steps run, but not while a module is loaded
    * @throws Error if a module cannot be loaded, for example because its file is missing
    */
-  async run(batch: readonly BatchMessage[]): Promise<StepsResult> {
+  async run(batch: readonly BatchMessage[], beginWork?: BeginWork): Promise<StepsResult> {
     const modules = this.#modules();
     // Only opening can throw. The caller then repeats the run, so no module may have seen the batch by then.
     for (const step of this.#steps) if (step.kind === "decode") step.decode.open(this.#limit);
@@ -219,11 +222,13 @@ export class FlowSteps {
     const first = entering.get(0) ?? [];
     // A message keeps its parsed payload, so nothing may refer to it after its slice.
     entering.delete(0);
-    return this.#runFrom(0, first, { batch, made: new Map(), entering, deferred: [] });
+    return this.#runFrom(0, first, { batch, beginWork, made: new Map(), entering, deferred: [] });
   }
 
   /** Runs the steps from index `start` on. */
   async #runFrom(start: number, input: readonly StepMessage[], run: BatchRun): Promise<StepsResult> {
+    const endWork = run.beginWork?.();
+    using _ = { [Symbol.dispose]: () => endWork?.() };
     const { made, entering, deferred } = run;
     const failures: StepsResult["failures"][number][] = [];
     const failIn = (step: string) => (failure: StepFailure) => void failures.push({ ...failure, step });

@@ -1,8 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { assert, systemClock } from "../../base/mod.ts";
+import { BatchMarker } from "./batch-mark.ts";
 import { runFlowThread } from "./run-flow-thread.ts";
 import { UnhandledErrorTracker } from "./unhandled-errors.ts";
 import { ThreadHeartbeat } from "./thread-heartbeat.ts";
+import type { FlowThreadData } from "./thread-message.ts";
 
 // Entry point of the flow thread.
 
@@ -10,4 +12,6 @@ assert(parentPort !== null, "the flow thread must run as a worker");
 const unhandledErrors = new UnhandledErrorTracker(systemClock);
 process.on("unhandledRejection", (reason) => unhandledErrors.unhandled(reason));
 process.on("uncaughtException", (error) => unhandledErrors.uncaught(error));
-runFlowThread(parentPort, new ThreadHeartbeat(workerData as SharedArrayBuffer), systemClock, unhandledErrors);
+const { heartbeat, marks } = workerData as FlowThreadData;
+const marker = new BatchMarker(marks);
+runFlowThread(parentPort, new ThreadHeartbeat(heartbeat), systemClock, { unhandledErrors, marker });

@@ -19,6 +19,7 @@ import { problemOf } from "../problem.ts";
 import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
+import type { BeginWork } from "./batch-mark.ts";
 import { BlockingRows } from "./blocking-rows.ts";
 import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
 import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
@@ -78,6 +79,8 @@ export interface FlowWriterOptions {
   readonly onUpdate: (update: WriterUpdate) => void;
   /** Removes the connection's secrets from an error text. Absent: it has none. */
   readonly redact?: (text: string) => string;
+  /** Marks a batch while a step or the driver could crash on it. Waiting for the sink is not marked. */
+  readonly workOn?: ((batch: readonly BatchMessage[]) => BeginWork) | undefined;
   /** Null or absent: one batch is in flight at a time. */
   readonly overlap?: WriteOverlap | null;
 }
@@ -107,6 +110,8 @@ export class FlowWriter {
   readonly #overlapping: OverlappingWrites | null;
   readonly #blocking = new BlockingRows();
   #driver: Driver | null = null;
+  /** Marks the batch that is being written. */
+  #beginWork: BeginWork | undefined;
   #failures = 0;
   /** Maximum rows per write. Reduced after repeated timeouts. */
   #rowsMax = Infinity;
@@ -134,13 +139,19 @@ export class FlowWriter {
 
   /** @throws WriterClosed */
   write(batch: Uint8Array): Promise<BatchResult> {
-    const { steps } = this.#options;
-    const messages = readBatch(batch).map(unwrapped);
+    const { steps, workOn } = this.#options;
+    const queued = readBatch(batch);
+    const beginWork = workOn?.(queued);
+    const messages = queued.map(unwrapped);
     // Evaluate expressions now, while the previous batch is being written. Modules may be asynchronous, so they wait.
-    const prepared = steps.hasModules ? null : steps.run(messages);
+    const prepared = steps.hasModules ? null : steps.run(messages, beginWork);
     const pending = this.#overlapping?.add(prepared) ?? null;
-    const result = this.#last.then(() => this.#writeBatch(messages, prepared, pending));
-    this.#last = result.catch(() => {});
+    const result = this.#last.then(() => {
+      this.#beginWork = beginWork;
+      return this.#writeBatch(messages, prepared, pending);
+    });
+    // Any other error crashes the thread, so the batch stays marked.
+    this.#last = result.catch((error: unknown) => error instanceof WriterClosed || beginWork?.());
     return result;
   }
 
@@ -250,7 +261,7 @@ export class FlowWriter {
     for (let failed = false; ; failed = true) {
       this.#closing.signal.throwIfAborted();
       try {
-        const result = await this.#awaitSteps(this.#options.steps.run(messages));
+        const result = await this.#awaitSteps(this.#options.steps.run(messages, this.#beginWork));
         if (failed) this.#markRecovered();
         return result;
       } catch (error) {
@@ -353,7 +364,12 @@ export class FlowWriter {
     try {
       const refusals = await this.#withTimeout(async (signal) => {
         const driver = this.#driver ?? (await this.#open(signal));
-        attempt.writing = driver.write(rows, signal);
+        const endWork = this.#beginWork?.();
+        try {
+          attempt.writing = driver.write(rows, signal);
+        } finally {
+          endWork?.();
+        }
         return attempt.writing;
       });
       this.#markRecovered();

@@ -9,6 +9,7 @@ import { emptyRecord, type SessionRecord } from "../bridge/remote-subscriptions.
 import { FlowSteps } from "../steps/flow-steps.ts";
 import { type TriedMessage, tryFlow } from "../steps/flow-trial.ts";
 import { localName } from "../../protocol/mod.ts";
+import type { BatchMarker } from "./batch-mark.ts";
 import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
 import { openSource } from "../sources/source-types.ts";
 import { problemOf } from "../problem.ts";
@@ -35,6 +36,12 @@ interface OpenFlow {
   source: Source | null;
 }
 
+/** Attribute errors and crashes to their causes. */
+interface Trackers {
+  readonly unhandledErrors: UnhandledErrorTracker;
+  readonly marker?: BatchMarker;
+}
+
 const beatMilliseconds = 500;
 
 /** Runs the writers of all flows, controlled by messages on `port`. */
@@ -42,9 +49,9 @@ export function runFlowThread(
   port: MessagePort,
   heartbeat: ThreadHeartbeat,
   clock: Clock = systemClock,
-  unhandledErrors: UnhandledErrorTracker = new UnhandledErrorTracker(clock),
+  trackers: Trackers = { unhandledErrors: new UnhandledErrorTracker(clock) },
 ): void {
-  const thread = new FlowThread((message) => port.postMessage(message), heartbeat, clock, unhandledErrors);
+  const thread = new FlowThread((message) => port.postMessage(message), heartbeat, clock, trackers);
   const beat = (): void => {
     heartbeat.beat();
     clock.after(beatMilliseconds, beat);
@@ -103,6 +110,7 @@ class FlowThread {
   readonly #heartbeat: ThreadHeartbeat;
   readonly #clock: Clock;
   readonly #unhandledErrors: UnhandledErrorTracker;
+  readonly #marker: BatchMarker | undefined;
   readonly #flows = new Map<number, OpenFlow>();
   /** The latest records of remote sessions by flow, for a source that is paused and resumed. */
   readonly #records = new Map<number, SessionRecord>();
@@ -116,7 +124,7 @@ class FlowThread {
     post: (message: FromFlowThread) => void,
     heartbeat: ThreadHeartbeat,
     clock: Clock,
-    unhandledErrors: UnhandledErrorTracker,
+    { unhandledErrors, marker }: Trackers,
   ) {
     this.bridges = new ThreadBridges((message) => {
       post(message);
@@ -126,6 +134,7 @@ class FlowThread {
     this.#heartbeat = heartbeat;
     this.#clock = clock;
     this.#unhandledErrors = unhandledErrors;
+    this.#marker = marker;
   }
 
   open(request: OpenRequest): void {
@@ -169,6 +178,7 @@ class FlowThread {
         const settings = connection.system === "broker" ? { ...own } : { ...secrets.resolve(), ...shared };
         return openDriver(connection.system, { flow: name, connection: settings, target, signal });
       },
+      workOn: this.#marker?.workOn.bind(this.#marker, name),
       overlap: overlapOf(connection.system, target),
       redact: (text) => secrets.redact(text),
       timeoutMilliseconds: timeoutSeconds * 1000,

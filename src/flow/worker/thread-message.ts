@@ -6,7 +6,14 @@ import type { SessionRecord, SourceFilter } from "../bridge/remote-subscriptions
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import type { StepStates } from "../steps/flow-steps.ts";
 import type { TriedMessage } from "../steps/flow-trial.ts";
+import type { MarkTargets } from "./batch-mark.ts";
 import type { BatchResult, WriterUpdate } from "./flow-writer.ts";
+
+/** The `workerData` of the flow thread. */
+export interface FlowThreadData {
+  readonly heartbeat: SharedArrayBuffer;
+  readonly marks: MarkTargets;
+}
 
 /** Messages to the flow thread. `flow` is the number of an open flow. */
 export type ToFlowThread =

@@ -1,6 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { type Clock, errorDetail, errorSummaryWithStack, type Logger } from "../../base/mod.ts";
-import type { FromFlowThread, ToFlowThread } from "./thread-message.ts";
+import { type BatchMark, markBytes, readMark } from "./batch-mark.ts";
+import type { FlowThreadData, FromFlowThread, ToFlowThread } from "./thread-message.ts";
 import { heartbeatBytes, ThreadHeartbeat } from "./thread-heartbeat.ts";
 
 /** An unexpected exit of the flow thread. */
@@ -9,12 +10,18 @@ export interface ThreadCrash {
   readonly flow: number;
   /** Describes the module's failure. */
   readonly problem: string;
+  /** True if the thread was terminated because it did not respond. */
+  readonly wasBlocked: boolean;
+  /** The batch that the thread was working on, if any. */
+  readonly mark: BatchMark | null;
 }
 
 /** Dependencies of a {@link WriterThread}. */
 export interface WriterThreadDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Returns the descriptor of the file for batch marks, or null if there is none. */
+  readonly openMarkFile: () => number | null;
   /** `reply` replies only to the thread that sent the message, not to a replacement. */
   readonly onMessage: (message: FromFlowThread, reply: (message: ToFlowThread) => void) => void;
   /** The thread's state is lost. Later messages go to its replacement. */
@@ -73,11 +80,12 @@ export class WriterThread {
   }
 
   #start(): Worker {
-    const { logger, onMessage } = this.#dependencies;
+    const { logger, onMessage, openMarkFile } = this.#dependencies;
     const memory = new SharedArrayBuffer(heartbeatBytes);
     const heartbeat = new ThreadHeartbeat(memory);
-    const worker = new Worker(entryPoint, { workerData: memory });
-    let failure = "crashed the flow thread";
+    const marks = { memory: new SharedArrayBuffer(markBytes), descriptor: openMarkFile() };
+    const worker = new Worker(entryPoint, { workerData: { heartbeat: memory, marks } satisfies FlowThreadData });
+    let wasBlocked = false;
     // An uncaught error may come from anywhere. A module that exhausts memory or calls process.exit() would do so
     // again.
     let isCausedByModule = true;
@@ -91,18 +99,21 @@ export class WriterThread {
       isCausedByModule = error instanceof Error && "code" in error && error.code === "ERR_WORKER_OUT_OF_MEMORY";
     });
     this.#watch(worker, heartbeat, () => {
-      failure = "blocked the flow thread";
+      wasBlocked = true;
       logger.error("flow thread is unresponsive; terminating it");
       void worker.terminate();
     });
     worker.on("exit", () => {
       this.#worker = null;
-      if (!this.#stopping) this.#replace({ flow: isCausedByModule ? heartbeat.flow : 0, problem: failure });
+      if (this.#stopping) return;
+      const problem = `a module ${wasBlocked ? "blocked" : "crashed"} the flow thread`;
+      const mark = readMark(Buffer.from(marks.memory));
+      this.#replace({ flow: isCausedByModule ? heartbeat.flow : 0, problem, wasBlocked, mark });
     });
     return worker;
   }
 
-  #replace({ flow, problem }: ThreadCrash): void {
+  #replace(crash: ThreadCrash): void {
     const { clock, onCrash } = this.#dependencies;
     this.#waiting = [];
     clock.after(crashPauseMilliseconds, () => {
@@ -110,7 +121,7 @@ export class WriterThread {
       this.#waiting = null;
       for (const { message, moved } of waiting) this.post(message, moved);
     });
-    onCrash({ flow, problem: `a module ${problem}` });
+    onCrash(crash);
   }
 
   /** Watches the heartbeat, because a module in an endless loop would block all other flows. */

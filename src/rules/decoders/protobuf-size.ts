@@ -31,11 +31,6 @@ export class ProtobufSize {
   /** @throws TooManyValues */
   add(values: number): void {
     this.#values += values;
-    this.check();
-  }
-
-  /** @throws TooManyValues if the limit has been exceeded */
-  check(): void {
     if (this.#values > this.#valuesMax) throw new TooManyValues(this.#valuesMax);
   }
 

@@ -103,6 +103,9 @@ const sequenced = /BIRTH|DATA|DDEATH/;
 
 const compressedUuid = Buffer.from("SPBV1.0_COMPRESSED");
 
+/** The error of an unreadable metric takes as much memory as this many values. */
+const valuesPerProblem = 3;
+
 /** Length of the `errors` list of a result. */
 const shownProblemsMax = 20;
 
@@ -218,7 +221,8 @@ export class SparkplugDecoder {
     for (const metric of given) {
       const [read] = resolution.problems.attempt("metric", () => this.#metricOf(metric, index, resolution));
       if (resolution.room < 0) throw tooLarge();
-      resolution.size.check();
+      // This also rethrows an exceeded limit, which `attempt` has caught.
+      resolution.size.add(read === undefined ? valuesPerProblem : 0);
       if (read === undefined) continue;
       metrics.push(read);
       // Templates are only in `metrics`. Repeating them here would double the size at each level of nesting.
