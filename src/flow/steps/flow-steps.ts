@@ -168,8 +168,8 @@ export class FlowSteps {
         const added = located(`steps.${index}.as`, () => new ElementNames(step.as));
         kept = [...kept, ...added.all];
         define(...names, ...added.all);
-        const limit = decodesSparkplug(steps.slice(0, index)) ? metricPartsMax : partsMax;
-        return { place, kind: "for_each", list, names: added, partsMax: limit };
+        const maximum = decodesSparkplug(steps.slice(0, index)) ? metricPartsMax : partsMax;
+        return { place, kind: "for_each", list, names: added, partsMax: maximum };
       }
       if (step.time !== undefined) {
         const place = `steps.${index}.time`;

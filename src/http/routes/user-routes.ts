@@ -157,12 +157,7 @@ function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, values
   scope.addContentTypeParser("text/csv", { parseAs: "buffer" }, async (_request: unknown, body: Buffer) => {
     try {
       const text = decodeText(body);
-      if (
-        text
-          .matchAll(/\r\n?|[\n,;\t]/g)
-          .drop(valuesMax)
-          .next().done !== true
-      ) {
+      if (text.split(/\r\n?|[\n,;\t]/, valuesMax + 1).length > valuesMax) {
         throw new Problem("too-large", `the body has more than ${valuesMax} cells (listeners.http.max_values)`);
       }
       return { users: parseUserList(text, "the body") };
