@@ -23,6 +23,7 @@ const inputTypes = new Set([
   "FlowModule",
   "FlowOutput",
   "WordsOf",
+  "OperationArgs",
 ]);
 
 /** Exported types of values that users both create and receive. */
@@ -36,6 +37,7 @@ const instantiations: Readonly<Record<string, string>> = {
   HookResult: "$.HookResult<$.Refused>",
   AsyncHookResult: "$.AsyncHookResult<$.Refused>",
   WordsOf: "{ [Name in $.OperationName & Old.OperationName]: $.WordsOf<Name> }",
+  OperationArgs: "{ [Name in $.OperationName & Old.OperationName]: $.OperationArgs<Name> }",
   ResultOf: "{ [Name in $.OperationName & Old.OperationName]: $.ResultOf<Name> }",
 };
 
