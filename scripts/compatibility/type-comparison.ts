@@ -33,8 +33,8 @@ type Assignable<Old, New, Way> = (Way extends "input" ? [Old, New] : [New, Old])
     : ": type changed"
   : never;
 
-/** Brands are unique symbols, which differ between two copies of the same declaration. */
-type Unbranded<Value> = Value extends object ? Widened<Value> : Value;
+/** Unique symbols, and so brands, differ between two copies of the same declaration. */
+type Unbranded<Value> = Value extends symbol ? symbol : Value extends object ? Widened<Value> : Value;
 type Widened<Value> = Value extends string
   ? string
   : Value extends number
