@@ -36,6 +36,17 @@ import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts"
 import { Hold } from "./state.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
 
+/** The result of a session claim. */
+interface Claimed {
+  /** True if the session stays on another shard because the client has since connected there. */
+  readonly isOnOtherShard: boolean;
+  /** See `Session.claimedAt`. */
+  readonly claimedAt: number;
+}
+
+/** The result with a single shard. */
+const noClaim: Claimed = { isOnOtherShard: false, claimedAt: 0 };
+
 /** Handles CONNECT (MQTT 5.0 section 3.1), up to and including CONNACK. */
 export function handleConnect(connection: Connection, first: number, bytes: Buffer, start: number, end: number): void {
   const version = sniffVersion(bytes, start, end);
@@ -98,14 +109,15 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const connack = makeConnack(connection, packet, keyed, data);
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
-  const isOnOtherShard = claims !== null && (yield* claimSession(connection, claims, keyed, wanted));
+  const { isOnOtherShard, claimedAt } =
+    claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
   checkSessionCount(connection, keyed.clientId);
   checkTenantQuotas(connection, keyed.clientId);
 
   // 7. Open the session and send CONNACK.
   // A connection that is taken over immediately must still see Session Present.
   const sessionPresent = isOnOtherShard && !keyed.cleanStart;
-  openSession(connection, packet, keyed, { ...connack, sessionPresent });
+  openSession(connection, packet, { ...keyed, claimedAt }, { ...connack, sessionPresent });
   if (isOnOtherShard) closeSuperseded(connection);
 }
 
@@ -175,32 +187,32 @@ function* authorize(
   throw new ConnectRefused(ReasonCode.notAuthorized, refusal.allowed ? "" : refusal.reason);
 }
 
-/**
- * Moves the client's session to this shard.
- * @returns true if the session stays on another shard because the client has since connected there
- */
+/** Moves the client's session to this shard. */
 function* claimSession(
   connection: Connection,
   claims: SessionClaims,
   { clientId, cleanStart, expirySeconds }: ConnectParameters,
   packet: ConnectPacket,
-): PacketSteps<boolean> {
+): PacketSteps<Claimed> {
   const client = { clientId, cleanStart, isPersistent: expirySeconds > 0, isAssigned: packet.clientId === "" };
-  const outcome = yield* awaitResult<ClaimOutcome>((resume) => claims.claim(client, resume));
+  const [outcome, claimedAt = 0] = yield* awaitResult<[ClaimOutcome, number | undefined]>((resume) =>
+    claims.claim(client, (result, timestamp) => resume([result, timestamp])),
+  );
   if (outcome === ClaimOutcome.unavailable) {
     throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session is temporarily unavailable");
   }
   // [MQTT-3.1.4-3] The client has since connected to another shard, so this older connection is accepted and then taken
   // over. Its will is published, and the session stays where it is. If the session has already arrived here, the other
   // shard will claim it, so it must not be ended.
-  return outcome === ClaimOutcome.superseded && connection.context.dependencies.sessions.get(clientId) === null;
+  const { sessions } = connection.context.dependencies;
+  return { isOnOtherShard: outcome === ClaimOutcome.superseded && sessions.get(clientId) === null, claimedAt };
 }
 
 /** Opens the session, accepts the client and calls the hooks. */
 function openSession(
   connection: Connection,
   packet: ConnectPacket,
-  terms: ConnectParameters,
+  terms: ConnectParameters & Pick<Claimed, "claimedAt">,
   connack: ConnackPacket,
 ): void {
   const { sessions, loop, journal } = connection.context.dependencies;
@@ -216,6 +228,7 @@ function openSession(
     permissions: connection.permissions,
     queueLimits: connection.limits,
     will: terms.will,
+    claimedAt: terms.claimedAt,
     keepAliveSeconds: terms.keepAlive,
     lastConnection: isStored ? encodeLastConnection(describeConnection(connection)) : "",
   });

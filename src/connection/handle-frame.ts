@@ -46,8 +46,8 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   if (type === PacketType.publish) {
     if (connection.rateLimiter !== null) connection.rateLimiter.message();
     const { claims, router } = connection.context.dependencies;
-    if (claims !== null && claims.caughtUp() !== null) {
-      handleInSteps(connection, publishAfterPause(connection, claims, first, Buffer.from(bytes.subarray(start, end))));
+    if (publishDelay(connection, session) !== null) {
+      handleInSteps(connection, publishLater(connection, session, first, Buffer.from(bytes.subarray(start, end))));
       return;
     }
     handlePublish(connection, session, first, bytes, start, end);
@@ -60,9 +60,19 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   handleOther(connection, session, type, bytes, start, end);
 }
 
-/** Handles a PUBLISH once this shard knows the subscriptions that other nodes accepted while it was paused. */
-function* publishAfterPause(connection: Connection, claims: SessionClaims, first: number, body: Buffer): PacketSteps {
-  for (let wait = claims.caughtUp(); wait !== null; wait = claims.caughtUp()) yield* awaitResult(wait);
+/**
+ * Returns null if the client's PUBLISH can be handled now. It waits for the subscriptions that other nodes accepted
+ * while this shard was paused, and for the wills of the client's earlier connections.
+ */
+function publishDelay({ context }: Connection, session: Session): Promise<void> | null {
+  const { claims, sessions } = context.dependencies;
+  return claims?.caughtUp() ?? sessions.wills.beforePublish(session);
+}
+
+function* publishLater(connection: Connection, session: Session, first: number, body: Buffer): PacketSteps {
+  for (let wait = publishDelay(connection, session); wait !== null; wait = publishDelay(connection, session)) {
+    yield* awaitResult(wait);
+  }
   const rest =
     connection.session === null ? null : beginPublish(connection, connection.session, first, body, 0, body.length);
   if (rest !== null) yield* rest;

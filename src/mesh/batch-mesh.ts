@@ -28,6 +28,7 @@ import { PauseGuard } from "./handoff/pause-guard.ts";
 import { Peers } from "./handoff/peers.ts";
 import { RouteConfirmations } from "./handoff/route-confirmations.ts";
 import { UnswitchedSources } from "./handoff/unswitched-sources.ts";
+import { WillOrder } from "./handoff/will-order.ts";
 import type { Carrier } from "./link/carrier.ts";
 import { BackPressure } from "./link/back-pressure.ts";
 import { BatchSender } from "./link/batch-sender.ts";
@@ -85,6 +86,7 @@ export class BatchMesh implements Mesh {
   readonly #confirmations: RouteConfirmations;
   readonly #unswitched = new UnswitchedSources();
   readonly #pauses: PauseGuard;
+  readonly #wills: WillOrder;
   readonly calls: Calls;
   /** Sends messages through the shared store; null if the shards do not share one. */
   readonly forwarding: DurableForwarding | null;
@@ -140,6 +142,8 @@ export class BatchMesh implements Mesh {
       onControl,
       whole: () => this.whole(),
       onBarrier,
+      onReceiptRequest: (shard: number, timestamp: number) =>
+        this.#links.get(shard)?.begin(Record.echo).number(timestamp),
     };
     const journal = dependencies.journal instanceof SharedJournal ? dependencies.journal : null;
     this.forwarding = journal === null ? null : new DurableForwarding({ ...forwardingDependencies, journal });
@@ -162,7 +166,16 @@ export class BatchMesh implements Mesh {
     const peers = new Peers({ shard: carrier.shard, links: this.#links, restored: this.#restored, forwarding });
     const ofClaims = { links: this.#links, peers, journal: dependencies.journal, forwarding };
     this.#confirmations = new RouteConfirmations(ofClaims);
-    this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#roundTrip() });
+    this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#announcements.roundTrip() });
+    this.#wills = new WillOrder({
+      ...ofClaims,
+      shard: carrier.shard,
+      sessions: dependencies.sessions,
+      announcements: this.#announcements,
+      retained: this.#retained,
+      pauses: this.#pauses,
+      loop,
+    });
     if (journal !== null) journal.onConflict = (...conflict) => this.#claims.conflict(...conflict);
     const backPressure = this.#backPressure;
     this.#sender = new BatchSender({ carrier, links: this.#links, clock: this.#clock, backPressure, loop });
@@ -171,6 +184,7 @@ export class BatchMesh implements Mesh {
       confirmations: this.#confirmations,
       unswitched: this.#unswitched,
       pauses: this.#pauses,
+      wills: this.#wills,
       whole: () => this.whole(),
       isDistributed: () => carrier.isDistributed,
       sessions: dependencies.sessions,
@@ -188,6 +202,7 @@ export class BatchMesh implements Mesh {
     });
     router.remote = this.#interest;
     dispatcher.extend(this);
+    dependencies.sessions.wills.extend(this.#wills);
     for (const shard of carrier.others) this.#joined(shard);
     carrier.onBatch = (from, batch) => this.#receive(from, batch);
     carrier.onJoined = (shard) => this.#joined(shard);
@@ -218,15 +233,6 @@ export class BatchMesh implements Mesh {
 
   caughtUp(): Promise<void> | null {
     return this.#pauses.caughtUp();
-  }
-
-  defersWill(clientId: string, publish: () => void): boolean {
-    return this.#pauses.defersWill(clientId, publish);
-  }
-
-  #roundTrip(): Promise<void> | null {
-    this.#announcements.changed();
-    return this.#announcements.propagated();
   }
 
   drain(): boolean {
@@ -332,7 +338,7 @@ export class BatchMesh implements Mesh {
   /** Resolves when no event from another shard can overtake the events sent so far, or when that cannot be ensured. */
   async #orderEvents(): Promise<void> {
     if (this.forwarding === null) {
-      await this.#roundTrip();
+      await this.#announcements.roundTrip();
     } else if (!this.#dependencies.journal.refuses) {
       await this.#dependencies.journal.attempted();
     }
@@ -418,6 +424,7 @@ export class BatchMesh implements Mesh {
   }
 
   endTurn(): void {
+    this.#wills.endTurn();
     this.#announceGroups();
     const { journal, loop } = this.#dependencies;
     // Events that are about to be committed must not overtake the batch.
@@ -491,6 +498,7 @@ export class BatchMesh implements Mesh {
     if (this.#ready) link.begin(Record.ready);
     this.limitUpdates.receiver?.joined();
     this.#retained.joined(link);
+    this.#wills.joined(shard);
   }
 
   #gone(shard: number): void {
@@ -508,6 +516,7 @@ export class BatchMesh implements Mesh {
     if (this.#carrier.isDistributed) this.#syncNewShards();
     this.#unswitched.gone(shard);
     this.#pauses.gone(shard);
+    this.#wills.gone(shard);
     this.#claims.gone(shard);
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
@@ -566,7 +575,8 @@ export class BatchMesh implements Mesh {
     if (link === undefined) return;
     if (this.#carrier.isDistributed && this.#carrier.isRemote(from)) this.#pauses.heard(from);
     const reader = new BatchReader(batch);
-    this.#clock.saw(reader.number());
+    link.heardUpTo = reader.number();
+    this.#clock.saw(link.heardUpTo);
     let hasOnlyMessages = true;
     while (!reader.done) {
       const record = reader.byte() as Record;
@@ -662,6 +672,7 @@ export class BatchMesh implements Mesh {
 
   /** Delivers the message that was read last to this shard's subscribers. */
   #deliver(from: number, topic: Topic): void {
+    if (this.#wills.isOutdatedMessage(from, this.#messages.publication)) return;
     this.#source.shard = from;
     this.#setDurability(topic);
     const excluded = this.#unswitched.clientsOf(from);

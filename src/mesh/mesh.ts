@@ -39,11 +39,6 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
   resumeHandoff(request: ForwardedMessage): Subscriber;
   /** Returns false while outgoing handoffs are in progress, whose clients would have to wait if this shard stopped. */
   drain(): boolean;
-  /**
-   * Returns true if a retained will has to wait, because this shard was paused and the client may have reconnected to
-   * another shard. `publish` is then called later, unless the client has reconnected.
-   */
-  defersWill(clientId: string, publish: () => void): boolean;
   /** Per-shard values that count toward broker-wide limits. */
   readonly limitUpdates: LimitUpdates;
   /** Sends the collected batches. Has to be called at the end of each turn, and before output that is sent earlier. */

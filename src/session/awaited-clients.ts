@@ -3,11 +3,13 @@ import type { Journal, StoredDelayed } from "../store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
 import { recordNoWill } from "./session-records.ts";
 import { Session } from "./session.ts";
+import type { WillPublisher } from "./will-publisher.ts";
 
 /** Dependencies of {@link AwaitedClients}. */
 export interface AwaitedClientsOptions {
   readonly wheel: TimerWheel;
   readonly journal: Journal;
+  readonly wills: WillPublisher;
   /** Context of the placeholder sessions, whose timers publish the wills. */
   readonly context: SessionContext;
 }
@@ -41,7 +43,7 @@ export class AwaitedClients {
     this.returned(clientId);
     const placeholder = new Session(clientId, context);
     const forget = (): void => {
-      this.#placeholders.delete(clientId);
+      if (this.#placeholders.get(clientId) === placeholder) this.#placeholders.delete(clientId);
       log?.lastWillGone({ shardIndex, number });
     };
     placeholder.will = { publication, delaySeconds: 0, forget };
@@ -65,7 +67,9 @@ export class AwaitedClients {
     this.add({ ...log.lastWill(publication, graceMilliseconds), due: graceMilliseconds, publication });
     // The access rules are checked again when the will is published.
     const placeholder = this.#placeholders.get(clientId);
-    if (placeholder !== undefined) placeholder.permissions = permissions;
+    if (placeholder === undefined) return;
+    placeholder.permissions = permissions;
+    placeholder.claimedAt = session.claimedAt;
   }
 
   /** Cancels the old will of a client that has reconnected. */
@@ -73,6 +77,6 @@ export class AwaitedClients {
     const placeholder = this.#placeholders.get(clientId);
     if (placeholder === undefined) return;
     placeholder.stopWaiting(this.#options.wheel);
-    placeholder.will = null;
+    this.#options.wills.cancel(placeholder);
   }
 }

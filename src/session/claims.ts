@@ -26,9 +26,9 @@ export type ClaimOutcome = (typeof ClaimOutcome)[keyof typeof ClaimOutcome];
 export interface SessionClaims {
   /**
    * Moves the client's session to this shard before its CONNECT is accepted.
-   * @param done called once; must open the session before it returns
+   * @param done called once; must open the session before it returns, with `claimedAt` if the claim is granted
    */
-  claim(client: ClaimingClient, done: (outcome: ClaimOutcome) => void): void;
+  claim(client: ClaimingClient, done: (outcome: ClaimOutcome, claimedAt?: number) => void): void;
   /**
    * Resolves when all other shards have confirmed this shard's subscriptions, or after a timeout of one second. Returns
    * null if they already have. SUBACK waits for this, so that later messages from any shard reach the subscriber.

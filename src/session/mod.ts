@@ -41,6 +41,7 @@ export {
 export { subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
+export type { DueWill, WillPeers } from "./will-peers.ts";
 export {
   quotasOf,
   type Tenant,

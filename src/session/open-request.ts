@@ -15,6 +15,8 @@ export interface OpenRequest {
   /** Defaults to the limits in the settings. */
   readonly queueLimits?: QueueLimits;
   readonly will: ArmedWill | null;
+  /** See `Session.claimedAt`. Default: 0. */
+  readonly claimedAt?: number;
   /** Absent or 0 if Keep Alive is disabled. */
   readonly keepAliveSeconds?: number;
   /** The result of `encodeLastConnection` for the new connection. A stored session has it after a crash. */

@@ -1,14 +1,12 @@
-import { allowed, type Decision } from "../auth/mod.ts";
 import { assert, type Loop, StripedMap, type StripedPage } from "../base/mod.ts";
-import { HookMessage, type HookRunner } from "../hooks/mod.ts";
+import type { HookRunner } from "../hooks/mod.ts";
 import type { Router, Subscription } from "../router/mod.ts";
 import type { Journal } from "../store/mod.ts";
 import { clientFields } from "../protocol/mod.ts";
-import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
+import type { Dispatcher } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
 import { DurableQueue, type RecordedEntry } from "./durable-queue.ts";
-import { HeldWills } from "./held-wills.ts";
 import { isReservedClientId, LocalSession } from "./local-session.ts";
 import type { LocalRequest, OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
@@ -17,10 +15,11 @@ import type { SessionContext } from "./session-context.ts";
 import { recordExpiry, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
 import { handOverStored } from "./stored-handover.ts";
 import { neverExpires, type SessionSettings } from "./settings.ts";
-import { DeniedAction, type Statistics } from "./statistics.ts";
+import type { Statistics } from "./statistics.ts";
 import { restoreSession } from "./move-session.ts";
 import type { SessionState } from "./session-state.ts";
-import { type ArmedWill, bytesOf, asTransient } from "./will.ts";
+import { WillPublisher } from "./will-publisher.ts";
+import { type ArmedWill, bytesOf } from "./will.ts";
 
 /** Dependencies of {@link SessionRegistry}. */
 export interface RegistryDependencies {
@@ -37,8 +36,6 @@ export interface RegistryDependencies {
   readonly onSurrender: (session: Session) => void;
   /** Returns false until the subscriptions of all shards are known. */
   readonly allShardsReady: () => boolean;
-  /** Returns true if it has taken over a retained will, to call `publish` later or never. Default: false. */
-  readonly defersWill?: (clientId: string, publish: () => void) => boolean;
 }
 
 /** Milliseconds between checks of whether this node is still partitioned. */
@@ -68,7 +65,7 @@ export class SessionRegistry {
   readonly #dependencies: RegistryDependencies;
   readonly #context: SessionContext;
   readonly awaited: AwaitedClients;
-  readonly #heldWills: HeldWills;
+  readonly wills: WillPublisher;
   /** Sessions that resume sending after the next commit. */
   #held = new Set<Session>();
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
@@ -76,7 +73,7 @@ export class SessionRegistry {
 
   constructor(dependencies: RegistryDependencies) {
     this.#dependencies = dependencies;
-    this.#heldWills = new HeldWills(dependencies.journal, (publication) => this.#dispatchWill(publication));
+    this.wills = new WillPublisher(dependencies);
     this.#context = {
       settings: dependencies.settings,
       statistics: dependencies.statistics,
@@ -95,6 +92,7 @@ export class SessionRegistry {
     this.awaited = new AwaitedClients({
       wheel: dependencies.loop.wheel,
       journal: dependencies.journal,
+      wills: this.wills,
       context: this.#context,
     });
   }
@@ -128,6 +126,7 @@ export class SessionRegistry {
   /** Prepares for shutdown: stored messages stay in their queues until the next start. */
   stop(): void {
     this.#stopping = true;
+    this.wills.stop();
   }
 
   /** Iterates over the sessions of network clients. */
@@ -149,6 +148,7 @@ export class SessionRegistry {
     const { hooks } = this.#dependencies;
     this.awaited.returned(clientId);
     let session = this.#takeOver(clientId, cleanStart);
+    this.wills.returned(clientId);
     const present = session !== null;
     if (session === null) {
       session = new Session(clientId, this.#context);
@@ -157,6 +157,7 @@ export class SessionRegistry {
     // [MQTT-3.1.3-9] Reconnecting in time cancels the pending will. The new CONNECT replaces it.
     session.stopWaiting(this.#dependencies.loop.wheel);
     session.will = request.will;
+    session.claimedAt = Math.max(session.claimedAt, request.claimedAt ?? 0);
     session.expirySeconds = Math.min(request.expirySeconds, this.#dependencies.settings.sessionExpirySecondsMax);
     session.writer = request.writer;
     session.lastConnection = "";
@@ -257,13 +258,13 @@ export class SessionRegistry {
 
   /** Called several times a second. @param now monotonic milliseconds */
   onTick(now: number): void {
-    if (!this.#stopping) this.#heldWills.release();
+    this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
   }
 
   /** Resumes the sessions that were waiting for a commit. */
   committed(): void {
-    if (!this.#stopping) this.#heldWills.release();
+    this.wills.onStoreChanged();
     if (this.#ending.size > 0) this.#forgetEnded();
     if (this.#held.size === 0) return;
     const held = this.#held;
@@ -403,7 +404,7 @@ export class SessionRegistry {
     // instead of coexisting with the client's next session.
     else durable?.log.session(durable.session, session.clientId, 0);
     this.#unsubscribeAll(session);
-    this.#publishWill(session);
+    this.wills.publish(session);
     this.#dependencies.dispatcher.redispatch(
       session.takeShared(() => true),
       session,
@@ -455,7 +456,7 @@ export class SessionRegistry {
     for (const subscription of session.subscriptions.shared) subscription.group?.refresh(subscription);
     const will = session.will;
     // MQTT 5.0 section 3.1.3.2.2. A takeover counts as the end of the connection.
-    if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.#publishWill(session);
+    if (will !== null && will.delaySeconds === 0 && !this.#isPartitioned(session)) this.wills.publish(session);
     if (then !== "wait") return;
     this.#handOverShared(session);
     recordLeave(session);
@@ -532,7 +533,7 @@ export class SessionRegistry {
         return;
       }
       session.waitFor(session.endsAt, Infinity);
-      this.#publishWill(session);
+      this.wills.publish(session);
     }
     session.schedule(this.#dependencies.loop.wheel);
   }
@@ -543,58 +544,5 @@ export class SessionRegistry {
    */
   #isPartitioned({ durable }: Session): boolean {
     return durable !== null && this.#dependencies.journal.isCutOff;
-  }
-
-  /** [MQTT-3.1.2-10] The will is removed once it is published. */
-  #publishWill(session: Session): void {
-    const will = session.will;
-    if (will === null) return;
-    session.will = null;
-    const mayDefer = will.publication.retain && session.durable === null && !this.#stopping;
-    if (mayDefer && this.#dependencies.defersWill?.(session.clientId, () => this.#authorizeWill(session, will))) return;
-    this.#authorizeWill(session, will);
-  }
-
-  #authorizeWill(session: Session, will: ArmedWill): void {
-    const decision =
-      session.permissions === null ? allowed : session.permissions.mayPublish(will.publication.topic.name);
-    if (decision === allowed) this.#sendWill(session, will);
-    else if (decision instanceof Promise) void decision.then((later) => this.#applyWillDecision(session, will, later));
-    else this.#applyWillDecision(session, will, decision);
-  }
-
-  /** The access rules may have changed since the CONNECT that set the will. */
-  #applyWillDecision(session: Session, will: ArmedWill, decision: Decision): void {
-    if (decision.allowed) {
-      this.#sendWill(session, will);
-      return;
-    }
-    recordNoWill(session);
-    const { denied } = this.#dependencies.statistics;
-    denied[DeniedAction.will] = (denied[DeniedAction.will] as number) + 1;
-  }
-
-  #sendWill(session: Session, will: ArmedWill): void {
-    recordNoWill(session);
-    if (!this.#heldWills.hold(will.publication)) this.#dispatchWill(will.publication);
-  }
-
-  #dispatchWill(publication: ArmedWill["publication"]): void {
-    this.#dependencies.loop.wake();
-    this.#dependencies.statistics.willsPublished++;
-    // Message expiry starts now (section 3.1.3.2.4), not at the CONNECT.
-    publication.receivedAt = this.#dependencies.loop.now();
-    const topic = this.#dependencies.router.topics.findName(publication.topic.name);
-    const { dispatcher, journal } = this.#dependencies;
-    // A QoS 2 message is not sent until it is committed, which may take hours while the store is failing.
-    if (publication.qos === 2 && journal.refuses) publication.qos = 1;
-    // The will cannot be stored or resent, so deliver it at QoS 0 to the clients that are online.
-    if (dispatcher.publish(publication, topic, "take") === PublishOutcome.storeRefused) {
-      dispatcher.publish(asTransient(publication), topic, "take");
-    }
-    const { hooks } = this.#dependencies;
-    if (hooks.willPublished === null) return;
-    const message = new HookMessage(publication, null);
-    hooks.observe(hooks.willPublished, { ...clientFields(publication.publisherId), message }, message);
   }
 }

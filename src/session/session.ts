@@ -46,6 +46,8 @@ export class Session implements Receiver {
   readonly subscriptions: SubscriptionSet = new SubscriptionSet();
   /** Claim clock timestamp at which this shard claimed the session; 0 with a single shard. */
   claimedAt = 0;
+  /** True once the client has sent a PUBLISH while the session was on this shard. */
+  hasPublished = false;
   #timer: SessionTimer | null = null;
   routeMark = 0;
   routeIndex = 0;
@@ -73,6 +75,14 @@ export class Session implements Receiver {
     this.#context.statistics.willBytes += bytesOf(will) - bytesOf(this.#will);
     this.#will?.forget?.();
     this.#will = will;
+  }
+
+  /** Removes and returns the will. Unlike the setter, this leaves the will's record in the store. */
+  takeWill(): ArmedWill | null {
+    const will = this.#will;
+    this.#context.statistics.willBytes -= bytesOf(will);
+    this.#will = null;
+    return will;
   }
 
   /** Monotonic milliseconds at which it ends, while offline. */

@@ -168,7 +168,6 @@ export class Shard {
       settings: settings.session,
       onUnreadable: ({ clientId }, error) => logUnreadable(logger, clientId, error),
       onSurrender: (session) => this.context.offlinePendingRetained.finish(session),
-      defersWill: (clientId, publish) => this.mesh?.defersWill(clientId, publish) === true,
       allShardsReady: () => this.mesh === null || this.mesh.whole() === null,
     });
 

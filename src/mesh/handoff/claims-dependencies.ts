@@ -11,6 +11,7 @@ import type { PauseGuard } from "./pause-guard.ts";
 import type { Peers } from "./peers.ts";
 import type { RouteConfirmations } from "./route-confirmations.ts";
 import type { UnswitchedSources } from "./unswitched-sources.ts";
+import type { WillOrder } from "./will-order.ts";
 
 /** Dependencies of `Claims` and its state machines. */
 export interface ClaimsDependencies extends DropReports {
@@ -29,6 +30,7 @@ export interface ClaimsDependencies extends DropReports {
   readonly confirmations: RouteConfirmations;
   readonly unswitched: UnswitchedSources;
   readonly pauses: PauseGuard;
+  readonly wills: WillOrder;
   readonly loop: Loop;
   /** See `SessionClaims.whole`. */
   readonly whole: () => Promise<void> | null;

@@ -1,4 +1,4 @@
-import type { ClaimingClient, ClaimOutcome } from "../../session/mod.ts";
+import type { ClaimingClient } from "../../session/mod.ts";
 import type { ForwardedMessage } from "../../store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
@@ -35,7 +35,7 @@ export class Claims {
   }
 
   /** See `SessionClaims.claim`. */
-  claim(client: ClaimingClient, done: (outcome: ClaimOutcome) => void): void {
+  claim(client: ClaimingClient, done: ClaimRequest["done"]): void {
     const { clock, sessions } = this.#dependencies;
     const { clientId } = client;
     const { quiet } = clock;
@@ -48,6 +48,7 @@ export class Claims {
       grant(request, quiet, this.#dependencies);
       return;
     }
+    this.#dependencies.wills.unanswered.claimed(request);
     const own = this.#newClaim(request);
     const start = (): void => {
       if (own.state === "ended") return;
@@ -104,11 +105,12 @@ export class Claims {
 
   /** Handles a mesh record that concerns a claim. */
   receive(record: Record, from: number, reader: BatchReader): void {
-    const { clock, unswitched, messages, loop, sessions, peers } = this.#dependencies;
+    const { clock, unswitched, messages, loop, peers, wills } = this.#dependencies;
     const claim = { clientId: reader.text(), timestamp: reader.number() };
     clock.saw(claim.timestamp);
     switch (record) {
       case Record.claim:
+        wills.unanswered.claimed(claim);
         return this.#claimed(from, claim, reader.byte() === 1);
       case Record.answer:
         return this.#answered(from, claim, reader);
@@ -132,10 +134,28 @@ export class Claims {
         return this.#departure(claim)?.cancel();
       case Record.withdrawn:
         return this.#own(claim)?.withdrawn(from);
-      case Record.awaited:
-        return sessions.get(claim.clientId)?.online === true ? void peers.send(from, Record.online, claim) : undefined;
       default:
-        return sessions.awaited.returned(claim.clientId);
+        return this.#receiveAboutWill(record, from, claim);
+    }
+  }
+
+  #receiveAboutWill(record: Record, from: number, claim: ClaimName): void {
+    const { sessions, peers, wills } = this.#dependencies;
+    const { clientId, timestamp } = claim;
+    switch (record) {
+      case Record.willDue:
+        return wills.due(from, claim);
+      case Record.willSettled:
+        return wills.settled(from, claim);
+      case Record.published:
+        return wills.unanswered.add({ ...claim, shard: from, hasPublished: true });
+      case Record.awaited: {
+        const hasReturned = sessions.get(clientId)?.online === true || wills.hasPublishedSince(claim);
+        return hasReturned ? void peers.send(from, Record.online, claim) : undefined;
+      }
+      default:
+        sessions.awaited.returned(clientId);
+        return sessions.wills.discard(clientId, ({ claimedAt }) => claimedAt <= timestamp);
     }
   }
 
@@ -155,7 +175,6 @@ export class Claims {
     }
     if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
     const surrendered = sessions.surrender(clientId, cleanStart);
-    pauses.discardWill(clientId);
     if (surrendered === null) return this.#answerNone(from, claim);
     const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#dependencies, () =>
       this.#onDeparted(departure),
@@ -163,20 +182,28 @@ export class Claims {
     return void this.#active.set(clientId, departure);
   }
 
-  /** The client's new connection may already have replaced the retained message, typically with "online". */
+  /**
+   * The client's new connection may already have replaced the retained message, typically with "online". A node that
+   * does not know {@link Record.willDue} would not object to the will.
+   */
   #dropRetainedWill(clientId: string): void {
-    const session = this.#dependencies.sessions.get(clientId);
+    const { sessions } = this.#dependencies;
+    sessions.wills.discard(clientId, ({ publication }) => publication.retain);
+    const session = sessions.get(clientId);
     // The new connection of a stored session waits for this shard, so the order of its messages is safe.
-    if (session?.persistent === false && session.will?.publication.retain === true) session.will = null;
+    if (session?.persistent === false && session.will?.publication.retain === true) sessions.wills.cancel(session);
   }
 
   #answerNone(from: number, claim: ClaimName): void {
-    const { sessions, journal, eventsOrdered } = this.#dependencies;
+    const { sessions, journal, eventsOrdered, wills } = this.#dependencies;
+    // The will of a connection that is taken over is published before the new connection is accepted.
+    const decided = wills.decided(claim.clientId);
+    if (decided !== null) return void decided.then(() => this.#answerNone(from, claim));
     // The end of the old session has to be stored before the new one begins, and flows must get the client's
     // disconnect event before its next connect event.
     const ended = sessions.isEnding(claim.clientId) ? journal.settled() : eventsOrdered(claim.clientId);
-    if (ended === null) this.#answer(from, claim, ClaimAnswer.none);
-    else void ended.then(() => this.#answer(from, claim, ClaimAnswer.none));
+    if (ended === null) return this.#answer(from, claim, ClaimAnswer.none);
+    return void ended.then(() => this.#answer(from, claim, ClaimAnswer.none));
   }
 
   #answer(to: number, claim: ClaimName, answer: ClaimAnswer): void {

@@ -12,7 +12,7 @@ import type { ClaimName } from "./peers.ts";
 export interface ClaimRequest extends ClaimingClient, ClaimName {
   /** The timestamp to use if no other shard sees the claim, which then must not win against their later claims. */
   readonly quiet: number;
-  readonly done: (outcome: ClaimOutcome) => void;
+  readonly done: (outcome: ClaimOutcome, claimedAt?: number) => void;
 }
 
 /** The states of an {@link OwnClaim}. */
@@ -131,7 +131,7 @@ export class OwnClaim implements ClaimName {
   }
 
   #onPoll(): void {
-    const { loop } = this.#dependencies;
+    const { loop, wills, shard } = this.#dependencies;
     loop.wake();
     // Started here, so that a usual claim needs only one timer.
     this.#deadline ??= loop.after(deadlineMilliseconds - pollMilliseconds, () => this.#onDeadline());
@@ -140,6 +140,8 @@ export class OwnClaim implements ClaimName {
     if (state.name !== "searching") return;
     this.#pollAfter(pollMilliseconds);
     state.polls++;
+    // From now on, the claim can be granted although a silent slot has an older connection of the client.
+    wills.unanswered.add({ clientId: this.clientId, timestamp: this.timestamp, shard, hasPublished: false });
     this.#decide(state);
     if (this.#state === state) this.#lookUp(state);
   }
@@ -309,7 +311,8 @@ export function grant(client: ClaimRequest, timestamp: number, dependencies: Cla
     (sessions.isEnding(clientId) || (cleanStart && sessions.get(clientId)?.persistent === true));
   if (cannotDiscard) return client.done(ClaimOutcome.unavailable);
   const claimedAt = Math.max(timestamp, sessions.get(clientId)?.claimedAt ?? 0);
-  client.done(ClaimOutcome.granted);
+  client.done(ClaimOutcome.granted, claimedAt);
+  // The connection may have been rejected or closed, and then has not opened the session.
   const session = sessions.get(clientId);
   if (session !== null) session.claimedAt = claimedAt;
   return undefined;

@@ -16,15 +16,13 @@ const pauseMilliseconds = 250;
 /**
  * Protects clients of other nodes from this shard's outdated view after its process was paused. Other nodes do not wait
  * for a paused shard, so they may have accepted subscriptions and reconnects that this shard has not seen yet. Until it
- * has caught up, it routes no message from a client and publishes no retained will.
+ * has caught up, it routes no message from a client, and publishes no will of a session that is not stored.
  */
 export class PauseGuard {
   readonly #dependencies: PauseGuardDependencies;
   /** The time at which this shard counts as paused unless it ticks before; infinity outside a cluster. */
   #deadline = Infinity;
   #catchingUp: Promise<void> | null = null;
-  /** Retained wills that wait until this shard has caught up, by client. */
-  readonly #wills = new Map<string, () => void>();
   /** For each remote shard: when its last batch arrived, and until when its batches count as late. */
   readonly #shards = new Map<number, { heardAt: number; lateUntil: number }>();
 
@@ -51,25 +49,9 @@ export class PauseGuard {
       // After another pause, a later round trip is in progress.
       if (this.#catchingUp !== catchingUp) return this.#catchingUp ?? undefined;
       this.#catchingUp = null;
-      const wills = [...this.#wills.values()];
-      this.#wills.clear();
-      for (const publish of wills) publish();
       return loop.wake();
     });
     this.#catchingUp = catchingUp;
-  }
-
-  /** See `Mesh.defersWill`. */
-  defersWill(clientId: string, publish: () => void): boolean {
-    if (this.caughtUp() === null) return false;
-    this.#wills.get(clientId)?.();
-    this.#wills.set(clientId, publish);
-    return true;
-  }
-
-  /** Discards the deferred will of a client that has connected to another shard. */
-  discardWill(clientId: string): void {
-    this.#wills.delete(clientId);
   }
 
   /** Call for each batch from a remote shard. */

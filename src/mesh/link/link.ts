@@ -31,6 +31,8 @@ export class Link {
   readonly bundle: Bundle | null;
   /** Local time in milliseconds at which the shard reported that it is ready; infinity until then. */
   readyAt: number = Infinity;
+  /** The mesh clock timestamp of the latest batch from the shard. */
+  heardUpTo = 0;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;
   /** Null for a shard on this machine, whose batches are never delayed. */

@@ -64,12 +64,19 @@ export const Record = {
   withdrawn: 35,
   /** client id, 0(8): the sender is going to publish this client's will, unless the client is {@link Record.online}. */
   awaited: 36,
-  /** client id, 0(8): the client is connected to the sender. */
+  /** client id, timestamp(8): the client has reconnected, so its wills up to that timestamp are discarded. */
   online: 37,
   /** round(8): asks for {@link Record.confirmed}; see `RouteConfirmations`. */
   confirm: 38,
   /** round(8): the sender has committed all messages that it routed before it received the request. */
   confirmed: 39,
+  // The next three records have the fields of `online`. Nodes that do not know them read them as that record.
+  /** client id, timestamp(8) of the connection's claim: the sender is about to publish that connection's will. */
+  willDue: 40,
+  /** client id, timestamp(8): the will was discarded, or is committed and has reached all shards. */
+  willSettled: 41,
+  /** client id, timestamp(8) of a claim that some slot has not responded to: its connection begins to publish. */
+  published: 42,
 } as const;
 
 /** One of {@link Record}'s values. */

@@ -42,6 +42,8 @@ export class CommitOrder implements RetainedListener {
   readonly #committedUpTo = new Map<number, number>();
   /** The topics that the running snapshot has reported; null if no snapshot is running. */
   #reported: Set<TopicName> | null = null;
+  /** The timestamps of messages whose commit arrived before their preview. */
+  readonly #unpreviewed = new WeakMap<Publication, number>();
   #ticks = 0;
 
   constructor(dependencies: CommitOrderDependencies) {
@@ -87,7 +89,15 @@ export class CommitOrder implements RetainedListener {
     }
     // A preview that is dropped here returns with its commit.
     this.#previews.delete(topic);
-    if (timestamp !== shown?.timestamp) this.#put(topic, read());
+    if (timestamp === shown?.timestamp) return;
+    const message = read();
+    if (message !== null && timestamp > 0) this.#unpreviewed.set(message, timestamp);
+    this.#put(topic, message);
+  }
+
+  /** Returns the timestamp of a message whose commit arrived before its preview; 0 for any other message. */
+  unpreviewedAt(message: Publication): number {
+    return this.#unpreviewed.get(message) ?? 0;
   }
 
   snapshotBegan(): void {

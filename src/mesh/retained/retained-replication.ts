@@ -6,7 +6,7 @@ import type { BatchReader } from "../link/batch-reader.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
-import type { MeshClock } from "../mesh-clock.ts";
+import { type MeshClock, shardsMax } from "../mesh-clock.ts";
 import type { Announcements } from "../routing/announcements.ts";
 import { writeMessage } from "../routing/message-record.ts";
 import { ClockOrder } from "./clock-order.ts";
@@ -92,6 +92,15 @@ export class RetainedReplication {
     // A node that is configured not to store the topic never sees the commit.
     else if (!this.#isDurable(change.topic.name)) this.#byClock.apply(change, this.#byClock.latest + 1, "live");
     else if (this.#isFollowing) this.#byCommit.preview(change, timestamp);
+  }
+
+  /** Returns the publisher of the topic's message if its shard has not been heard from since; otherwise null. */
+  unheardPublisherOf(topic: TopicName): string | null {
+    const { retained, links } = this.#dependencies;
+    const message = retained.get(topic);
+    if (message === null) return null;
+    const timestamp = this.#byCommit.unpreviewedAt(message);
+    return timestamp > (links.get(timestamp % shardsMax)?.heardUpTo ?? Infinity) ? message.publisherId : null;
   }
 
   /** Handles a {@link Record.held}. */

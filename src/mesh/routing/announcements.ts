@@ -61,6 +61,12 @@ export class Announcements {
     this.#dependencies.after(echoMilliseconds, () => this.#end(request));
   }
 
+  /** Resolves when all other shards have received everything sent so far, or after a timeout; null without shards. */
+  roundTrip(): Promise<void> | null {
+    this.changed();
+    return this.propagated();
+  }
+
   /** Requests an echo without a timeout. Resolves when every shard has responded or ended. */
   askWithoutTimeout(): Promise<void> {
     const request = this.#request(true);
@@ -68,13 +74,30 @@ export class Announcements {
     return request.promise;
   }
 
+  /** Expects echoes that the caller requests through the store, with `timestamp`. The timeout starts with `wait`. */
+  expect(shards: readonly number[]): { readonly timestamp: number; wait(): Promise<void> } {
+    const request = this.#begin(shards, true);
+    this.#endIfComplete(request);
+    const wait = (): Promise<void> => {
+      if (request.waiting.size > 0) this.#dependencies.after(echoMilliseconds, () => this.#end(request));
+      return request.promise;
+    };
+    return { timestamp: request.timestamp, wait };
+  }
+
   #request(isUnbounded: boolean): EchoRequest {
-    const { links, clock, announceGroups } = this.#dependencies;
+    const { links, announceGroups } = this.#dependencies;
     announceGroups();
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const request = { timestamp: clock.tick(), waiting: new Set(links.keys()), isUnbounded, promise, resolve };
-    this.#open.push(request);
+    const request = this.#begin(links.keys(), isUnbounded);
     for (const link of links.values()) link.begin(Record.ask).number(request.timestamp);
+    return request;
+  }
+
+  #begin(shards: Iterable<number>, isUnbounded: boolean): EchoRequest {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const timestamp = this.#dependencies.clock.tick();
+    const request = { timestamp, waiting: new Set(shards), isUnbounded, promise, resolve };
+    this.#open.push(request);
     return request;
   }
 

@@ -19,7 +19,10 @@ export const ForwardedKind = {
   forward: 1 as typeof ForwardedContentKind.message,
   /** A message for one member of a shared group. Header: failed attempts(1), filter, ShareName, progress. */
   handOn: 3,
-  /** A barrier without a message; see `Barriers`. Header: sending shard(4), number(4). */
+  /**
+   * A barrier without a message; see `Barriers`. Header: sending shard(4), number(4), and optionally a timestamp(8)
+   * that the receiver echoes over the mesh as a receipt for all earlier entries.
+   */
   barrier: 4,
   /** A second copy of a retained message, written up to format 2. It is deleted without being delivered. */
   copy: 5,
@@ -54,6 +57,8 @@ export interface DurableForwardingDependencies {
   readonly whole: () => Promise<void> | null;
   /** See {@link ForwardedKind.barrier}. */
   readonly onBarrier: (shard: number, number: number) => void;
+  /** Called for a barrier that asks for a receipt. */
+  readonly onReceiptRequest: (shard: number, timestamp: number) => void;
 }
 
 /** Maximum attempts to deliver a message to a shared group in which no member can take it. */
@@ -227,6 +232,20 @@ export class DurableForwarding {
     return this.#barriers;
   }
 
+  /** Returns those of the shards to which a message may be in flight through the store. */
+  withForwarded(shards: Iterable<number>): number[] {
+    return [...shards].filter((shard) => this.#needsBarrier.has(this.shardIndexOf(shard)));
+  }
+
+  /** Asks the shards to echo the timestamp once they have delivered all messages forwarded so far. */
+  requestReceipts(shards: readonly number[], timestamp: number): void {
+    if (shards.length === 0) return;
+    this.#writer.word(this.#dependencies.source.shard);
+    this.#writer.word(++this.#barriers);
+    this.#writer.number(timestamp);
+    this.#send(shards, ForwardedKind.barrier, null);
+  }
+
   #send(shards: readonly number[], what: number, publication: Publication | null): void {
     const slots: number[] = [];
     for (const shard of shards) {
@@ -244,7 +263,7 @@ export class DurableForwarding {
 
   #take(entry: ForwardedMessage): void {
     const { from, what, terms, publication } = entry;
-    const { source, onControl, onBarrier } = this.#dependencies;
+    const { source, onControl } = this.#dependencies;
     if (what >= ForwardedKind.redirect) return onControl(entry);
     const whole = what === ForwardedKind.handOn ? this.#dependencies.whole() : null;
     // The member may have moved to a slot that has no shard yet, in which case this shard does not know the group.
@@ -255,8 +274,15 @@ export class DurableForwarding {
       this.#deliver(entry, publication);
       source.shard = own;
     }
-    if (what === ForwardedKind.barrier) onBarrier(terms.readUInt32LE(0), terms.readUInt32LE(4));
+    if (what === ForwardedKind.barrier) this.#passBarrier(terms);
     return this.remove(entry);
+  }
+
+  #passBarrier(terms: Buffer): void {
+    const reader = new BatchReader(terms);
+    const shard = reader.word();
+    this.#dependencies.onBarrier(shard, reader.word());
+    if (!reader.done) this.#dependencies.onReceiptRequest(shard, reader.number());
   }
 
   #hasMember({ terms }: ForwardedMessage): boolean {

@@ -184,11 +184,11 @@ export class Subscriber extends PersistentClient {
   }
 
   #note({ topic, payload, qos, packetId }: PublishPacket): void {
-    if (qos === 1 || !this.#held.has(packetId)) {
+    if (qos < 2 || !this.#held.has(packetId)) {
       const [publisher = "", number] = Buffer.from(payload).toString().split(" ");
       this.received.push({ publisher, topic, number: Number(number), qos, how: ` at ${this.#now().toFixed(3)}` });
     }
     if (qos === 2) this.#held.add(packetId);
-    this.acknowledge(qos === 2 ? "pubrec" : "puback", packetId);
+    if (qos > 0) this.acknowledge(qos === 2 ? "pubrec" : "puback", packetId);
   }
 }

@@ -3,6 +3,7 @@ import type { PersistentClient } from "../crash/crash-clients.ts";
 import { differencesOf, movesIn, sessionsIn } from "../../../src/store/fuzz/compare-replicas.ts";
 import { faultsOf } from "./checker.ts";
 import { retainedFaults, RetainedRelay } from "./retained-order.ts";
+import { StatusDevices } from "./status-devices.ts";
 import { WillClients } from "./wills.ts";
 import { Publisher, SimulatedWire, Subscriber } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
@@ -49,6 +50,7 @@ class History {
   readonly #deathsOverlap: boolean;
   readonly #configuration: ConfigurationCheck;
   readonly #wills: WillClients;
+  readonly #devices: StatusDevices;
   #isLively = false;
 
   constructor({
@@ -76,6 +78,7 @@ class History {
     this.#world = { ...surroundings, nodes: machines };
     this.#timeline = timeline;
     this.#wills = new WillClients(this.#world);
+    this.#devices = new StatusDevices(this.#world);
     this.#configuration = new ConfigurationCheck(this.#world, seed, () => this.#isLively);
     this.#faults = chosen;
     this.#deathsOverlap = deathsOverlap;
@@ -105,6 +108,7 @@ class History {
     for (const publisher of this.#publishers) this.#keepPublishing(publisher);
     this.#keepRacing(0);
     this.#wills.start(() => this.#isLively);
+    this.#devices.start(() => this.#isLively);
     new RetainedRelay(timeline, this.#publishers, () => this.#isLively).start();
     this.#keepMoving();
     // Its session begins while things go wrong, and so does its subscription, then or later.
@@ -254,6 +258,7 @@ class History {
     const wrong = [
       ...this.#subscribers.flatMap((each) => faultsOf(each, this.#publishers)),
       ...this.#subscribers.flatMap((each) => (each.filter === "#" ? this.#wills.faultsOf(each) : [])),
+      ...this.#devices.faults((topic) => this.#retainedAt(topic), this.#subscribers),
       ...differencesOf(replicas),
       ...this.#configuration.violations(),
       ...movesIn(replicas[0] ?? new Map()),

@@ -4,6 +4,7 @@ import { Changes } from "./changes.ts";
 import { type Endpoint, Publisher, report, reportSession, subscribe, Visit, visit, wanderer } from "./clients.ts";
 import { ConfigurationCheck } from "./configuration.ts";
 import { checkLogs } from "./crashes.ts";
+import { DeviceStatus } from "./device-status.ts";
 import type { Fault, World } from "./faults.ts";
 import { OrderedWrites } from "./retained-order.ts";
 import { HealthyClients } from "./healthy-clients.ts";
@@ -103,11 +104,14 @@ export class History {
     const twin = await this.#visit({ clientId: "twin" }, [machine]);
     const connect = (options: IClientOptions, at: readonly number[]): Promise<Visit> => this.#visit(options, at);
     const writes = await OrderedWrites.begin({ round, machine, machines: machines.numbers }, connect, this.#changes);
+    const status = new DeviceStatus({ round, machine, machines: machines.numbers }, connect, this.#changes);
+    await status.begin();
     const healthy = await this.#healthyClients(fault, machine);
     const putRight = await fault.strike(this.#world, machine);
     this.#endPhase("strike");
     await healthy?.connect();
     if (fault.goesOn !== false) {
+      await status.reconnect();
       await this.#goOn();
       await this.#configuration.change(round, machine);
       const others = machines.numbers.filter((each) => each !== machine);
@@ -119,6 +123,7 @@ export class History {
     await this.#comeBack();
     this.#endPhase("restart");
     await healthy?.finish();
+    if (fault.goesOn === false) await status.reconnect();
     if (mourned.state !== "closed") mourned.cut();
     this.#rounds++;
     await this.#changes.until(
@@ -130,6 +135,7 @@ export class History {
     await this.#streams.check(this.#publishers);
     this.#endPhase("streams");
     await writes.check();
+    await status.check();
     await this.#race(round);
     this.#endPhase("race");
     await this.#agree();

@@ -1,0 +1,222 @@
+// Publishes wills, each before any message of a later connection of its client, or not at all. With several shards,
+// `WillOrder` extends this order to all of them; see docs/internals/session-handoff.md.
+import { allowed, type Decision, type Permissions } from "../auth/mod.ts";
+import type { Loop } from "../base/mod.ts";
+import { HookMessage, type HookRunner } from "../hooks/mod.ts";
+import { clientFields } from "../protocol/mod.ts";
+import type { Router } from "../router/mod.ts";
+import type { Journal, Publication } from "../store/mod.ts";
+import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
+import { recordNoWill } from "./session-records.ts";
+import type { Session } from "./session.ts";
+import { DeniedAction, type Statistics } from "./statistics.ts";
+import { WillGate } from "./will-gate.ts";
+import type { DueWill, WillPeers } from "./will-peers.ts";
+import { asTransient } from "./will.ts";
+
+/** Dependencies of {@link WillPublisher}. */
+export interface WillPublisherDependencies {
+  readonly router: Router;
+  readonly dispatcher: Dispatcher;
+  readonly statistics: Statistics;
+  readonly hooks: HookRunner;
+  readonly loop: Loop;
+  readonly journal: Journal;
+}
+
+/**
+ * * `announced`: waits for objections from other shards.
+ * * `authorizing`: waits for the access rules, which may have changed since the CONNECT.
+ * * `held`: a QoS 2 will that waits until this node can commit again. Published now, it would reach subscribers
+ *   although its removal from the store may never be committed, and the slot's next owner would publish it again.
+ * * `ended`: published or discarded.
+ */
+type WillState = "announced" | "authorizing" | "held" | "ended";
+
+interface PendingWill extends DueWill {
+  state: WillState;
+  readonly permissions: Permissions | null;
+  /** Null unless the will was announced to other shards. */
+  peers: WillPeers | null;
+  /** True if the will was stored as part of its session. */
+  readonly wasStored: boolean;
+  /** Deletes the will's own record from the store; null if it has none. */
+  forget: (() => void) | null;
+}
+
+/** Takes each due will through the states of {@link WillState}. */
+export class WillPublisher {
+  readonly gate: WillGate = new WillGate();
+  readonly #dependencies: WillPublisherDependencies;
+  #peers: WillPeers | null = null;
+  /** The wills that have not ended, by client. */
+  readonly #pending = new Map<string, PendingWill[]>();
+  readonly #held = new Set<PendingWill>();
+  #isStopping = false;
+
+  constructor(dependencies: WillPublisherDependencies) {
+    this.#dependencies = dependencies;
+  }
+
+  /** Enables ordering across shards. */
+  extend(peers: WillPeers): void {
+    this.#peers = peers;
+  }
+
+  /** [MQTT-3.1.2-10] Removes the session's will, if it has one, and publishes it. */
+  publish(session: Session): void {
+    const will = this.#take(session);
+    if (will === null) return;
+    // No other shard accepts a client with a stored session without this shard's response.
+    const isOwner = session.durable?.isSafe(session.durable.begunAt) === true;
+    if (will.peers === null || isOwner || this.#isStopping) return this.#authorize(will);
+    this.#keepStored(will);
+    return will.peers.afterObjections(() => this.#authorize(will));
+  }
+
+  /** Removes the will of a client that has reconnected. Its messages wait until a crash cannot restore the will. */
+  cancel(session: Session): void {
+    const will = this.#take(session);
+    if (will !== null) this.#end(will, "discard");
+  }
+
+  #take(session: Session): PendingWill | null {
+    const { clientId, claimedAt, permissions, durable } = session;
+    const wasStored = durable?.hasWill === true;
+    const armed = session.takeWill();
+    if (armed === null) return null;
+    recordNoWill(session);
+    const { publication, forget = null } = armed;
+    const state = "announced";
+    const will: PendingWill = { clientId, claimedAt, publication, state, permissions, peers: null, wasStored, forget };
+    this.#pending.set(clientId, [...this.#pendingOf(clientId), will]);
+    this.gate.close(clientId);
+    // Announced wills use memory until the next commit.
+    if (!this.#dependencies.journal.isBacklogFull && this.#peers?.announce(will) === true) will.peers = this.#peers;
+    return will;
+  }
+
+  /**
+   * Call before each PUBLISH of a network client. Returns null if the message may be routed. Otherwise call again when
+   * the promise has resolved.
+   */
+  beforePublish(session: Session): Promise<void> | null {
+    const { clientId } = session;
+    if (this.gate.isClosed(clientId)) {
+      if (!this.#dependencies.journal.refuses) return this.gate.changed(clientId);
+      // A will cannot settle without the store, and the messages that need no store must keep flowing.
+      this.discard(clientId);
+      this.#peers?.overtake(clientId);
+    }
+    if (!session.hasPublished) {
+      session.hasPublished = true;
+      this.#peers?.beginsPublishing(clientId);
+    }
+    return null;
+  }
+
+  /** Returns true if a will of the client waits for objections from other shards. */
+  isAnnounced(clientId: string): boolean {
+    return this.#pendingOf(clientId).some(({ state }) => state === "announced");
+  }
+
+  /** Stops waiting for objections to the wills of a client that is connecting to this shard. */
+  returned(clientId: string): void {
+    if (this.#pending.size > 0) for (const will of this.#pendingOf(clientId)) this.#authorize(will);
+  }
+
+  /** Discards the client's unpublished wills, or those that `matches` selects. */
+  discard(clientId: string, matches: (will: DueWill) => boolean = () => true): void {
+    for (const will of this.#pendingOf(clientId)) if (matches(will)) this.#end(will, "discard");
+  }
+
+  /** Call after each commit and on each tick. */
+  onStoreChanged(): void {
+    if (this.#dependencies.journal.refuses) this.gate.wake();
+    else if (this.#held.size > 0 && !this.#isStopping) for (const will of this.#held) this.#send(will);
+  }
+
+  /** Prepares for shutdown: no will waits for other shards any more. */
+  stop(): void {
+    this.#isStopping = true;
+    for (const clientId of this.#pending.keys()) this.returned(clientId);
+  }
+
+  #pendingOf(clientId: string): readonly PendingWill[] {
+    return this.#pending.get(clientId) ?? [];
+  }
+
+  #authorize(will: PendingWill): void {
+    if (will.state !== "announced") return;
+    will.state = "authorizing";
+    const decision = will.permissions === null ? allowed : will.permissions.mayPublish(will.publication.topic.name);
+    if (decision instanceof Promise) {
+      this.#keepStored(will);
+      void decision.then((later) => this.#authorized(will, later));
+    } else {
+      this.#authorized(will, decision);
+    }
+  }
+
+  #authorized(will: PendingWill, decision: Decision): void {
+    if (will.state !== "authorizing") return;
+    if (decision.allowed) return this.#send(will);
+    const { denied } = this.#dependencies.statistics;
+    denied[DeniedAction.will] = (denied[DeniedAction.will] as number) + 1;
+    return this.#end(will, "discard");
+  }
+
+  #send(will: PendingWill): void {
+    if (will.peers?.isOutdated(will) === true) return this.#end(will, "discard");
+    const { isReplicated = false, refuses, isBacklogFull } = this.#dependencies.journal;
+    if (will.publication.qos < 2 || !isReplicated || !refuses || isBacklogFull) return this.#end(will, "publish");
+    will.state = "held";
+    this.#held.add(will);
+    return this.#store(will);
+  }
+
+  /** Gives a waiting will its own record, because its session may end, move or get another will meanwhile. */
+  #keepStored(will: PendingWill): void {
+    if (will.wasStored && will.forget === null) this.#store(will);
+  }
+
+  /** Replaces the will's record with a record that the slot's next owner publishes immediately. */
+  #store(will: PendingWill): void {
+    const { log } = this.#dependencies.journal;
+    if (log === null) return;
+    will.forget?.();
+    const key = log.lastWill(will.publication, 0);
+    will.forget = () => log.lastWillGone(key);
+  }
+
+  #end(will: PendingWill, outcome: "publish" | "discard"): void {
+    const { clientId, peers } = will;
+    will.state = "ended";
+    this.#held.delete(will);
+    const others = this.#pendingOf(clientId).filter((each) => each !== will);
+    if (others.length > 0) this.#pending.set(clientId, others);
+    else this.#pending.delete(clientId);
+    this.#dependencies.loop.wake();
+    will.forget?.();
+    if (outcome === "publish") this.#dispatch(will.publication);
+    if (peers === null) this.gate.open(clientId);
+    else peers.settle(will, () => this.gate.open(clientId));
+  }
+
+  #dispatch(publication: Publication): void {
+    const { dispatcher, journal, statistics, loop, router, hooks } = this.#dependencies;
+    statistics.willsPublished++;
+    // Message expiry starts now (section 3.1.3.2.4), not at the CONNECT.
+    publication.receivedAt = loop.now();
+    const topic = router.topics.findName(publication.topic.name);
+    // A QoS 2 message is not sent until it is committed, which may take hours while the store is failing.
+    if (publication.qos === 2 && journal.refuses) publication.qos = 1;
+    // The will cannot be stored or resent, so deliver it at QoS 0 to the clients that are online.
+    if (dispatcher.publish(publication, topic, "take") === PublishOutcome.storeRefused) {
+      dispatcher.publish(asTransient(publication), topic, "take");
+    }
+    if (hooks.willPublished === null) return;
+    const message = new HookMessage(publication, null);
+    hooks.observe(hooks.willPublished, { ...clientFields(publication.publisherId), message }, message);
+  }
+}
