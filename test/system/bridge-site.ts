@@ -143,6 +143,8 @@ export class Proxy implements Disposable {
   onRequest: (bytes: Buffer, client: net.Socket) => boolean = () => true;
   /** Returns false to close a connection instead of forwarding these bytes from the broker. */
   onResponse: (bytes: Buffer) => boolean = () => true;
+  /** True to discard the bytes from the broker, and to keep connections open when the broker closes them. */
+  isMuted = false;
   readonly #sockets = new Set<net.Socket>();
   readonly #server: net.Server;
 
@@ -153,7 +155,8 @@ export class Proxy implements Disposable {
         this.#sockets.add(socket.on("error", () => {}));
         socket.on("close", () => {
           this.#sockets.delete(socket);
-          (socket === client ? broker : client).end();
+          if (socket === client) broker.end();
+          else if (!this.isMuted) client.end();
         });
       }
       client.once("data", (bytes: Buffer) => void this.connects.push(bytes));
@@ -161,7 +164,10 @@ export class Proxy implements Disposable {
         "data",
         (bytes: Buffer) => void (this.onRequest(bytes, client) ? broker.write(bytes) : broker.destroy()),
       );
-      broker.on("data", (bytes: Buffer) => void (this.onResponse(bytes) ? client.write(bytes) : broker.destroy()));
+      broker.on("data", (bytes: Buffer) => {
+        if (!this.onResponse(bytes)) broker.destroy();
+        else if (!this.isMuted) client.write(bytes);
+      });
     });
   }
 

@@ -10,6 +10,7 @@ import { Inbox, type InboxOptions } from "./inbox.ts";
 import { ConnectionLost, type MqttLink, sessionOf, sessionOptions } from "./mqtt-link.ts";
 import { type MqttSettings, publisherIdOf, stateTopicOf, urlsOf } from "./mqtt-settings.ts";
 import type { OpenOutlet, Outlet } from "./outlet.ts";
+import { PrimaryWatch } from "./primary-watch.ts";
 import { type RecordStore, RemoteSubscriptions, type SourceFilter, type Subscriber } from "./remote-subscriptions.ts";
 import { PacketIds, SharedWindow } from "./shared-window.ts";
 
@@ -60,7 +61,7 @@ const stableMilliseconds = 10_000;
 /** Retry intervals for rejected subscriptions. */
 const rejectedRange = [5000, 60_000] as const;
 
-/** Intervals of the checks of the primary address. They grow while its port is open but connecting fails. */
+/** Intervals of the checks of the primary address. They grow while it rejects the bridge, or disconnects it soon. */
 const primaryRange = [5000, 300_000] as const;
 
 /** Time for a SUBACK or an UNSUBACK. */
@@ -68,6 +69,9 @@ const responseMilliseconds = 20_000;
 
 /** Time for each step of an orderly disconnect. */
 const closeMilliseconds = 500;
+
+/** Time for the writes that are in progress on a fallback address when the bridge leaves it. */
+const drainMilliseconds = 5000;
 
 /** Unacknowledged messages that an MQTT 5.0 broker may send. */
 const receiveMaximum = 1000;
@@ -95,8 +99,8 @@ export class Bridge {
   #probing: Promise<unknown> | null = null;
   /** True if a probe has caused the last disconnect. */
   #wasProbed = false;
-  /** Consecutive returns to the primary address that have failed. */
-  #failedReturns = 0;
+  /** Rejected logins at the primary address and returns to it, since the last stable connection there. */
+  #returns = 0;
   /** Consecutive updates of the subscriptions with a rejected filter. */
   #rejections = 0;
 
@@ -172,7 +176,7 @@ export class Bridge {
   async #connected(signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
     this.#closing.signal.throwIfAborted();
-    if (this.#connection?.link.isOpen === true) return this.#connection;
+    if (this.#connection?.link.isUsable === true) return this.#connection;
     const waiting = Promise.withResolvers<Connection>();
     const onAbort = (): void => waiting.reject(signal.reason);
     signal.addEventListener("abort", onAbort);
@@ -202,9 +206,10 @@ export class Bridge {
     while (!this.#isClosed) {
       let since = Infinity;
       try {
-        const connection = await this.#connect();
+        const connection = await this.#connect("dial");
         since = clock.now();
-        await this.#serve(connection);
+        const primary = await this.#serve(connection, null);
+        if (primary !== null) await this.#serve(primary, connection);
       } catch (error) {
         if (this.#closing.signal.aborted) return;
         // A caller that has noticed the loss of an established connection waits for the next attempt.
@@ -234,12 +239,12 @@ export class Bridge {
     timer?.cancel();
   }
 
-  async #connect(): Promise<Connection> {
+  async #connect(method: "dial" | "dialPrimary"): Promise<Connection> {
     const settings = this.#options.settings();
     const { remote_client_id: id, notifications, version } = settings;
     const clientId = id ?? "";
     const topic = stateTopicOf(settings);
-    this.#reportState(settings, { isConnected: false });
+    if (method === "dial") this.#reportState(settings, { isConnected: false });
     const session = sessionOptions(settings);
     const options: IClientOptions = {
       ...session,
@@ -247,7 +252,7 @@ export class Bridge {
       ...(hasWill(settings) ? { will: { topic, payload: Buffer.from("0"), qos: 1, retain: true } } : {}),
     };
     let ids = new PacketIds();
-    const dialed = await this.#dialer.dial({
+    const dialed = await this.#dialer[method]({
       settings,
       signal: this.#closing.signal,
       onUnanswered: () => this.#subscriptions.distrust(),
@@ -261,48 +266,72 @@ export class Bridge {
     return { ...dialed, settings, window: new SharedWindow(dialed.link, ids, settings, this.#options.clock) };
   }
 
-  /** Returns when the bridge is closed or returns to its primary address. Rejects when the connection is lost. */
-  async #serve(connection: Connection): Promise<void> {
-    const { link, address, settings, isFallback, isPrivate } = connection;
-    const { clock, onEvent } = this.#options;
+  /**
+   * Uses a connection until the bridge is closed, or until it has a connection to its primary address. Rejects when the
+   * connection is lost.
+   * @param fallback the previous connection, which stays in use until this connection has its subscriptions
+   * @returns the connection to the primary address, or null if the bridge is closed
+   */
+  async #serve(connection: Connection, fallback: Connection | null): Promise<Connection | null> {
+    const { link, settings, isFallback } = connection;
+    const { clock } = this.#options;
+    const since = clock.now();
     const serving = new AbortController();
     void link.lost.then(() => serving.signal.aborted || this.#wake());
     const stop = (): void => {
+      if (serving.signal.aborted) return;
       serving.abort(this.#closing.signal.reason);
       this.#wake();
     };
-    const isStopped = (): boolean => serving.signal.aborted || this.#isClosed;
     this.#closing.signal.addEventListener("abort", stop);
-    if (isFallback) void this.#watchPrimary(settings, serving.signal, stop);
-    else this.#failedReturns = 0;
+    if (this.#isClosed) stop();
+    const watch = isFallback ? this.#watchPrimary(stop) : null;
+    let failure: { readonly error: unknown } | null = null;
+    try {
+      await this.#keepSubscribed(connection, fallback, serving.signal);
+    } catch (error) {
+      if (!serving.signal.aborted) failure = { error: link.isOpen ? error : await link.lost };
+    }
+    serving.abort();
+    this.#closing.signal.removeEventListener("abort", stop);
+    const primary = (await watch?.stop()) ?? null;
+    if (primary !== null) return primary;
+    if (!isFallback && clock.now() - since >= stableMilliseconds) this.#returns = 0;
+    this.#reportState(settings, { isConnected: false });
+    if (fallback !== null) await this.#leave(fallback);
+    await this.#disconnect(connection);
+    if (failure !== null) throw failure.error;
+    return null;
+  }
+
+  /** Keeps the subscriptions of a connection up to date until `signal` aborts. Rejects when the connection is lost. */
+  async #keepSubscribed(connection: Connection, fallback: Connection | null, signal: AbortSignal): Promise<void> {
+    const { link, address, settings, isPrivate } = connection;
+    const { clock, onEvent } = this.#options;
     let retry: Timer | null = null;
     try {
       this.#subscriptions.begin(link);
       onEvent({ kind: "connected", address, isPrivateRejected: !isPrivate && settings.try_private !== false });
       this.#isOutdated = true;
-      while (!isStopped() && link.isOpen) {
+      while (!signal.aborted && link.isOpen) {
         if (!this.#takeOutdated()) {
           await this.#sleep(null);
           continue;
         }
         const filters = this.#filters;
         this.#inbox.forgetCopies();
-        const errors = await this.#subscriptions.update(this.#subscriberOf(connection, serving.signal), filters);
+        const errors = await this.#subscriptions.update(this.#subscriberOf(connection, signal), filters);
         onEvent({ kind: "subscribed", flows: new Set(filters.map(({ flow }) => flow)), errors });
         retry?.cancel();
         if (errors.size === 0) this.#rejections = 0;
         else retry = clock.after(backoffMilliseconds(this.#rejections++, rejectedRange), () => this.tryNow());
-        if (this.#connection === null) void this.#announce(connection);
+        if (this.#connection === connection) continue;
+        if (fallback !== null) await this.#leave(fallback);
+        void this.#announce(connection);
       }
-      if (!isStopped()) throw await link.lost;
-    } catch (error) {
-      if (!isStopped()) throw link.isOpen ? error : await link.lost;
+      if (!signal.aborted) throw await link.lost;
     } finally {
       retry?.cancel();
-      serving.abort();
-      this.#closing.signal.removeEventListener("abort", stop);
-      this.#reportState(settings, { isConnected: false });
-      await this.#disconnect(connection);
     }
   }
 
@@ -349,19 +378,27 @@ export class Bridge {
     if (settings.notifications) this.#options.onEvent({ kind: "state", topic: stateTopicOf(settings), isConnected });
   }
 
-  async #watchPrimary(settings: MqttSettings, signal: AbortSignal, onReachable: () => void): Promise<void> {
-    const { clock } = this.#options;
-    const milliseconds = backoffMilliseconds(this.#failedReturns, primaryRange);
-    const never = (): Promise<never> => new Promise(() => {});
-    const isActive = (): boolean => !signal.aborted;
-    while (isActive()) {
-      await withDeadline(never, { clock, milliseconds, closing: signal }).catch(() => {
-        // The deadline is the delay.
-      });
-      if (!isActive() || !(await this.#dialer.isPrimaryReachable(settings, signal)) || !isActive()) continue;
-      this.#failedReturns++;
-      onReachable();
-    }
+  #watchPrimary(onConnected: () => void): PrimaryWatch<Connection> {
+    return new PrimaryWatch({
+      clock: this.#options.clock,
+      delayMilliseconds: () => backoffMilliseconds(this.#returns, primaryRange),
+      isSilent: (signal) => this.#dialer.isPrimarySilent(this.#options.settings(), signal),
+      connect: () => this.#connect("dialPrimary"),
+      onFailure: (error) => {
+        if (problemOf(error).isPermanent) this.#returns++;
+      },
+      onConnected: () => {
+        this.#returns++;
+        onConnected();
+      },
+    });
+  }
+
+  /** Lets the current writes finish, so that they are neither repeated nor overtaken on the next connection. */
+  async #leave(connection: Connection): Promise<void> {
+    const { link } = connection;
+    if (link.isOpen) await this.#briefly(link, link.retire(), this.#isClosed ? closeMilliseconds : drainMilliseconds);
+    await this.#disconnect(connection);
   }
 
   /** Sends the pending acknowledgements first, because the broker would otherwise redeliver stored messages. */
@@ -376,9 +413,9 @@ export class Bridge {
     link.close();
   }
 
-  async #briefly(link: MqttLink, work: Promise<unknown>): Promise<void> {
+  async #briefly(link: MqttLink, work: Promise<unknown>, milliseconds = closeMilliseconds): Promise<void> {
     const late = Promise.withResolvers<void>();
-    const timer = this.#options.clock.after(closeMilliseconds, late.resolve);
+    const timer = this.#options.clock.after(milliseconds, late.resolve);
     await Promise.race([work, late.promise, link.lost]);
     timer.cancel();
   }

@@ -1,5 +1,4 @@
 // Chooses the address of a bridge's next connection, and finds out whether that broker accepts the bridge bit.
-import { createConnection } from "node:net";
 import type { Clock } from "../../base/mod.ts";
 import { SetupError } from "../driver.ts";
 import { problemOf } from "../problem.ts";
@@ -30,8 +29,6 @@ const connectMilliseconds = 10_000;
 
 /** Brokers may reject the bridge bit by closing the connection. A single close could also be an outage. */
 const bridgeBitAttempts = 2;
-
-const defaultPorts: Readonly<Record<string, number>> = { "mqtt:": 1883, "mqtts:": 8883, "ws:": 80, "wss:": 443 };
 
 /** Opens the successive connections of a bridge. */
 export class Dialer {
@@ -66,19 +63,37 @@ export class Dialer {
     throw errors.find((error) => !problemOf(error).isPermanent) ?? errors[0];
   }
 
-  /** Checks only the TCP port: a CONNECT would take over the live session if both addresses lead to one cluster. */
-  async isPrimaryReachable(settings: MqttSettings, closing: AbortSignal): Promise<boolean> {
-    const url = URL.parse(urlsOf(settings)[0] ?? "");
-    if (url === null) return false;
-    const port = url.port === "" ? (defaultPorts[url.protocol] ?? 0) : Number(url.port);
-    const socket = createConnection({ host: url.hostname.replaceAll(/[[\]]/g, ""), port });
-    const connected = new Promise<boolean>((resolve) => {
-      socket.on("connect", () => resolve(true)).on("error", () => resolve(false));
+  /** Tries only the primary address. */
+  async dialPrimary(request: DialRequest): Promise<Dialed> {
+    const url = urlsOf(request.settings)[0] ?? "";
+    try {
+      return { ...(await this.#dialOne(url, request)), address: addressOf(url), isFallback: false };
+    } catch (error) {
+      if (error instanceof NoConnack) request.onUnanswered();
+      throw error;
+    }
+  }
+
+  /**
+   * True if the primary address accepts a connection, but does not react to a CONNECT in time. The bridge's own CONNECT
+   * is not safe there: if both addresses lead to one cluster, a node that processes it late takes over the session.
+   * [MQTT-3.1.3-8] Every broker rejects an empty client identifier without a clean session, so this CONNECT affects no
+   * session and needs no credentials.
+   */
+  async isPrimarySilent(settings: MqttSettings, signal: AbortSignal): Promise<boolean> {
+    const url = Object.assign(new URL(urlsOf(settings)[0] ?? ""), { username: "", password: "" }).href;
+    const attempt: DialRequest["attempt"] = () => ({
+      options: { clientId: "unused", clean: false },
+      // The library's encoder accepts that combination only if the identifier is a buffer.
+      prepare: (client) => client.once("packetsend", (packet) => Object.assign(packet, { clientId: Buffer.alloc(0) })),
     });
-    const deadline = { clock: this.#clock, milliseconds: connectMilliseconds, closing };
-    const isReachable = await withDeadline(() => connected, deadline).catch(() => false);
-    socket.destroy();
-    return isReachable;
+    try {
+      const anonymous = { ...settings, user: null, version: 4 } as const;
+      (await this.#open({ settings: anonymous, url, signal, attempt })).close();
+      return false;
+    } catch (error) {
+      return (error instanceof NoConnack ? error.cause : error) instanceof DeadlineExceeded;
+    }
   }
 
   async #dialOne(url: string, request: DialRequest): Promise<Pick<Dialed, "link" | "isPrivate">> {
@@ -105,7 +120,9 @@ export class Dialer {
   }
 
   /** `signal` only ends the attempt. The caller closes an established connection. */
-  async #open(request: DialRequest & Pick<LinkRequest, "url" | "hasBridgeBit">): Promise<MqttLink> {
+  async #open(
+    request: Omit<DialRequest, "onUnanswered"> & Pick<LinkRequest, "url" | "hasBridgeBit">,
+  ): Promise<MqttLink> {
     request.signal.throwIfAborted();
     const attempt: { opening?: Promise<MqttLink> } = {};
     const open = (signal: AbortSignal): Promise<MqttLink> =>

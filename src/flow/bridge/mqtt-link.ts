@@ -45,6 +45,9 @@ export class MqttLink {
   readonly lost: Promise<Error>;
   /** One callback for each PINGREQ that awaits its PINGRESP, including the library's Keep Alive pings. */
   readonly #pings: (() => void)[] = [];
+  /** One promise for each pending call of {@link MqttLink.whileOpen}. */
+  readonly #working = new Set<Promise<void>>();
+  #isRetired = false;
 
   constructor(client: MqttClient, session: string, connack: IConnackPacket) {
     this.client = client;
@@ -68,6 +71,17 @@ export class MqttLink {
     return this.client.connected && !this.client.stream.destroyed;
   }
 
+  /** False if new work must use another connection. */
+  get isUsable(): boolean {
+    return this.isOpen && !this.#isRetired;
+  }
+
+  /** Directs new work to another connection. Resolves when the current work has ended. */
+  async retire(): Promise<void> {
+    this.#isRetired = true;
+    await Promise.all(this.#working);
+  }
+
   /** Resolves when the broker has read everything sent so far. Never settles if the connection closes first. */
   ping(): Promise<void> {
     return new Promise((resolve) => {
@@ -86,9 +100,13 @@ export class MqttLink {
     const onAbort = (): void => ended.reject(signal.reason);
     this.client.once("close", onClose);
     signal.addEventListener("abort", onAbort);
+    const finished = Promise.withResolvers<void>();
+    this.#working.add(finished.promise);
     try {
       return await Promise.race([work(), ended.promise]);
     } finally {
+      finished.resolve();
+      this.#working.delete(finished.promise);
       this.client.off("close", onClose);
       signal.removeEventListener("abort", onAbort);
     }

@@ -105,7 +105,7 @@ export class MqttDriver implements Driver {
   }
 
   get isLost(): boolean {
-    return !this.#link.isOpen;
+    return !this.#link.isUsable;
   }
 
   close(): void {
