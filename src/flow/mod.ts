@@ -16,6 +16,7 @@ export {
   type FlowsDependencies,
   type QueueChange,
 } from "./host/flows.ts";
+export type { SkipResult } from "./host/message-skips.ts";
 export type { SentMessage, SentReport } from "./host/incoming-flow.ts";
 export { FlowCoordinator } from "./placement/flow-coordinator.ts";
 export { FlowRunner } from "./placement/flow-runner.ts";

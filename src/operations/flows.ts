@@ -12,6 +12,7 @@ import type {
   QueueChange,
   SentMessage,
   SentReport,
+  SkipResult,
 } from "../flow/mod.ts";
 import type { OperationShard } from "./operation.ts";
 
@@ -108,6 +109,11 @@ export async function steerFlow(shard: OperationShard, { flow, action }: SetFlow
   // A cluster stores the pause, so a failover directly after the response must not undo it.
   if (flows.isShared) await context.dependencies.journal.attempted();
   return true;
+}
+
+/** Returns null if this shard has no such flow with a queue. */
+export async function skipFlowMessage({ flows }: OperationShard, { flow }: FlowArgs): Promise<SkipResult | null> {
+  return (await flows?.get(flow)?.skip()) ?? null;
 }
 
 /** Waits for flows that are moving between nodes. Returns false if flows never move. */

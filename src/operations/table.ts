@@ -4,6 +4,7 @@ import type {
   FlowDraft,
   FlowReport,
   QueueChange,
+  SkipResult,
   SentReport,
   FlowAssignment,
   SlotReport,
@@ -63,6 +64,7 @@ import {
   type RemoveDeadLettersArgs,
   sendToFlow,
   type SendToFlowArgs,
+  skipFlowMessage,
   steerFlow,
   type SetFlowPausedArgs,
   testConnection,
@@ -292,6 +294,8 @@ export interface Operations {
   readonly setFlowPaused: Single<FlowArgs & { readonly paused: boolean }, true | null>;
   /** @deprecated Use `setFlowPaused`. */
   readonly steerFlow: Single<SetFlowPausedArgs, true | null>;
+  /** Makes a dead letter of the message that blocks a flow. Returns null if there is no such flow with a queue. */
+  readonly skipFlowMessage: Single<FlowArgs, SkipResult | null>;
   /** Replaces a flow's file. Returns an error message, "" on success, or null if the flow does not exist. */
   readonly changeFlow: Single<ChangeFlowArgs, string | null>;
   /** Returns a flow's definition, or null if the flow does not exist. */
@@ -474,6 +478,7 @@ const operations: Operations = {
     5000,
   ),
   steerFlow: onFlowsShard(steerFlow, 5000),
+  skipFlowMessage: onFlowsShard(skipFlowMessage, 7000),
   changeFlow: onFlowsShard(changeFlow),
   flowFile: onFlowsShard(flowFile),
   tryFlow: onFlowsShard(tryFlow, 5000),

@@ -132,6 +132,8 @@ const impossible = [
   // These need an orphaned queue; flow-orphans.test.ts covers them.
   "POST /flows/{flow}/move",
   "DELETE /flows/{flow}",
+  // This needs a blocked flow; flow-skip.test.ts covers it.
+  "POST /flows/{flow}/skip",
   // These need a store; stream-api.test.ts covers them.
   ...["GET", "PUT", "DELETE"].flatMap((method) => [`${method} /streams/{name}`, `${method} /queues/{name}`]),
   ...["readers", "messages"].map((list) => `GET /streams/{name}/${list}`),

@@ -41,6 +41,7 @@ Examples:
   akasa flows create readings readings.yaml    add the flow to the running broker
   akasa flows pause readings                   stop writing; messages are queued
   akasa flows dead-letters readings --retry    retry the messages that the sink rejected
+  akasa flows skip readings                    give up on the message that blocks the flow
   akasa flows move readings samples            after a rename, give the old queue to the new flow
   akasa flows upload readings next.wasm --step 1 --shadow
                                                run a new version as a shadow of the active module
@@ -112,6 +113,11 @@ export function addFlows(program: Command): void {
     .addOption(new Option("--retry", "retry them").conflicts("delete"))
     .option("--delete", "delete them");
   addApiOptions(letters).action(deadLetters);
+  const skip = flows
+    .command("skip")
+    .description("Move the message that blocks a flow to the dead letters.")
+    .argument("<flow>", "name of the flow");
+  addApiOptions(skip).action(skipMessage);
   addQueueCommands(flows);
 }
 
@@ -209,6 +215,15 @@ async function pauseOrResume(flow: string, action: "pause" | "resume", options: 
   await callApi(options, `/flows/${encodeURIComponent(flow)}/${action}`, { method: "POST" });
   if (options.json === true) return;
   process.stdout.write(`${safeText(flow)} ${action === "pause" ? "paused" : "resumed"}\n`);
+}
+
+async function skipMessage(flow: string, options: ApiOptions): Promise<void> {
+  const response = await callApi(options, `/flows/${encodeURIComponent(flow)}/skip`, { method: "POST" });
+  const { messages } = (await response.json()) as { readonly messages: number };
+  const isComplete = response.status !== 202;
+  if (options.json === true) return printJson([{ messages, complete: isComplete }]);
+  const done = messages === 0 ? "nothing skipped: the write succeeded this time" : "1 message skipped as a dead letter";
+  process.stdout.write(`${isComplete ? done : "the sink is slow; the flow skips the message when it has found it"}\n`);
 }
 
 async function deadLetters(flow: string, options: DeadLetterOptions): Promise<void> {

@@ -25,6 +25,7 @@ import { StreamSources } from "./stream-sources.ts";
 import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, type UnparsableSample } from "../steps/unparsable.ts";
+import { MessageSkips, type SkipResult } from "./message-skips.ts";
 import { PausePolicy } from "./pause-policy.ts";
 import { passFlow } from "../sinks/hops.ts";
 import { overlapOf } from "../sinks/mod.ts";
@@ -102,6 +103,8 @@ export interface FlowDependencies {
   readonly streams?: (() => Promise<Streams | null>) | undefined;
   /** Makes the flow thread skip its backoff and retry immediately. */
   readonly tryNow: () => void;
+  /** Makes the flow thread give up on the message whose write keeps failing. */
+  readonly skip?: (request: number) => void;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable across redeliveries. */
   readonly wallTimeOf: (timestamp: number) => number;
   /** Absent: no message is suspected of a crash. */
@@ -140,6 +143,7 @@ const finishMilliseconds = 2000;
 /** The shard side of a flow: a local client that acknowledges messages once the sink has stored them. */
 export class Flow implements WaitingFlow {
   readonly definition: FlowDefinition;
+  readonly skips: MessageSkips;
   /** Flows whose full queues refused this flow's last publish. */
   #refusedBy: readonly Flow[] = [];
   readonly #dependencies: FlowDependencies;
@@ -185,6 +189,7 @@ export class Flow implements WaitingFlow {
     this.#dependencies = dependencies;
     this.#isPaused = definition.paused;
     this.#pausePolicy = new PausePolicy(definition);
+    this.skips = new MessageSkips(dependencies.clock, (request) => dependencies.skip?.(request));
     this.#recent = new RecentMessages(dependencies.wallTimeOf);
     const { name, queue, batch, dead_letters: deadLetters } = definition;
     const { openClient } = dependencies;
@@ -417,6 +422,12 @@ export class Flow implements WaitingFlow {
     );
   }
 
+  /** Makes a dead letter of the message whose write keeps failing. */
+  skip(): Promise<SkipResult> {
+    if (!this.#deadLetters.isFull) return this.skips.request();
+    return Promise.resolve({ ok: false, error: "the dead-letter queue is full; retry or delete dead letters first" });
+  }
+
   /** Stops queuing new messages. */
   unsubscribe(): void {
     this.#sources?.close();
@@ -441,6 +452,7 @@ export class Flow implements WaitingFlow {
   close(): void {
     this.#sent = 0;
     this.#timer?.cancel();
+    this.skips.close();
     this.#deadLetters.close();
     this.#births?.close();
     this.#sources?.close();

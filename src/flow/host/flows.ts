@@ -518,6 +518,7 @@ export class Flows {
     };
     const isIncoming = !hasQueue(definition);
     const tryNow = (): void => this.#thread.post({ kind: "tryNow", flow: number });
+    const skip = (request: number): void => this.#thread.post({ kind: "skip", flow: number, request });
     const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
     const births = {
       retained: this.#dependencies.storage,
@@ -526,7 +527,7 @@ export class Flows {
     };
     const flow = isIncoming
       ? new IncomingFlow(definition, { send, control, clock, logger })
-      : new Flow(definition, { ...births, ...services, send, tryNow, tap: () => this.tap });
+      : new Flow(definition, { ...births, ...services, send, tryNow, skip, tap: () => this.tap });
     this.#flows.set(name, { number, flow, text: JSON.stringify(definition), shadows: new Map() });
     const isSuspended = suspended?.text === JSON.stringify(definition);
     const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);
@@ -702,9 +703,11 @@ export class Flows {
     const flow = open?.flow ?? this.#closing.get(message.flow);
     if (message.kind === "done" && flow instanceof IncomingFlow)
       this.#suspects.onCompleted(flow.definition.name, Infinity);
-    if (message.kind === "done") flow?.done(message.result);
-    else if (message.kind === "update") flow?.onUpdate(message.update);
-    else if (flow !== undefined) this.#bridges.saveRecordOf(flow.definition, message.record);
+    if (flow === undefined) return;
+    if (message.kind === "done") flow.done(message.result);
+    else if (message.kind === "update") flow.onUpdate(message.update);
+    else if (message.kind === "record") this.#bridges.saveRecordOf(flow.definition, message.record);
+    else if (flow instanceof Flow) flow.skips.settle(message.request, message.outcome);
   }
 
   #onClosed(number: number, states: StepStates): void {

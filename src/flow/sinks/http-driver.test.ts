@@ -205,3 +205,14 @@ for (const [what, target, fail] of [
     assert.equal(first?.state !== "running" && first?.nextTryMilliseconds === 50_000, fail === 429);
   });
 }
+
+it("a flow reports that it is running again if its retry ends with a dead letter", async () => {
+  const statuses = [401, 200, 500];
+  await using server = await startHttpServer(() => ({ status: statuses.shift() ?? 200, body: "" }));
+  const target = { format: "single", max_retries: 0 };
+  await using opened = openWriter("http", { connection: { url: server.url }, target });
+  const writing = opened.writer.write(batchOf(["1", "2"], 1));
+  while (opened.updates.length === 0) await nextTurn();
+  opened.writer.tryNow();
+  assert.deepEqual([(await writing).dead.length, opened.updates.at(-1)], [1, { state: "running" }]);
+});

@@ -20,7 +20,7 @@ import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
 import type { BeginWork } from "./batch-mark.ts";
-import { BlockingRows } from "./blocking-rows.ts";
+import { BlockingRows, type SkipOutcome, type WritePhase } from "./blocking-rows.ts";
 import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
 import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
 import { DeadlineExceeded, withDeadline } from "./with-deadline.ts";
@@ -151,13 +151,22 @@ export class FlowWriter {
       return this.#writeBatch(messages, prepared, pending);
     });
     // Any other error crashes the thread, so the batch stays marked.
-    this.#last = result.catch((error: unknown) => error instanceof WriterClosed || beginWork?.());
+    this.#last = result
+      .catch((error: unknown) => error instanceof WriterClosed || beginWork?.())
+      .then(() => this.#blocking.onBatchEnd());
     return result;
   }
 
   /** Skips the current backoff, if any. */
   tryNow(): void {
     this.#wake();
+  }
+
+  /** Makes a dead letter of the message whose write keeps failing. */
+  skip(): Promise<SkipOutcome> {
+    const outcome = this.#blocking.skip();
+    if (this.#blocking.isSkipping) this.#wake();
+    return outcome;
   }
 
   /** Aborts pending writes. Resolves when the writer is idle. */
@@ -401,24 +410,24 @@ export class FlowWriter {
       this.#consecutiveTimeouts = cause instanceof DeadlineExceeded && isStuck ? this.#consecutiveTimeouts + 1 : 0;
       // Halve the write size, or the same rows would time out forever.
       if (this.#consecutiveTimeouts > 1) this.#rowsMax = Math.max(1, rows.length >> 1);
-      // The sink is making progress, so reset the backoff.
-      if (!isStuck) this.#failures = 0;
       this.#closeDriver();
-      if (attempt.writing !== null) return this.#afterFailedWrite(error, progress);
+      if (attempt.writing !== null) return this.#afterFailedWrite(error, rows, progress);
       await this.#backOff(error, "opening");
       return progress;
     }
   }
 
   /** Backs off, unless the rows have failed too often. */
-  async #afterFailedWrite(error: unknown, progress: Progress): Promise<Progress> {
-    const verdict = this.#blocking.onFailure(error);
+  async #afterFailedWrite(error: unknown, rows: readonly Row[], progress: Progress): Promise<Progress> {
+    const verdict = this.#blocking.onFailure(error, progress.left);
     if (verdict.kind === "refuse") {
       this.#markRecovered();
       const { refusal } = verdict;
       return { left: progress.left.filter((row) => row !== refusal.row), refusals: [...progress.refusals, refusal] };
     }
     if (verdict.kind === "bisect") return { ...progress, suspects: verdict.count };
+    // The sink is making progress, so reset the backoff.
+    if (progress.left.length < rows.length) this.#failures = 0;
     await this.#backOff(error, "writing");
     return progress;
   }
@@ -452,7 +461,8 @@ export class FlowWriter {
   }
 
   /** @param phase while opening, neither the sink nor a module has seen a message that it could quote */
-  async #backOff(cause: unknown, phase: "opening" | "writing"): Promise<void> {
+  async #backOff(cause: unknown, phase: WritePhase): Promise<void> {
+    this.#blocking.onBackoff(phase);
     this.#overlapping?.onBackoff();
     const { text, summary, isPermanent } = problemOf(cause);
     const detail = this.#redact(text);

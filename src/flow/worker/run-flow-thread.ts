@@ -74,6 +74,9 @@ export function runFlowThread(
       case "tryNow":
         thread.tryNow(message.flow);
         return;
+      case "skip":
+        void thread.skip(message.flow, message.request);
+        return;
       case "reload":
         thread.reload(message.flow);
         return;
@@ -208,6 +211,11 @@ class FlowThread {
 
   tryNow(flow: number): void {
     this.#flows.get(flow)?.writer.tryNow();
+  }
+
+  async skip(flow: number, request: number): Promise<void> {
+    const outcome = (await this.#flows.get(flow)?.writer.skip()) ?? "notBlocked";
+    this.#post({ kind: "skipped", flow, request, outcome });
   }
 
   reload(flow: number): void {

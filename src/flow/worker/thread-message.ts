@@ -7,6 +7,7 @@ import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-de
 import type { StepStates } from "../steps/flow-steps.ts";
 import type { TriedMessage } from "../steps/flow-trial.ts";
 import type { MarkTargets } from "./batch-mark.ts";
+import type { SkipOutcome } from "./blocking-rows.ts";
 import type { BatchResult, WriterUpdate } from "./flow-writer.ts";
 
 /** The `workerData` of the flow thread. */
@@ -32,6 +33,7 @@ export type ToFlowThread =
   /** The stored Sparkplug births of the flow, before its first batch. */
   | { readonly kind: "births"; readonly flow: number; readonly records: readonly BirthRecord[] }
   | { readonly kind: "tryNow"; readonly flow: number }
+  | { readonly kind: "skip"; readonly flow: number; readonly request: number }
   /** A module file of the flow has changed. */
   | { readonly kind: "reload"; readonly flow: number }
   /** Pauses or resumes the flow's source. */
@@ -95,6 +97,7 @@ export type FromFlowThread =
   | { readonly kind: "tried"; readonly test: number; readonly results: readonly TriedMessage[] }
   | { readonly kind: "done"; readonly flow: number; readonly result: BatchResult }
   | { readonly kind: "update"; readonly flow: number; readonly update: WriterUpdate }
+  | { readonly kind: "skipped"; readonly flow: number; readonly request: number; readonly outcome: SkipOutcome }
   /** Statistics of a step's shadow module. */
   | { readonly kind: "shadow"; readonly flow: number; readonly step: number; readonly reading: ShadowStats }
   | { readonly kind: "publish"; readonly flow: number; readonly batch: number; readonly bytes: Uint8Array }

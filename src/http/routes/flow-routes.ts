@@ -131,8 +131,32 @@ export function addFlowRoutes(api: FastifyInstance, broker: Broker): void {
     );
   }
   addDeadLetterRoutes(api, broker);
+  addSkipRoute(api, broker);
   addQueueRoutes(api, broker);
   addSourceRoute(api, broker);
+}
+
+function addSkipRoute(api: FastifyInstance, broker: Broker): void {
+  const skipped = (description: string): TSchema => Type.Object({ messages: Type.Integer() }, { description });
+  api.post<Params>(
+    "/flows/:flow/skip",
+    {
+      config: { role: "operator" },
+      schema: {
+        summary: "Move the message that blocks a flow to the dead letters",
+        params: flowParameter,
+        response: {
+          200: skipped("`messages` is 1, or 0 if the message was written after all."),
+          202: skipped("The flow is still looking for the message, and skips it when it is found."),
+        },
+      },
+    },
+    async ({ params: { flow } }, reply) => {
+      const result = known(flow, await broker.call("skipFlowMessage", { flow }));
+      if (!result.ok) throw new Problem("flow-not-skipped", result.error);
+      return reply.code(result.isComplete ? 200 : 202).send({ messages: result.messages });
+    },
+  );
 }
 
 const MoveTarget = Type.Object(
