@@ -116,6 +116,7 @@ export function testShapes(dialect: SqlDialect, declare: DeclareTest): void {
   testAllFields(test);
   testCreatedTypes(test);
   testCreatedNames(test);
+  testDerivedNames(test);
   testUpserts(test);
   testUpsertKeys(test);
   testNewest(test);
@@ -158,7 +159,7 @@ function testAllFields(test: DeclareShapeTest): void {
 
   test("a key gets an underscore if values uses its name for another value", async (open) => {
     await using flow = await open({ ...created, values: { id: "id", device: "levels[1]" } });
-    await flow.expect([{ id: "a7", Device: "0x1F" }, { device: "press" }, { id: "a", id_: "b" }], [2]);
+    await flow.expect([{ id: "a7", Device: "0x1F" }, { device: "press" }]);
     assert.deepEqual(await flow.read("id", "id_", "device", "Device_"), [
       ["1", "a7", "press", "0x1F"],
       ["2", null, "press", null],
@@ -351,37 +352,9 @@ function testCreatedNames(test: DeclareShapeTest): void {
     assert.equal(rows.length, 6);
   });
 
-  test("a key that cannot be a column is a dead letter", async (open) => {
+  test("keys that differ in case share a column", async (open) => {
     await using flow = await open(created);
-    const names = ["", "x".repeat(65), "a\0b", "\ud83d", "akasa_id"];
-    await flow.expect([...names.map((name) => ({ other: 1, [name]: 1 })), { n: 1 }], [...names.keys()]);
-    assert.deepEqual(await flow.columnNames(), ["akasa_id", "n"]);
-  });
-
-  test("a name that the server reserves does not pause the flow", async (open) => {
-    await using flow = await open(created);
-    const names = [
-      "xmin",
-      "DB_ROW_ID",
-      "db_trx_id",
-      "DB_ROLL_PTR",
-      "FTS_DOC_ID",
-      "a ",
-      "😀",
-      "e",
-      "é",
-      "ı",
-      "I",
-      "İ",
-      "PRIMARY",
-    ];
-    const dead = await flow.write(names.map((name) => ({ [name]: [1] })));
-    assert.equal((await flow.read("akasa_id")).length, names.length - dead.size);
-  });
-
-  test("keys that differ in case share a column, except in one message", async (open) => {
-    await using flow = await open(created);
-    await flow.expect([{ Temp: 1 }, { temp: 2 }, { Temp: 3, temp: 4 }, { a: 1, A: 2 }], [2, 3]);
+    await flow.expect([{ Temp: 1 }, { temp: 2 }]);
     assert.deepEqual(await flow.read("Temp"), [["1"], ["2"]]);
   });
 
@@ -407,6 +380,62 @@ function testCreatedNames(test: DeclareShapeTest): void {
     }
     assert.equal((await first.read("akasa_id")).length, 9);
     assert.equal((await first.columnNames()).length, 13);
+  });
+}
+
+function testDerivedNames(test: DeclareShapeTest): void {
+  const reserved = ["xmin", "ctid", "tableoid", "DB_ROW_ID", "db_trx_id", "DB_ROLL_PTR", "FTS_DOC_ID", "PRIMARY"];
+  const internal = ["akasa_id", "AKASA_AT", "DB_ROW_HASH_1", "!hidden!a", "_rowid", "row_start"];
+  const invalid = ["", " ", "a ", " a", "a\0b", "a\nb", "\ud83d", "\ud83e", "😀", "😁"];
+  const long = ["x".repeat(65), `${"x".repeat(65)}y`, "温".repeat(22), "温".repeat(70)];
+  const similar = ["e", "é", "E", "ı", "I", "İ", "i", "ß", "s", "ss", "σ", "ς", "xmin_"];
+  const names = [...reserved, ...internal, ...invalid, ...long, ...similar];
+
+  for (const [type, valueOf] of [
+    ["number", (n: number) => n],
+    ["JSON", (n: number) => [n]],
+  ] as const) {
+    test(`any key gets a ${type} column of its own, which a flow without create finds again`, async (open) => {
+      const entries = names.map((name, n) => [name, valueOf(n + 100)] as const);
+      await using flow = await open(created);
+      await flow.expect([Object.fromEntries(entries)]);
+      await using restarted = await open({ ...allFields, table: flow.table });
+      assert.deepEqual([...(await restarted.write([Object.fromEntries(entries.toReversed())], 2))], []);
+      const columns = (await flow.columnNames()).filter((name) => name !== "akasa_id");
+      const [first = [], second] = await flow.read(...columns);
+      assert.deepEqual(first.toSorted(), entries.map(([, value]) => JSON.stringify(value)).toSorted());
+      assert.deepEqual(second, first);
+    });
+  }
+
+  test("a reserved name gets an underscore, and an invalid name a hash", async (open) => {
+    await using flow = await open(created);
+    await flow.expect([{ akasa_id: 7, akasa_at: 8, "": 9, "a\nb": 10, ["long".repeat(20)]: 11 }]);
+    // Stored tables depend on these exact names.
+    const columns = [
+      "akasa_id",
+      "akasa_id_",
+      "akasa_at_",
+      "key_e3b0c442",
+      "a_b_0a397d57",
+      `${"long".repeat(13)}lo_ea51e775`,
+    ];
+    assert.deepEqual(await flow.read(...columns), [["1", "7", "8", "9", "10", "11"]]);
+  });
+
+  test("keys of one message that compete for a column stay apart from then on", async (open) => {
+    await using flow = await open({ ...created, values: { id: "id" } });
+    await flow.expect([{ temp: 1 }, { Temp: 2, temp: 3, a: { b: 4 }, a_b: 5, id: 6, id_: 7 }]);
+    await flow.expect([{ Temp: 8, a: { b: 9 }, id: 10 }]);
+    const columns = await flow.columnNames();
+    const hashed = ["Temp", "a_b", "id"].map(
+      (key) => columns.find((name) => new RegExp(`^${key}_\\w{8}$`).test(name)) ?? "",
+    );
+    assert.deepEqual(await flow.read("id", "temp", "a_b", "id_", ...hashed), [
+      ["1", "1", null, null, null, null, null],
+      ["2", "3", "5", "7", "2", "4", "6"],
+      ["3", null, null, null, "8", "9", "10"],
+    ]);
   });
 }
 

@@ -7,6 +7,7 @@ import { type Row, RowError, SetupError } from "../driver.ts";
 import { type MysqlColumn, mysqlEncoder, mysqlKind, mysqlTypes } from "./mysql-columns.ts";
 import {
   DuplicateKey,
+  InvalidColumnName,
   LayoutChanged,
   missingUniqueKey,
   type NewColumn,
@@ -116,8 +117,13 @@ export class MysqlTable implements SqlTable {
 
   /** Names are limited to 64 characters of the Basic Multilingual Plane, and the server strips or rejects spaces. */
   isValidName(name: string): boolean {
-    if (innodbNames.test(name.normalize("NFKD").replaceAll(/\p{M}/gu, "").toUpperCase())) return false;
+    if (innodbNames.test(this.collatedName(name))) return false;
     return /^[^\p{Cc}\p{Cs}\u{10000}-\u{10FFFF}]{1,64}$/u.test(name) && name.trim() === name;
+  }
+
+  /** In a table with many columns, MariaDB ignores accents when it looks up a column, but not when it adds one. */
+  collatedName(name: string): string {
+    return name.normalize("NFKD").replaceAll(/\p{M}/gu, "").replaceAll("ß", "s").toUpperCase();
   }
 
   async #define(sql: string, action: string): Promise<void> {
@@ -127,7 +133,8 @@ export class MysqlTable implements SqlTable {
       await this.#connection.query(sql);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      if (columnErrors.has(mysqlNumberOf(error))) throw new RowError(error.message, { cause: error });
+      if (nameErrors.has(mysqlNumberOf(error))) throw new InvalidColumnName(error.message, { cause: error });
+      if (noRoomErrors.has(mysqlNumberOf(error))) throw new RowError(error.message, { cause: error });
       if (mysqlNumberOf(error) !== commandDenied) throw mysqlSetupErrorOr(error);
       const summary = `create: the user cannot ${action} the table ${this.#target.table}`;
       throw withSummary(new SetupError(`${summary}: ${error.message}`, { cause: error }), summary);
@@ -167,8 +174,9 @@ export class MysqlTable implements SqlTable {
       return withSummary(new RowError(reason, { cause: error }));
     }
     // With all_fields, the message decides which columns are set.
-    const lacksKey = error instanceof Error && number === noDefaultValue && all_fields !== null;
-    if (!lacksKey && !isMysqlDataError(error)) return mysqlSetupErrorOr(error);
+    const hasWrongKeys =
+      error instanceof Error && [noDefaultValue, columnTwice].includes(number) && all_fields !== null;
+    if (!hasWrongKeys && !isMysqlDataError(error)) return mysqlSetupErrorOr(error);
     return new (duplicateErrors.has(number) ? DuplicateKey : RowError)(error.message, { cause: error });
   }
 
@@ -302,6 +310,7 @@ function failUnless(condition: string): string {
 }
 
 const syntaxError = 1064;
+const columnTwice = 1110;
 const commandDenied = 1142;
 const noSuchTable = 1146;
 const noDefaultValue = 1364;
@@ -314,10 +323,13 @@ const truncationWarnings: ReadonlySet<number> = new Set([1264, 1265, 1292, 1366,
 const duplicateErrors: ReadonlySet<number> = new Set([1062, 1586]);
 
 /**
- * A column name is too long (1059), taken (1060) or invalid (1166, 1300), or the table has no room for the column
- * (1117, 1118, 4092). MariaDB names a JSON column's constraint after the column (1826).
+ * A column name is too long (1059), taken (1060) or invalid (1166, 1300). MariaDB names a JSON column's constraint
+ * after the column (1826).
  */
-const columnErrors: ReadonlySet<number> = new Set([1059, 1060, 1117, 1118, 1166, 1300, 1826, 4092]);
+const nameErrors: ReadonlySet<number> = new Set([1059, 1060, 1166, 1300, 1826]);
+
+/** The table has no room for another column. */
+const noRoomErrors: ReadonlySet<number> = new Set([1117, 1118, 4092]);
 
 function definitionOf({ name, type }: NewColumn): string {
   return `${quoted(name)} ${mysqlTypes[type]}`;

@@ -9,6 +9,7 @@ import { postgresqlEncoder, postgresqlKind, postgresqlTypes } from "./postgresql
 import {
   DuplicateKey,
   type EncodedRow,
+  InvalidColumnName,
   LayoutChanged,
   missingUniqueKey,
   type NewColumn,
@@ -74,6 +75,8 @@ const parametersMax = 32_000;
 
 const nameBytesMax = 63;
 
+const systemColumns: ReadonlySet<string> = new Set(["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"]);
+
 /** A waiting ALTER TABLE blocks all other queries on the table, so it gives up early. The flow then retries. */
 const lockTimeout: Statement = { text: "SET LOCAL lock_timeout = '3s'", values: [] };
 
@@ -121,7 +124,11 @@ export class PostgresqlTable implements SqlTable {
   }
 
   isValidName(name: string): boolean {
-    return /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= nameBytesMax;
+    return /^[^\p{Cc}\p{Cs}]+$/u.test(name) && Buffer.byteLength(name) <= nameBytesMax && !systemColumns.has(name);
+  }
+
+  collatedName(name: string): string {
+    return name;
   }
 
   async #define(texts: readonly string[], action: string): Promise<void> {
@@ -130,7 +137,8 @@ export class PostgresqlTable implements SqlTable {
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       const code = postgresqlCodeOf(error);
-      if (columnErrors.has(code)) throw new RowError(error.message, { cause: error });
+      if (nameErrors.has(code)) throw new InvalidColumnName(error.message, { cause: error });
+      if (code === tooManyColumns) throw new RowError(error.message, { cause: error });
       // A concurrent CREATE TABLE violates a unique index of the catalog.
       if (code !== uniqueViolation && code !== insufficientPrivilege) throw postgresqlSetupErrorOr(error);
       const summary = `create: the user cannot ${action} the table ${this.#target.table} (SQLSTATE ${code})`;
@@ -224,9 +232,10 @@ const uniqueViolation = "23505";
 const insufficientPrivilege = "42501";
 const undefinedTable = "42P01";
 const noMatchingIndex = "42P10";
+const tooManyColumns = "54011";
 
-/** A name is taken, possibly by a system column (42701), or not in the server's encoding (22P05); too many columns. */
-const columnErrors: ReadonlySet<string> = new Set(["42701", "22P05", "54011"]);
+/** A name is taken, possibly by a system column (42701), or not in the server's encoding (22P05). */
+const nameErrors: ReadonlySet<string> = new Set(["42701", "22P05"]);
 
 function conflictClause({ columns, upsert }: RowGroup): string {
   if (upsert === null) return "";

@@ -6,6 +6,9 @@ import type { ColumnEncoder, SqlValue } from "./column-encoders.ts";
 /** A row has a value of a unique key that another row of the table has. None of the batch is written. */
 export class DuplicateKey extends RowError {}
 
+/** The server rejects the name of a new column, or already has a column that it considers equal. */
+export class InvalidColumnName extends RowError {}
+
 /** The table's columns differ from the layout that the rows were encoded for. None of the batch is written. */
 export class LayoutChanged extends Error {
   override readonly name = "LayoutChanged";
@@ -93,6 +96,8 @@ export interface SqlTable {
   addColumns(columns: readonly NewColumn[]): Promise<void>;
   /** False if the server would reject or truncate this name of a new column. */
   isValidName(name: string): boolean;
+  /** Equal for two column names that the server may confuse, even if it lets a table have both. */
+  collatedName(name: string): string;
 }
 
 /** The error text for an `upsert` whose columns are not a unique key. */

@@ -2,7 +2,8 @@
 import { withSummary } from "../../base/mod.ts";
 import { type Refusal, type Row, SetupError } from "../driver.ts";
 import { type SqlValue, Unstorable } from "./column-encoders.ts";
-import { flattenFields } from "./flatten-fields.ts";
+import { ColumnNames, NameIndex, type NameRules } from "./column-names.ts";
+import { type Field, listFields } from "./flatten-fields.ts";
 import { type ReplacesKey, replacesKey } from "./named-values.ts";
 import { type EncodedRow, missingUniqueKey, type NewColumn, type TableColumn, type Upserts } from "./table-layout.ts";
 import { encodeField, encodeValue, inferType } from "./table-values.ts";
@@ -13,8 +14,7 @@ interface NamedValue {
   readonly name: string;
   /** Whether it is the message number or the time of the message. */
   readonly role: "id" | "at" | null;
-  /** Null for the columns that `create` adds for its own use, whose names a payload may not have. */
-  readonly replaces: ReplacesKey | null;
+  readonly replaces: ReplacesKey;
   /** True if the value is always an integer. */
   readonly isInteger: boolean;
   readonly read: (row: Row) => unknown;
@@ -23,17 +23,19 @@ interface NamedValue {
 const implicitId: NamedValue = {
   name: "akasa_id",
   role: "id",
-  replaces: null,
+  replaces: () => false,
   isInteger: true,
   read: ({ id }) => BigInt(id),
 };
 const implicitAt: NamedValue = {
   name: "akasa_at",
   role: "at",
-  replaces: null,
+  replaces: () => false,
   isInteger: false,
   read: ({ message }) => new Date(message.receivedAt),
 };
+
+const implicitNames: ReadonlySet<string> = new Set([implicitId.name, implicitAt.name]);
 
 /** The result of {@link RowEncoder.encode}. */
 export interface EncodedBatch {
@@ -54,6 +56,12 @@ interface Draft {
 /** The missing columns of a batch with their values, by folded name. */
 type Missing = Map<string, { readonly name: string; readonly values: unknown[] }>;
 
+/** A field with the name of its column. */
+interface Placed {
+  readonly name: string;
+  readonly field: Field;
+}
+
 type Rejection = Omit<Refusal, "row">;
 
 /** Encodes rows for one layout of a table. */
@@ -68,17 +76,19 @@ export class RowEncoder {
   /** True if every row has a value for each of {@link columns}. */
   readonly isDense: boolean;
   readonly #target: TableTarget;
-  readonly #isValidName: (name: string) => boolean;
   readonly #columnCount: number;
   readonly #named: readonly (NamedValue & { readonly column: TableColumn })[];
   readonly #namedMissing: readonly NamedValue[];
   readonly #indexes: NameIndex;
+  readonly #names: ColumnNames;
+  /** The folded names of the columns that the flow's settings name. */
+  readonly #required: ReadonlySet<string>;
 
   /**
    * @param existing the columns of the table, or null if it does not exist yet
    * @throws SetupError if the table lacks a column that the flow names and may not create
    */
-  constructor(target: TableTarget, existing: readonly TableColumn[] | null, isValidName: (name: string) => boolean) {
+  constructor(target: TableTarget, existing: readonly TableColumn[] | null, rules: NameRules) {
     const { table, upsert, all_fields } = target;
     const all = existing ?? [];
     const inTable = new NameIndex(all);
@@ -108,9 +118,16 @@ export class RowEncoder {
     this.primaryKey = upsert.length > 0 ? upsert : [(values.find(({ role }) => role === "id") ?? implicitId).name];
     this.isDense = all_fields === null;
     this.#target = target;
-    this.#isValidName = isValidName;
     this.#columnCount = all.length;
     this.#named = named;
+    this.#names = new ColumnNames(this.columns, rules);
+    const newestName = target.newest_by === null ? [] : [target.newest_by];
+    this.#required = new Set([...values.map(({ name }) => name), ...upsert, ...newestName].map(foldedName));
+  }
+
+  /** True if the flow's settings name this column, so that no other name can replace it. */
+  isRequired(name: string): boolean {
+    return this.#required.has(foldedName(name));
   }
 
   /** Returns undefined without `newest_by`, and while `create` has yet to add the column. */
@@ -130,7 +147,7 @@ export class RowEncoder {
       const draft: Draft = { values: [], added: null };
       const rejection =
         this.#addNamed(row, draft) ??
-        this.#addFields(row, draft) ??
+        this.#addFields(row, draft, missing) ??
         this.#checkKeys(draft) ??
         this.#checkNewest(draft) ??
         this.#reserveColumns(draft, missing);
@@ -161,52 +178,87 @@ export class RowEncoder {
     return null;
   }
 
-  #addFields(row: Row, draft: Draft): Rejection | null {
-    const { all_fields, create, unknown_fields } = this.#target;
-    if (all_fields === null) return null;
-    const flat = flattenFields(row.values["all_fields"], this.#target);
-    if (!flat.ok) return { reason: flat.reason, summary: flat.summary };
-    for (const [key, given] of flat.fields) {
-      const name = this.#columnNameOf(key, given, row);
-      if (name === null) continue;
-      if (typeof name !== "string") return name;
-      const index = this.#indexes.find(name);
-      const column = this.columns[index];
-      if (column !== undefined) {
-        if (draft.values[index] !== undefined) return rejected(sameColumn, name);
-        const value = encodeField(column, given, this.#target);
-        if (value instanceof Unstorable) {
-          return { reason: `column ${column.name}: ${value.reason}`, summary: `all_fields: ${value.reason}` };
-        }
-        draft.values[index] = value;
-      } else if (create) {
-        if (unknown_fields === "ignore" && !this.#isValidName(name)) continue;
-        const rejection = this.#addMissing(draft, name, given);
-        if (rejection !== null) return rejection;
-      } else if (unknown_fields !== "ignore") {
-        return rejected("all_fields: a key has no column (add the column, or set create or unknown_fields)", name);
-      }
+  #addFields(row: Row, draft: Draft, missing: Missing): Rejection | null {
+    if (this.#target.all_fields === null) return null;
+    const listed = listFields(row.values["all_fields"], this.#target);
+    if (!listed.ok) return { reason: listed.reason, summary: listed.summary };
+    const { placed, displaced } = this.#place(listed.fields, row, missing);
+    for (const { name, field } of placed) {
+      const rejection = this.#addField(draft, name, field.value);
+      if (rejection !== null) return rejection;
+    }
+    for (const field of displaced) {
+      const name = this.#names.hashedNameOf(field);
+      if (!this.#target.create && this.#indexes.find(name) < 0) return rejected(sameColumn, field.name);
+      const rejection = this.#addField(draft, name, field.value);
+      if (rejection !== null) return rejection;
     }
     const isEmpty = draft.values.length === 0 && draft.added === null;
     return isEmpty ? rejected("all_fields: the message has no value for any column") : null;
   }
 
+  /**
+   * Assigns a column name to each field. Of several fields for one column, the field that is spelled like the column
+   * gets it, and the others are displaced. The order of the keys in the message has no effect.
+   */
+  #place(fields: readonly Field[], row: Row, missing: Missing): { placed: Iterable<Placed>; displaced: Field[] } {
+    const placed = new Map<number | string, Placed>();
+    const displaced: Field[] = [];
+    for (const field of fields) {
+      const name = this.#columnNameOf(field, row);
+      if (name === null) continue;
+      const index = this.#indexes.find(name);
+      if (index < 0 && !this.#target.create && this.#target.unknown_fields === "ignore") continue;
+      const slot = index < 0 ? foldedName(name) : index;
+      const rival = placed.get(slot)?.field;
+      if (rival !== undefined) {
+        const spelling =
+          (this.columns[index] ?? missing.get(foldedName(name)))?.name ?? (name.endsWith("_") ? name : null);
+        const rank = (one: Field): string => `${one.name === spelling ? 0 : 1}${one.path}`;
+        const wins = rank(field) < rank(rival);
+        displaced.push(wins ? rival : field);
+        if (!wins) continue;
+      }
+      placed.set(slot, { name, field });
+    }
+    return { placed: placed.values(), displaced };
+  }
+
+  #addField(draft: Draft, name: string, given: unknown): Rejection | null {
+    const { create, unknown_fields } = this.#target;
+    const index = this.#indexes.find(name);
+    const column = this.columns[index];
+    if (column === undefined) {
+      if (create) return this.#addMissing(draft, name, given);
+      if (unknown_fields === "ignore") return null;
+      return rejected("all_fields: a key has no column (add the column, or set create or unknown_fields)", name);
+    }
+    if (draft.values[index] !== undefined) return rejected(sameColumn, name);
+    const value = encodeField(column, given, this.#target);
+    if (value instanceof Unstorable) {
+      return { reason: `column ${column.name}: ${value.reason}`, summary: `all_fields: ${value.reason}` };
+    }
+    draft.values[index] = value;
+    return null;
+  }
+
   /** A key gets a trailing underscore if a named value has its column. Returns null if that value replaces the key. */
-  #columnNameOf(key: string, value: unknown, row: Row): string | Rejection | null {
-    for (let name = key; ; name += "_") {
+  #columnNameOf(field: Field, row: Row): string | null {
+    for (let name = field.name; ; name += "_") {
       const index = this.#indexes.find(name);
       const owner =
         index < 0 ? this.#namedMissing.find((one) => foldedName(one.name) === foldedName(name)) : this.#named[index];
-      if (owner === undefined) return name;
-      if (owner.replaces === null) return rejected("all_fields: a key has a reserved name", key);
-      if (owner.replaces(key, value, owner.read(row))) return null;
+      if (owner?.replaces(field.name, field.value, owner.read(row)) === true) return null;
+      // A column with an implicit name would be filled by the flow from then on.
+      const isImplicit = index < 0 && implicitNames.has(foldedName(name));
+      if (owner === undefined && !isImplicit) return this.#names.nameOf(field, name);
     }
   }
 
   #addMissing(draft: Draft, name: string, value: unknown): Rejection | null {
     // Null has no type. A column that is created later is null in this row anyway.
     if (sqlValue(value) === null) return null;
-    if (!this.#isValidName(name)) return rejected("create: a name is too long or not valid for a column", name);
+    if (!this.#names.canCreate(name)) return rejected("create: a name is too long or not valid for a column", name);
     draft.added ??= new Map();
     if (draft.added.has(foldedName(name))) return rejected(sameColumn, name);
     draft.added.set(foldedName(name), { name, value });
@@ -233,9 +285,8 @@ export class RowEncoder {
 
   #reserveColumns({ added }: Draft, missing: Missing): Rejection | null {
     if (added === null) return null;
-    const { max_columns, unknown_fields, upsert, newest_by } = this.#target;
-    const required = new Set([...this.#namedMissing.map(({ name }) => name), ...upsert].map(foldedName));
-    if (newest_by !== null) required.add(foldedName(newest_by));
+    const { max_columns, unknown_fields } = this.#target;
+    const required = this.#required;
     const fresh = [...added.keys()].filter((key) => !missing.has(key));
     const ranked = [...fresh.filter((key) => required.has(key)), ...fresh.filter((key) => !required.has(key))];
     const excess = new Set(ranked.slice(Math.max(0, max_columns - this.#columnCount - missing.size)));
@@ -253,25 +304,7 @@ export class RowEncoder {
   }
 }
 
-const sameColumn = "two names that differ only in case or a trailing underscore refer to the same column";
-
-/** Finds a column by its exact name, or else by its name in another case if that is unambiguous. */
-class NameIndex {
-  readonly #exact = new Map<string, number>();
-  readonly #folded = new Map<string, number>();
-
-  constructor(columns: readonly TableColumn[]) {
-    for (const [index, { name }] of columns.entries()) {
-      this.#exact.set(name, index);
-      this.#folded.set(foldedName(name), this.#folded.has(foldedName(name)) ? -1 : index);
-    }
-  }
-
-  /** Returns the index of the column, or -1. */
-  find(name: string): number {
-    return this.#exact.get(name) ?? this.#folded.get(foldedName(name)) ?? -1;
-  }
-}
+const sameColumn = "two names that differ only in case, nesting or a trailing underscore refer to the same column";
 
 /**
  * The entries of `values`, and the implicit columns. A new table gets the implicit columns that it needs. They are

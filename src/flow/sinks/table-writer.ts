@@ -4,6 +4,7 @@ import { compactGroup, upsertGroups } from "./table-groups.ts";
 import {
   DuplicateKey,
   type EncodedRow,
+  InvalidColumnName,
   LayoutChanged,
   type NewColumn,
   type SqlTable,
@@ -16,6 +17,8 @@ import { foldedName, roleOf, type TableTarget } from "./table.ts";
 export class TableWriter {
   readonly #table: SqlTable;
   readonly #target: TableTarget;
+  /** Names that are well-formed, but that this table cannot have. */
+  readonly #rejectedNames = new Set<string>();
   /** Null while the table does not exist. */
   #layout: TableLayout | null;
   #encoder: RowEncoder;
@@ -56,7 +59,8 @@ export class TableWriter {
   }
 
   #encoderFor(layout: TableLayout | null): RowEncoder {
-    return new RowEncoder(this.#target, layout?.columns ?? null, (name) => this.#table.isValidName(name));
+    const isValid = (name: string): boolean => this.#table.isValidName(name);
+    return new RowEncoder(this.#target, layout?.columns ?? null, { isValid, rejected: this.#rejectedNames });
   }
 
   /** Returns true if the layout has changed. */
@@ -68,7 +72,39 @@ export class TableWriter {
     return true;
   }
 
+  /** Creates at least one of the columns, or finds a name that the server rejects. The rows must be encoded again. */
   async #create(columns: readonly NewColumn[]): Promise<void> {
+    const confusable = this.#confusableIn(columns);
+    if (confusable.length > 0) return this.#rejectNames(confusable);
+    try {
+      await this.#define(columns);
+    } catch (error) {
+      if (!(error instanceof InvalidColumnName)) throw error;
+      if (await this.#refreshLayout()) return;
+      const required = columns.filter(({ name }) => this.#encoder.isRequired(name));
+      const some = required.length > 0 ? required : columns.slice(0, columns.length >> 1);
+      if (some.length > 0 && some.length < columns.length) return this.#create(some);
+      if (required.length > 0) throw error;
+      this.#rejectNames(columns);
+    }
+  }
+
+  /** The new columns that the server could take for an existing or earlier column. */
+  #confusableIn(columns: readonly NewColumn[]): readonly NewColumn[] {
+    const taken = new Set(this.#layout?.columns.map(({ name }) => this.#table.collatedName(name)));
+    return columns.filter(({ name }) => {
+      const isTaken = taken.has(this.#table.collatedName(name));
+      taken.add(this.#table.collatedName(name));
+      return isTaken && !this.#encoder.isRequired(name);
+    });
+  }
+
+  #rejectNames(columns: readonly NewColumn[]): void {
+    for (const { name } of columns) this.#rejectedNames.add(name);
+    this.#encoder = this.#encoderFor(this.#layout);
+  }
+
+  async #define(columns: readonly NewColumn[]): Promise<void> {
     if (this.#layout === null) {
       const spelled = (key: string): string =>
         columns.find(({ name }) => foldedName(name) === foldedName(key))?.name ?? key;
