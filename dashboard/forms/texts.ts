@@ -39,6 +39,7 @@ const chinese: KeyLabels = {
   all_fields: "所有字段",
   expand_lists: "展开列表",
   unknown_fields: "未知字段",
+  type_conflicts: "类型冲突",
   create: "自动建表",
   max_columns: "最大列数",
   upsert: "更新键",

@@ -27,6 +27,8 @@ const zigbee: DeviceSample = {
     ["zigbee2mqtt/Küche/lamp", { state: "ON", color: { x: 0.46, y: 0.41 }, update: { state: "idle" } }],
     ["zigbee2mqtt/settee plug", { state: "OFF", power: 0 }],
     ["zigbee2mqtt/button/action", "single"],
+    ["zigbee2mqtt/dimmer", { state: "ON", on_level: 200 }],
+    ["zigbee2mqtt/dimmer", { state: "OFF", on_level: "previous" }],
     ["zigbee2mqtt/removed", ""],
     ["zigbee2mqtt/button", { action: "single", Device: "0x1F" }],
   ],
@@ -35,6 +37,8 @@ const zigbee: DeviceSample = {
     { device: "Living room", temperature: 21.5, humidity: 40.25 },
     { device: "Küche/lamp", state: "ON", color_x: 0.46, color_y: 0.41, update_state: "idle" },
     { device: "settee plug", state: "OFF", power: 0 },
+    { device: "dimmer", state: "ON", on_level: 200 },
+    { device: "dimmer", state: "OFF", on_level__text: "previous" },
     { device: "button", action: "single", Device_: "0x1F" },
   ],
 };

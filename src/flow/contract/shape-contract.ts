@@ -117,6 +117,7 @@ export function testShapes(dialect: SqlDialect, declare: DeclareTest): void {
   testCreatedTypes(test);
   testCreatedNames(test);
   testDerivedNames(test);
+  testTypeConflicts(test);
   testUpserts(test);
   testUpsertKeys(test);
   testNewest(test);
@@ -607,5 +608,51 @@ function testNewest(test: DeclareShapeTest): void {
     await flow.write([{ device: "x", a: 10 }], 10);
     await flow.retry([{ device: "x", b: 7 }, 7], [{ device: "x", a: 5, b: 5, c: 5 }, 5], [{ device: "x", d: 12 }, 12]);
     assert.deepEqual(await flow.read("a", "b", "c", "d"), [["10", "7", "5", "12"]]);
+  });
+}
+
+function testTypeConflicts(test: DeclareShapeTest): void {
+  const split = { ...created, type_conflicts: "split" };
+
+  test("type_conflicts: split keeps a value of another type, and the rest of the reading", async (open) => {
+    await using flow = await open(split);
+    const levels = [200, "previous", "0017", true, [1], 100];
+    await flow.expect(levels.map((level, n) => ({ n, on_level: level })));
+    await flow.expect(['{"n":6,"on_level":9007199254740993}']);
+    assert.deepEqual(await flow.read("n", "on_level", "on_level__text"), [
+      ["0", "200", null],
+      ["1", null, "previous"],
+      ["2", null, "0017"],
+      ["3", null, "true"],
+      ["4", null, "[1]"],
+      ["5", "100", null],
+      ["6", null, "9007199254740993"],
+    ]);
+  });
+
+  test("type_conflicts: split leaves only the latest value of a key in an upserted row", async (open) => {
+    await using flow = await open({ ...split, upsert: ["device"] });
+    for (const [level, expected] of [
+      [200, ["200", null]],
+      ["previous", [null, "previous"]],
+      [100, ["100", null]],
+    ] as const) {
+      await flow.expect([
+        { device: 1, on_level: level },
+        { device: 2, on_level: "off" },
+      ]);
+      assert.deepEqual((await flow.read("device", "on_level", "on_level__text"))[0]?.slice(1), expected);
+    }
+    await flow.expect([{ device: "other", on_level: 1 }], [0]);
+  });
+
+  test("type_conflicts: split without create needs the text column", async (open) => {
+    await using flow = await open({ ...split, create: false }, "n int, a int, b int, b__text text");
+    const reasons = await flow.write([
+      { n: 1, a: "x" },
+      { n: 2, b: 1.5 },
+    ]);
+    assert.match(reasons.get(0) ?? "", /no column.*"a__text"/);
+    assert.deepEqual(await flow.read("n", "b__text"), [["2", "1.5"]]);
   });
 }

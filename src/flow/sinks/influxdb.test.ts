@@ -241,6 +241,27 @@ describe("InfluxDB", () => {
     );
   });
 
+  test("keeps the rest of a point whose field has another type, with type_conflicts: split", async (server) => {
+    const target = { measurement: "'split <up>'", all_fields: "payload", type_conflicts: "split" };
+    const payloads = [
+      { n: 1, on_level: 200, 'a "b"': "x" },
+      { n: 2, on_level: "previous", 'a "b"': true },
+      { n: 3, on_level: 100, on_level__text: "own" },
+      { n: 4, on_level: [1] },
+    ];
+    assert.deepEqual(await write(target, payloads), []);
+    const fields = String.raw`n, on_level, on_level__text, on_level__text_, "a \"b\"__text"`;
+    assert.deepEqual(
+      (await server.query(`SELECT ${fields} FROM "split <up>"`)).map((point) => point.slice(1)),
+      [
+        [1, 200, null, null, null],
+        [2, null, "previous", null, "true"],
+        [3, 100, null, "own", null],
+        [4, null, "[1]", null, null],
+      ],
+    );
+  });
+
   test("gets no point outside the retention policy", async (server) => {
     await server.query("CREATE DATABASE recent WITH DURATION 1d");
     const payloads = [{ t: "2020-01-01T00:00:00Z" }, { t: "2200-01-01T00:00:00Z" }, { t: "2300-01-01T00:00:00Z" }];

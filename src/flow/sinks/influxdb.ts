@@ -5,6 +5,7 @@ import type { TlsSettings } from "../../outbound/mod.ts";
 import { type Driver, type Refusal, type Row, RowError, SetupError } from "../driver.ts";
 import { expressionKey, expressionMap } from "../definition/flow-keys.ts";
 import { withPath } from "./endpoint-url.ts";
+import { FieldConflicts } from "./field-conflicts.ts";
 import { expandListsKey } from "./flatten-fields.ts";
 import { errorOf, RowsSender } from "./http-request.ts";
 import {
@@ -19,6 +20,7 @@ import {
 } from "./line-protocol.ts";
 import { replacesKey } from "./named-values.ts";
 import type { Sink } from "./sink.ts";
+import { type TypeConflicts, typeConflictsKey } from "./type-conflicts.ts";
 
 /** The `influxdb` section of a connection. */
 interface InfluxdbSettings {
@@ -38,6 +40,7 @@ interface InfluxdbTarget {
   readonly fields: Readonly<Record<string, string>>;
   readonly all_fields: string | null;
   readonly expand_lists: boolean;
+  readonly type_conflicts: TypeConflicts;
   readonly integer_fields: readonly string[];
   readonly time: string;
   readonly in_flight: number;
@@ -69,6 +72,7 @@ export const influxdb: Sink<InfluxdbSettings, InfluxdbTarget> = {
     fields: { ...expressionMap("Fields: numbers, strings or booleans."), default: {} },
     all_fields: { ...text, description: "Expression for a map. Each of its keys becomes a field." },
     expand_lists: expandListsKey,
+    type_conflicts: typeConflictsKey,
     integer_fields: {
       type: "array",
       items: { type: "string", description: "Name of a field." },
@@ -88,6 +92,7 @@ export const influxdb: Sink<InfluxdbSettings, InfluxdbTarget> = {
   targetProblem({ fields, all_fields: allFields, integer_fields: integers, ...target }) {
     if (allFields !== null) return null;
     if (target.expand_lists) return "expand_lists: requires `all_fields`";
+    if (target.type_conflicts === "split") return "type_conflicts: requires `all_fields`";
     if (Object.keys(fields).length === 0) return "fields: expected at least one field, or all_fields";
     return integers.every((name) => Object.hasOwn(fields, name)) ? null : "integer_fields: expected names from fields";
   },
@@ -135,7 +140,8 @@ function pointKeysOf(target: InfluxdbTarget): PointKeys {
       ([key, expression]) => [key, { name: `${kind}.${key}`, replaces: replacesKey(expression, allFields) }] as const,
     ),
   );
-  return { ...keys, allFields: { named: new Map(named), integers, expand_lists: target.expand_lists } };
+  const conflicts = target.type_conflicts === "split" ? new FieldConflicts() : null;
+  return { ...keys, allFields: { named: new Map(named), integers, expand_lists: target.expand_lists, conflicts } };
 }
 
 class InfluxdbDriver implements Driver {
@@ -172,6 +178,17 @@ class InfluxdbDriver implements Driver {
     if (this.#keys.fields.some(({ key }) => key === "time") && (await this.#detectInfluxdb(signal))) {
       throw withSummary(new SetupError('to.fields: InfluxDB drops a field named "time"; rename it, or use to.time'));
     }
+    for (;;) {
+      try {
+        return await this.#writePoints(rows, signal);
+      } catch (error) {
+        // The server reports one conflict at a time. Points that it has stored replace themselves.
+        if (!(error instanceof RowError) || this.#keys.allFields?.conflicts?.learn(error.message) !== true) throw error;
+      }
+    }
+  }
+
+  async #writePoints(rows: readonly Row[], signal: AbortSignal): Promise<readonly Refusal[]> {
     const refusals: Refusal[] = [];
     const lines: string[] = [];
     const conflicts = rows.some(({ id }) => typeof id === "bigint") ? new PartConflicts(this.#keys) : null;

@@ -5,8 +5,10 @@ import { expectedTime, parseTime, payloadOf, plainValue } from "../../rules/mod.
 import type { Row } from "../driver.ts";
 import { originOf, overflowIds } from "../steps/module-results.ts";
 import { floatingPoint, Unstorable } from "./column-encoders.ts";
+import type { FieldConflicts, FieldType } from "./field-conflicts.ts";
 import { flattenFields, type FlattenOptions } from "./flatten-fields.ts";
 import type { ReplacesKey } from "./named-values.ts";
+import { splitSuffix, splitText } from "./type-conflicts.ts";
 
 /** Why a row cannot be written. */
 export interface RejectedPoint {
@@ -42,6 +44,8 @@ interface AllFields extends FlattenOptions {
   /** The configured tags and fields by unescaped key, each with its name in `Row.values`. */
   readonly named: ReadonlyMap<string, { readonly name: string; readonly replaces: ReplacesKey }>;
   readonly integers: ReadonlySet<string>;
+  /** Null unless values of another type are split off. */
+  readonly conflicts: FieldConflicts | null;
 }
 
 /** Why {@link escapeName} returns null. */
@@ -178,17 +182,23 @@ function rejected(error: string, detail?: string): RejectedPoint {
  * A key of `all_fields` gets a trailing underscore if a tag or field has its name, or if it is `time`, which InfluxDB
  * drops without an error. Returns null if the tag or field replaces the key.
  */
-function fieldNameOf(key: string, value: unknown, values: Row["values"], { named }: AllFields): string | null {
+function fieldNameOf(
+  key: string,
+  value: unknown,
+  values: Row["values"],
+  { named, conflicts }: AllFields,
+): string | null {
   for (let name = key; ; name += "_") {
     const owner = named.get(name);
-    if (owner === undefined && name !== "time") return name;
+    const isReserved = name === "time" || (conflicts !== null && name.endsWith(splitSuffix));
+    if (owner === undefined && !isReserved) return name;
     if (owner?.replaces(key, value, values[owner.name]) === true) return null;
   }
 }
 
 /** The fields of `all_fields`, separated by commas. Empty if there are none. */
 function encodeAllFields(values: Row["values"], allFields: AllFields): string | RejectedPoint {
-  const { named, integers } = allFields;
+  const { named, integers, conflicts } = allFields;
   const flat = flattenFields(values["all_fields"], allFields);
   if (!flat.ok) return rejected(flat.summary, flat.reason);
   const rejectedKey = (error: string, name: string): RejectedPoint =>
@@ -199,18 +209,29 @@ function encodeAllFields(values: Row["values"], allFields: AllFields): string | 
     const name = fieldNameOf(given, inner, values, allFields);
     if (name === null) continue;
     const isInteger = integers.has(name) || (integers.has(given) && !named.has(given));
-    const value = isInteger ? encodeInteger(inner) : encodeField(inner);
-    if (value === null) continue;
+    const typed = isInteger ? encodeInteger(inner) : encodeField(inner);
+    if (typed === null) continue;
+    const isSplit =
+      conflicts !== null &&
+      (typeof typed !== "string" || conflicts.has(textOf(values["measurement"]), name, typeOf(typed)));
+    const value = isSplit ? encodeString(splitText(inner)) : typed;
     if (typeof value !== "string") return rejectedKey(value.error, given);
     if (underscored.has(name)) return rejectedKey("a key that was renamed with an underscore has the same name", given);
     if (name.endsWith("_")) underscored.add(name);
-    const key = escapeName(name);
+    if (isSplit && named.has(name + splitSuffix)) return rejectedKey("the flow has a tag or field for its text", given);
+    const key = escapeName(isSplit ? name + splitSuffix : name);
     if (key === null) return rejectedKey(unencodableName, given);
     if (/^$|^[\t\0]|\\"/.test(name))
       return rejectedKey("the key is empty, or the server would drop a character", given);
     text += `${text === "" ? "" : ","}${key}=${value}`;
   }
   return text;
+}
+
+function typeOf(encoded: string): FieldType {
+  if (encoded.startsWith('"')) return "string";
+  if (encoded.endsWith("i")) return "integer";
+  return encoded === "true" || encoded === "false" ? "boolean" : "float";
 }
 
 const notInteger = { error: "an integer field needs an integer between -2^63 and 2^63 - 1; use int() or round()" };
@@ -243,7 +264,10 @@ function encodeField(value: unknown): string | null | { readonly error: string }
   }
   if (plain === null) return null;
   if (typeof plain === "number" || typeof plain === "boolean") return String(plain);
-  const text = textOf(value);
+  return encodeString(textOf(value));
+}
+
+function encodeString(text: string): string | { readonly error: string } {
   if (!text.isWellFormed()) return { error: "the text contains an unpaired surrogate, which UTF-8 cannot encode" };
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }

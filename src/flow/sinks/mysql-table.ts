@@ -83,6 +83,7 @@ export class MysqlTable implements SqlTable {
           name,
           isGenerated,
           kind: json.includes(name) ? "json" : mysqlKind(type),
+          isIntegerBoolean: mysqlKind(type) === "boolean",
           encode: mysqlEncoder(column),
         };
       }),

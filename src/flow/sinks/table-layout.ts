@@ -28,6 +28,8 @@ export interface TableColumn {
   readonly kind: ColumnKind;
   /** The server computes the column, and rejects a statement that sets it. */
   readonly isGenerated: boolean;
+  /** True for a boolean column that is an integer column, as in MySQL. It returns 0 and 1 unchanged. */
+  readonly isIntegerBoolean?: boolean;
   readonly encode: ColumnEncoder;
 }
 

@@ -8,6 +8,7 @@ import { type ReplacesKey, replacesKey } from "./named-values.ts";
 import { type EncodedRow, missingUniqueKey, type NewColumn, type TableColumn, type Upserts } from "./table-layout.ts";
 import { encodeField, encodeValue, inferType } from "./table-values.ts";
 import { foldedName, isIntegerExpression, roleOf, sqlValue, type TableTarget } from "./table.ts";
+import { splitSuffix, splitText } from "./type-conflicts.ts";
 
 /** A value that the flow names, and does not take from `all_fields`. */
 interface NamedValue {
@@ -81,6 +82,8 @@ export class RowEncoder {
   readonly #namedMissing: readonly NamedValue[];
   readonly #indexes: NameIndex;
   readonly #names: ColumnNames;
+  /** For each of {@link columns}, the name of the column for values that do not fit. */
+  readonly #splitNames: readonly (string | null)[];
   /** The folded names of the columns that the flow's settings name. */
   readonly #required: ReadonlySet<string>;
 
@@ -123,6 +126,7 @@ export class RowEncoder {
     this.#names = new ColumnNames(this.columns, rules);
     const newestName = target.newest_by === null ? [] : [target.newest_by];
     this.#required = new Set([...values.map(({ name }) => name), ...upsert, ...newestName].map(foldedName));
+    this.#splitNames = target.type_conflicts === "split" ? this.columns.map((one) => this.#splitNameOf(one)) : [];
   }
 
   /** True if the flow's settings name this column, so that no other name can replace it. */
@@ -235,11 +239,25 @@ export class RowEncoder {
     }
     if (draft.values[index] !== undefined) return rejected(sameColumn, name);
     const value = encodeField(column, given, this.#target);
-    if (value instanceof Unstorable) {
+    const split = this.#splitNames[index] ?? null;
+    if (!(value instanceof Unstorable)) {
+      draft.values[index] = value;
+      // An updated row must not keep the text of an earlier reading next to the new value.
+      const splitIndex = split !== null && this.upserts !== null ? this.#indexes.find(split) : -1;
+      if (splitIndex >= 0) draft.values[splitIndex] ??= null;
+      return null;
+    }
+    if (split === null || !splitText(given).isWellFormed()) {
       return { reason: `column ${column.name}: ${value.reason}`, summary: `all_fields: ${value.reason}` };
     }
-    draft.values[index] = value;
-    return null;
+    draft.values[index] = null;
+    return this.#addField(draft, split, splitText(given));
+  }
+
+  /** Returns null if the column's values must fit: it identifies or orders rows, or takes split values itself. */
+  #splitNameOf({ name, isGenerated }: TableColumn): string | null {
+    if (isGenerated || this.isRequired(name) || name.endsWith(splitSuffix)) return null;
+    return this.#names.nameOf({ name: name + splitSuffix, path: name + splitSuffix }, name + splitSuffix);
   }
 
   /** A key gets a trailing underscore if a named value has its column. Returns null if that value replaces the key. */
@@ -251,7 +269,8 @@ export class RowEncoder {
       if (owner?.replaces(field.name, field.value, owner.read(row)) === true) return null;
       // A column with an implicit name would be filled by the flow from then on.
       const isImplicit = index < 0 && implicitNames.has(foldedName(name));
-      if (owner === undefined && !isImplicit) return this.#names.nameOf(field, name);
+      const isSplit = this.#target.type_conflicts === "split" && foldedName(name).endsWith(splitSuffix);
+      if (owner === undefined && !isImplicit && !isSplit) return this.#names.nameOf(field, name);
     }
   }
 

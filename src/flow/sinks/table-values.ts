@@ -30,12 +30,12 @@ const formattedNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+(?:e[+-]?\d+)?|e[+-]\d+)?$/i;
 /**
  * Encodes a value of `all_fields`. A device may change the type of a key, so conversions that change the value are
  * prevented: "ON" to true, true to 1, "0017" to 17, and the string "21" to a JSON number. With `create`, another
- * device may have decided that the column is numeric, so the string "1.10" is not taken for a number either.
+ * device may have decided the column's type, so "1.10" is not taken for a number, nor 1 for true.
  */
 export function encodeField(
   column: TableColumn,
   given: unknown,
-  { create }: Pick<TableTarget, "create">,
+  { create, type_conflicts }: Pick<TableTarget, "create" | "type_conflicts">,
 ): SqlValue | Unstorable {
   if (column.isGenerated) return generated;
   if (given === null || given === undefined) return column.encode(null);
@@ -44,8 +44,9 @@ export function encodeField(
     return column.encode(plain === null ? null : stringifyJson(plain));
   }
   const value = sqlValue(given);
-  if (column.kind === "boolean" && typeof value !== "boolean" && value !== 0 && value !== 1 && value !== null) {
-    return expectedBoolean;
+  if (column.kind === "boolean" && typeof value !== "boolean" && value !== null) {
+    const takesBits = !create || (column.isIntegerBoolean === true && type_conflicts !== "split");
+    if (!takesBits || (value !== 0 && value !== 1)) return expectedBoolean;
   }
   if (column.kind === "number" && value !== null && !isDecimal(value)) return expectedNumber;
   if (column.kind === "number" && typeof given === "string" && !(create ? plainNumber : formattedNumber).test(given)) {

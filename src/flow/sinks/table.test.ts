@@ -9,6 +9,7 @@ describe("the target of a SQL flow", () => {
     [{ values, max_columns: 5 }, /max_columns: requires `create: true`/],
     [{ values, unknown_fields: "ignore" }, /unknown_fields: requires `all_fields`/],
     [{ values, expand_lists: true }, /expand_lists: requires `all_fields`/],
+    [{ values, type_conflicts: "split" }, /type_conflicts: requires `all_fields`/],
     [{ values, upsert: ["b"] }, /upsert: expected columns of `values`/],
     [{ values, upsert: ["a", "A"] }, /listed twice/],
     [{ values, newest_by: "a" }, /newest_by: requires `upsert`/],

@@ -5,6 +5,7 @@ import { expressionMap } from "../definition/flow-keys.ts";
 import type { KeySchemas } from "../../config/mod.ts";
 import type { SqlValue } from "./column-encoders.ts";
 import { expandListsKey } from "./flatten-fields.ts";
+import { type TypeConflicts, typeConflictsKey } from "./type-conflicts.ts";
 
 /** The `to` section of a flow that writes to a SQL table. */
 export interface TableTarget {
@@ -14,6 +15,7 @@ export interface TableTarget {
   readonly all_fields: string | null;
   readonly expand_lists: boolean;
   readonly unknown_fields: "dead_letter" | "ignore";
+  readonly type_conflicts: TypeConflicts;
   readonly create: boolean;
   readonly max_columns: number;
   /** The key columns. Empty: rows are only inserted. */
@@ -39,6 +41,7 @@ export const tableKeys: KeySchemas = {
     default: "dead_letter",
     description: "For a key of all_fields without a column: reject the message, or write it without the key.",
   },
+  type_conflicts: typeConflictsKey,
   create: { type: "boolean", default: false, description: "Create the table and missing columns." },
   max_columns: {
     type: "integer",
@@ -80,6 +83,7 @@ export function tableProblem({ values, all_fields, create, upsert, ...target }: 
   }
   if (names.length === 0) return "values: required, unless `all_fields` is set";
   if (target.expand_lists) return "expand_lists: requires `all_fields`";
+  if (target.type_conflicts === "split") return "type_conflicts: requires `all_fields`";
   if (target.unknown_fields === "ignore") return "unknown_fields: requires `all_fields`";
   if (newest !== null && !names.includes(newest)) return "newest_by: expected a column of `values`";
   return upsert.every((key) => names.includes(foldedName(key))) ? null : "upsert: expected columns of `values`";

@@ -1,0 +1,23 @@
+// `type_conflicts: split` moves a value that does not fit its column or field to a second one, which stores text.
+import { stringifyJson } from "../../base/mod.ts";
+import type { KeySchema } from "../../config/mod.ts";
+import { plainValue } from "../../rules/mod.ts";
+
+/** What happens to a message in which a value of `all_fields` has another type than its column or field. */
+export type TypeConflicts = "dead_letter" | "split";
+
+/** The schema of `type_conflicts`. */
+export const typeConflictsKey: KeySchema = {
+  enum: ["dead_letter", "split"],
+  default: "dead_letter",
+  description: "For a value of all_fields with another type: reject the message, or write the value to NAME__text.",
+};
+
+/** Appended to a name for the values that do not fit. A key with this ending gets a trailing underscore. */
+export const splitSuffix = "__text";
+
+/** A string as it is, and any other value as JSON. */
+export function splitText(value: unknown): string {
+  const plain = plainValue(value);
+  return typeof plain === "string" ? plain : stringifyJson(plain);
+}
