@@ -26,6 +26,11 @@ export interface Refusal {
   readonly summary?: string;
   /** The row was left out on purpose. It counts as filtered, and does not become a dead letter. */
   readonly isSkipped?: boolean;
+  /**
+   * The sink cannot take the row yet, but it takes others. The row moves to the end of the flow's queue, and returns as
+   * a retry. A driver that defers all rows of a write must delay its result, or the flow would spin.
+   */
+  readonly isDeferred?: boolean;
 }
 
 /**

@@ -137,6 +137,8 @@ export function isAlmostFull(filled: number, before: { readonly almostFull: bool
 const excessMessages = 1000;
 const excessBytes = 4_000_000;
 
+const deferralLogMilliseconds = 60_000;
+
 /** How long a closing flow waits for in-flight writes. */
 const finishMilliseconds = 2000;
 
@@ -179,6 +181,7 @@ export class Flow implements WaitingFlow {
   /** Rejected messages that did not fit in the dead-letter queue. */
   #deadDropped = 0;
   #isDropping = false;
+  #deferralLoggedAt = -Infinity;
   #unparsable = noUnparsable;
   readonly #pausePolicy: PausePolicy;
   /** Called when the flow thread has completed all batches, or cannot write at the moment. */
@@ -284,7 +287,7 @@ export class Flow implements WaitingFlow {
     if (this.#sent === 0) return;
     this.#sent--;
     this.#reportToSuspects();
-    const { written, filtered, unparsable = 0, expired, dead, deadSummary = "" } = result;
+    const { written, filtered, unparsable = 0, expired, dead, deferred = [], deadSummary = "" } = result;
     this.#written += written;
     this.#filtered += filtered;
     this.#unparsable = addUnparsable(this.#unparsable, result);
@@ -295,10 +298,13 @@ export class Flow implements WaitingFlow {
       if (publication !== null) this.#client.session.drop(DropReason.expired, publication);
     }
     if (dead.length > 0) this.#moveToDeadLetters(dead, deadSummary);
+    this.#requeue(deferred, result.deferredSummary ?? "");
     if (result.births !== undefined) this.#births?.store(result.births);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
     // queues.
-    this.#client.acknowledge(written + filtered + unparsable + expired.length + dead.length);
+    this.#client.acknowledge(
+      written + filtered + unparsable + expired.length + new Set([...dead, ...deferred].map(({ index }) => index)).size,
+    );
     if (written > 0) this.#pausePolicy.onWritten();
     else if (result.isPartlyWritten === true) this.#pausePolicy.onPartlyWritten();
     if (dead.length > 0 && this.#pausePolicy.shouldPause) this.#pauseOnError(deadSummary, dead.at(-1));
@@ -528,13 +534,38 @@ export class Flow implements WaitingFlow {
     if (this.#sent > 0) this.#dependencies.send(batch);
   }
 
-  #trace(tap: FlowTap, { written, filtered, unparsable = 0, expired, dead }: BatchResult): void {
+  #trace(tap: FlowTap, { written, filtered, unparsable = 0, expired, dead, deferred = [] }: BatchResult): void {
     const problems = new Map(expired.map((index) => [index, "message expired"]));
     for (const { index, reason } of dead) problems.set(index, reason);
-    for (let index = 0; index < written + filtered + unparsable + problems.size; index++) {
-      const publication = this.#client.message(index);
+    const waiting = new Set(deferred.map(({ index }) => index).filter((index) => !problems.has(index)));
+    for (let index = 0; index < written + filtered + unparsable + problems.size + waiting.size; index++) {
+      const publication = waiting.has(index) ? null : this.#client.message(index);
       if (publication !== null) tap.done(this.definition.name, contentOf(publication), problems.get(index) ?? null);
     }
+  }
+
+  /** Appends messages to the queue again. They keep their ids and their expiry. */
+  #requeue(deferred: readonly DeadMessage[], summary: string): void {
+    const { session } = this.#client;
+    const envelopes = deferred.flatMap(({ index, parts }) => {
+      const queued = this.#client.message(index);
+      if (queued === null) return [];
+      const publication = contentOf(queued);
+      const retry = unwrap(queued)?.retry ?? { id: this.#client.numberOf(index), modules: 0 };
+      return (parts ?? [{ retry, message: undefined }]).map(({ message, retry: point }) => {
+        const envelope = wrap(message === undefined ? publication : publicationFrom(publication, message), point);
+        envelope.messageExpiryInterval = publication.messageExpiryInterval;
+        return envelope;
+      });
+    });
+    for (const envelope of envelopes) session.takeOver(envelope, syntheticSubscription(session));
+    const { clock, logger } = this.#dependencies;
+    if (deferred.length === 0 || clock.now() - this.#deferralLoggedAt < deferralLogMilliseconds) return;
+    this.#deferralLoggedAt = clock.now();
+    logger.warn("flow moved messages to the end of its queue; retrying", {
+      flow: this.definition.name,
+      reason: summary,
+    });
   }
 
   #moveToDeadLetters(dead: readonly DeadMessage[], summary: string): void {

@@ -13,6 +13,7 @@ import {
   type NewColumn,
   type RowGroup,
   type SqlTable,
+  TableInUse,
   type TableLayout,
 } from "./table-layout.ts";
 import { foldedName, type TableTarget } from "./table.ts";
@@ -111,9 +112,9 @@ export class MysqlTable implements SqlTable {
     await this.#define(`CREATE TABLE ${this.#table} (${parts.join(", ")}) ${options}`, "create");
   }
 
-  addColumns(columns: readonly NewColumn[]): Promise<void> {
+  addColumns(columns: readonly NewColumn[], waitSeconds: number): Promise<void> {
     const parts = columns.map((column) => `ADD COLUMN ${definitionOf(column)}`);
-    return this.#define(`ALTER TABLE ${this.#table} ${parts.join(", ")}`, "add columns to");
+    return this.#define(`ALTER TABLE ${this.#table} ${parts.join(", ")}`, "add columns to", waitSeconds);
   }
 
   /** Names are limited to 64 characters of the Basic Multilingual Plane, and the server strips or rejects spaces. */
@@ -127,13 +128,13 @@ export class MysqlTable implements SqlTable {
     return name.normalize("NFKD").replaceAll(/\p{M}/gu, "").replaceAll("ß", "s").toUpperCase();
   }
 
-  async #define(sql: string, action: string): Promise<void> {
-    // A waiting ALTER TABLE blocks all other queries on the table, so it gives up early. The flow then retries.
-    await this.#connection.query("SET lock_wait_timeout = 3");
+  async #define(sql: string, action: string, waitSeconds = 3): Promise<void> {
+    await this.#connection.query(`SET lock_wait_timeout = ${waitSeconds}`);
     try {
       await this.#connection.query(sql);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
+      if (mysqlNumberOf(error) === lockWaitTimeout) throw new TableInUse(this.#target.table, error);
       if (nameErrors.has(mysqlNumberOf(error))) throw new InvalidColumnName(error.message, { cause: error });
       if (noRoomErrors.has(mysqlNumberOf(error))) throw new RowError(error.message, { cause: error });
       if (mysqlNumberOf(error) !== commandDenied) throw mysqlSetupErrorOr(error);
@@ -314,6 +315,7 @@ const syntaxError = 1064;
 const columnTwice = 1110;
 const commandDenied = 1142;
 const noSuchTable = 1146;
+const lockWaitTimeout = 1205;
 const noDefaultValue = 1364;
 const failedCheck = 1690;
 

@@ -16,6 +16,7 @@ import {
   type RowGroup,
   type SqlTable,
   type TableColumn,
+  TableInUse,
   type TableLayout,
 } from "./table-layout.ts";
 import type { TableTarget } from "./table.ts";
@@ -77,9 +78,6 @@ const nameBytesMax = 63;
 
 const systemColumns: ReadonlySet<string> = new Set(["tableoid", "xmin", "cmin", "xmax", "cmax", "ctid"]);
 
-/** A waiting ALTER TABLE blocks all other queries on the table, so it gives up early. The flow then retries. */
-const lockTimeout: Statement = { text: "SET LOCAL lock_timeout = '3s'", values: [] };
-
 /** One table on a PostgreSQL connection. */
 export class PostgresqlTable implements SqlTable {
   readonly #client: Client;
@@ -118,9 +116,9 @@ export class PostgresqlTable implements SqlTable {
     return this.#define([`CREATE TABLE ${this.#table} (${parts.join(", ")})`, ...index], "create");
   }
 
-  addColumns(columns: readonly NewColumn[]): Promise<void> {
+  addColumns(columns: readonly NewColumn[], waitSeconds: number): Promise<void> {
     const parts = columns.map((column) => `ADD COLUMN ${definitionOf(column)}`);
-    return this.#define([`ALTER TABLE ${this.#table} ${parts.join(", ")}`], "add columns to");
+    return this.#define([`ALTER TABLE ${this.#table} ${parts.join(", ")}`], "add columns to", waitSeconds);
   }
 
   isValidName(name: string): boolean {
@@ -131,12 +129,15 @@ export class PostgresqlTable implements SqlTable {
     return name;
   }
 
-  async #define(texts: readonly string[], action: string): Promise<void> {
+  async #define(texts: readonly string[], action: string, waitSeconds = 3): Promise<void> {
     try {
-      await this.#transaction([lockTimeout, ...texts.map((text) => ({ text, values: [] }))]);
+      await this.#transaction(
+        [`SET LOCAL lock_timeout = '${waitSeconds}s'`, ...texts].map((text) => ({ text, values: [] })),
+      );
     } catch (error) {
       if (!(error instanceof Error)) throw error;
       const code = postgresqlCodeOf(error);
+      if (code === lockNotAvailable) throw new TableInUse(this.#target.table, error);
       if (nameErrors.has(code)) throw new InvalidColumnName(error.message, { cause: error });
       if (code === tooManyColumns) throw new RowError(error.message, { cause: error });
       // A concurrent CREATE TABLE violates a unique index of the catalog.
@@ -232,6 +233,7 @@ const uniqueViolation = "23505";
 const insufficientPrivilege = "42501";
 const undefinedTable = "42P01";
 const noMatchingIndex = "42P10";
+const lockNotAvailable = "55P03";
 const tooManyColumns = "54011";
 
 /** A name is taken, possibly by a system column (42701), or not in the server's encoding (22P05). */

@@ -9,6 +9,16 @@ export class DuplicateKey extends RowError {}
 /** The server rejects the name of a new column, or already has a column that it considers equal. */
 export class InvalidColumnName extends RowError {}
 
+/** Another session holds a lock that prevents ALTER TABLE, as any open transaction that has read the table does. */
+export class TableInUse extends Error {
+  override readonly name = "TableInUse";
+
+  constructor(table: string, cause: Error) {
+    super(`create: cannot add columns while another transaction, such as a backup, uses the table ${table}`, { cause });
+    withSummary(this);
+  }
+}
+
 /** The table's columns differ from the layout that the rows were encoded for. None of the batch is written. */
 export class LayoutChanged extends Error {
   override readonly name = "LayoutChanged";
@@ -95,7 +105,11 @@ export interface SqlTable {
    * @param indexed the name of a column that gets an index of its own
    */
   create(columns: readonly NewColumn[], key: readonly string[], indexed: string | null): Promise<void>;
-  addColumns(columns: readonly NewColumn[]): Promise<void>;
+  /**
+   * @param waitSeconds how long to wait for the table's lock. All other queries on the table wait meanwhile.
+   * @throws TableInUse
+   */
+  addColumns(columns: readonly NewColumn[], waitSeconds: number): Promise<void>;
   /** False if the server would reject or truncate this name of a new column. */
   isValidName(name: string): boolean;
   /** Equal for two column names that the server may confuse, even if it lets a table have both. */

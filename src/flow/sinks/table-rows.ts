@@ -45,6 +45,8 @@ export interface EncodedBatch {
   readonly refusals: readonly Refusal[];
   /** The columns to create before the rows are encoded again. */
   readonly missing: readonly NewColumn[];
+  /** The rows that have a value for a missing column. */
+  readonly incomplete: ReadonlySet<Row>;
 }
 
 /** A row while it is being encoded. */
@@ -147,6 +149,7 @@ export class RowEncoder {
     const encoded: EncodedRow[] = [];
     const refusals: Refusal[] = [];
     const missing: Missing = new Map();
+    const incomplete = new Set<Row>();
     for (const row of rows) {
       const draft: Draft = { values: [], added: null };
       const rejection =
@@ -157,9 +160,10 @@ export class RowEncoder {
         this.#reserveColumns(draft, missing);
       if (rejection === null) encoded.push({ row, values: draft.values });
       else refusals.push({ row, ...rejection });
+      if (rejection === null && [...(draft.added?.keys() ?? [])].some((key) => missing.has(key))) incomplete.add(row);
     }
     const columns = Array.from(missing.values(), ({ name, values }) => ({ name, type: this.#typeOf(name, values) }));
-    return { rows: encoded, refusals, missing: columns };
+    return { rows: encoded, refusals, missing: columns, incomplete };
   }
 
   /** A column stores only integers if its expression does not leave room for a fraction in a later message. */

@@ -1,4 +1,5 @@
-import { withSummary } from "../../base/mod.ts";
+import { pause, systemClock, withSummary } from "../../base/mod.ts";
+import { backoffMilliseconds } from "../../runtime/mod.ts";
 import { type Refusal, type Row, RowError, SetupError } from "../driver.ts";
 import { compactGroup, upsertGroups } from "./table-groups.ts";
 import {
@@ -8,10 +9,20 @@ import {
   LayoutChanged,
   type NewColumn,
   type SqlTable,
+  TableInUse,
   type TableLayout,
 } from "./table-layout.ts";
-import { RowEncoder } from "./table-rows.ts";
+import { type EncodedBatch, RowEncoder } from "./table-rows.ts";
 import { foldedName, roleOf, type TableTarget } from "./table.ts";
+
+/** Seconds that ALTER TABLE waits for its lock. The first wait outlasts PostgreSQL's delay for canceling autovacuum. */
+const lockWaitSeconds = { first: 2, later: 1 } as const;
+
+/** Milliseconds between attempts to alter a table that is in use. */
+const alterBackoff = [1000, 8000] as const;
+
+/** Slows down a flow whose queue contains only deferred rows. */
+const deferralMilliseconds = 250;
 
 /** Writes rows to a SQL table, unchanged or not at all. It follows `ALTER TABLE`, and creates what is missing. */
 export class TableWriter {
@@ -22,6 +33,8 @@ export class TableWriter {
   /** Null while the table does not exist. */
   #layout: TableLayout | null;
   #encoder: RowEncoder;
+  /** Set while another transaction keeps columns from being added. */
+  #inUse: { readonly error: TableInUse; readonly attempts: number; readonly retryAt: number } | null = null;
 
   private constructor(table: SqlTable, target: TableTarget, layout: TableLayout | null) {
     this.#table = table;
@@ -37,12 +50,14 @@ export class TableWriter {
   /** Implements `Driver.write`. A row is only rejected after checking that the layout is still current. */
   async write(rows: readonly Row[]): Promise<readonly Refusal[]> {
     for (;;) {
-      const { rows: encoded, refusals, missing } = this.#encoder.encode(rows);
+      const batch = this.#encoder.encode(rows);
+      const { rows: encoded, refusals, missing } = batch;
       if ((refusals.length > 0 || missing.length > 0) && (await this.#refreshLayout())) continue;
       try {
         if (missing.length > 0) {
-          await this.#create(missing);
-          continue;
+          const inUse = await this.#createUnlessInUse(missing);
+          if (inUse === null) continue;
+          return await this.#writeComplete(batch, inUse);
         }
         if (encoded.length > 0 && this.#layout !== null) await this.#store(encoded, this.#layout);
         return refusals;
@@ -56,6 +71,37 @@ export class TableWriter {
         if (!hasChanged) throw error;
       }
     }
+  }
+
+  /** Returns null if the rows must be encoded again. */
+  async #createUnlessInUse(columns: readonly NewColumn[]): Promise<TableInUse | null> {
+    if (this.#inUse !== null && systemClock.now() < this.#inUse.retryAt) return this.#inUse.error;
+    try {
+      await this.#create(columns);
+      this.#inUse = null;
+      return null;
+    } catch (error) {
+      if (!(error instanceof TableInUse)) throw error;
+      const attempts = this.#inUse?.attempts ?? 0;
+      const retryAt = systemClock.now() + backoffMilliseconds(attempts, alterBackoff);
+      this.#inUse = { error, attempts: attempts + 1, retryAt };
+      // The attempt may have added some of the columns.
+      return null;
+    }
+  }
+
+  /** Writes the rows that need no new column, and defers the others. */
+  async #writeComplete({ rows, refusals, missing, incomplete }: EncodedBatch, inUse: TableInUse): Promise<Refusal[]> {
+    const { upserts } = this.#encoder;
+    const lacksOrder = missing.some(({ name }) => foldedName(name) === foldedName(this.#target.newest_by ?? ""));
+    // Without a version, a deferred row would overwrite the newer rows that have passed it.
+    if (this.#layout === null || upserts?.retried.version.length === 0 || lacksOrder) throw inUse;
+    // An upsert sets the existing columns now, because its retry cannot if a newer row has passed it.
+    const ready = rows.filter(({ row }) => !incomplete.has(row) || (upserts !== null && row.isRetry !== true));
+    if (ready.length > 0) await this.#store(ready, this.#layout);
+    else await pause(systemClock, deferralMilliseconds);
+    const { message: reason } = inUse;
+    return [...refusals, ...Array.from(incomplete, (row) => ({ row, reason, summary: reason, isDeferred: true }))];
   }
 
   #encoderFor(layout: TableLayout | null): RowEncoder {
@@ -117,7 +163,7 @@ export class TableWriter {
       const time = times.find((name) => name === preferred) ?? times.find((name) => name !== "akasa_at") ?? times[0];
       await this.#table.create(columns, key, time === undefined || time === key[0] ? null : time);
     } else {
-      await this.#table.addColumns(columns);
+      await this.#table.addColumns(columns, this.#inUse === null ? lockWaitSeconds.first : lockWaitSeconds.later);
     }
     if (await this.#refreshLayout()) return;
     throw withSummary(new SetupError(`create: the new columns of ${this.#target.table} are not visible to this user`));

@@ -32,6 +32,10 @@ export interface BatchResult extends Partial<UnparsableCount> {
   /** Indexes of the messages that expired before the sink accepted them. */
   readonly expired: readonly number[];
   readonly dead: readonly DeadMessage[];
+  /** Messages to append to the queue again. A message with several parts may also be in `dead`. Absent: none. */
+  readonly deferred?: readonly DeadMessage[];
+  /** Why the first message is deferred. Safe for the log. */
+  readonly deferredSummary?: string;
   /** Replaces the reason of the last dead message in the log and for viewers. Absent: there is no dead message. */
   readonly deadSummary?: string;
   /** Changes of the Sparkplug births, which must be stored when the batch is acknowledged. */
@@ -186,6 +190,7 @@ export class FlowWriter {
     // A result acknowledges the oldest batch, so no batch may succeed after an aborted batch.
     this.#closing.signal.throwIfAborted();
     const rejections: Rejection[] = [];
+    const deferrals: Rejection[] = [];
     const expired = new Set<number>();
     // The number of rows by message. A message may produce several rows, or none.
     const written = new Map<number, number>();
@@ -205,7 +210,7 @@ export class FlowWriter {
           storedRows--;
           expired.add(rows.get(row) ?? 0);
         },
-        refuse: ({ row, isSkipped = false, ...why }) => {
+        refuse: ({ row, isSkipped = false, isDeferred = false, ...why }) => {
           assert(row instanceof StepRow, "a driver may refuse only rows that it was given");
           storedRows--;
           if (isSkipped) {
@@ -215,6 +220,7 @@ export class FlowWriter {
             else written.delete(index);
             return;
           }
+          if (isDeferred) return void deferrals.push({ ...why, message: row.input });
           // A sink may reject the null of an optional field.
           const lacksField = Object.values(row.values).includes(null);
           rejections.push(withoutValues({ ...why, message: row.input, lacksField }));
@@ -231,17 +237,23 @@ export class FlowWriter {
       deadMessageOf(index, messages[index] as BatchMessage, some, (text) => this.#redact(text)),
     );
     dead.sort((one, other) => one.index - other.index);
-    for (const { index } of dead) expired.delete(index);
+    const deferred = Array.from(
+      Map.groupBy(deferrals, ({ message }) => message.source.place),
+      ([index, some]) => deadMessageOf(index, messages[index] as BatchMessage, some, (text) => text),
+    );
+    const unwritten = new Set([...dead, ...deferred].map(({ index }) => index));
+    for (const index of unwritten) expired.delete(index);
     // The parts of a message may have different outcomes. It counts as written only if nothing went wrong.
-    for (const index of [...reasons.keys(), ...expired]) unparsable.delete(index);
-    for (const index of [...reasons.keys(), ...expired, ...unparsable]) written.delete(index);
+    for (const index of [...unwritten, ...expired]) unparsable.delete(index);
+    for (const index of [...unwritten, ...expired, ...unparsable]) written.delete(index);
     const births = this.#options.steps.sparkplug?.births?.takeChanges() ?? [];
     const result: BatchResult = {
       ...(births.length > 0 && { births }),
       written: written.size,
-      filtered: messages.length - written.size - expired.size - dead.length - unparsable.size,
+      filtered: messages.length - written.size - expired.size - unwritten.size - unparsable.size,
       expired: [...expired],
       dead,
+      ...(deferred.length > 0 && { deferred, deferredSummary: deferrals[0]?.summary ?? "" }),
       ...(sampled.unparsableSamples.length > 0 && { ...sampled, unparsable: unparsable.size }),
       ...(written.size === 0 && storedRows > 0 && { isPartlyWritten: true }),
     };
