@@ -3,6 +3,14 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import type { DeclareTest } from "./driver-contract.ts";
+import {
+  assertStoredOrReported,
+  isSameNumber,
+  isSameText,
+  type Leaf,
+  randomReadings,
+  readingsSeed,
+} from "./random-readings.ts";
 import { TableFlow } from "./shape-contract.ts";
 import { type SqlDialect, TestTable } from "./table-contract.ts";
 
@@ -22,6 +30,7 @@ function decimalText(digits: bigint, scale: number): string {
 /** Declares the tests for a SQL server. */
 export function testProperties(dialect: SqlDialect, declare: DeclareTest): void {
   const test: DeclareTest = (name, run) => declare(`${name} (seed ${seed})`, run);
+  testRandomReadings(dialect, declare);
 
   test("stores any 64-bit integer exactly", async (running) => {
     await using table = await TestTable.create(dialect, running, { type: "bigint" });
@@ -101,6 +110,70 @@ export function testProperties(dialect: SqlDialect, declare: DeclareTest): void 
         await flow.read("id", "t", "j"),
         texts.map((text, index) => [String(index + 1), text, `"${text}"`]),
       );
+    });
+  }
+}
+
+/** A stored value as text, with the type of its column. */
+interface Cell {
+  readonly type: string;
+  readonly text: string;
+}
+
+function isExact(leaf: Leaf, { type, text }: Cell): boolean {
+  if (type === "boolean") return leaf.type === "boolean" && text === leaf.text[0];
+  // MySQL's true is 1.
+  if (type === "tinyint") return leaf.type !== "string" && ({ true: "1", false: "0" }[leaf.text] ?? leaf.text) === text;
+  if (type === "json" || type === "jsonb") {
+    if (leaf.type === "number") return isSameNumber(leaf.text, text);
+    return JSON.stringify(JSON.parse(text)) === (leaf.type === "string" ? JSON.stringify(leaf.text) : leaf.text);
+  }
+  if (type.endsWith("text")) return isSameText(leaf, text);
+  if (leaf.type === "number") return isSameNumber(leaf.text, text);
+  // DECIMAL pads the fraction of each value with zeros.
+  return leaf.type === "string" && leaf.text === (text.includes(".") ? text.replace(/\.?0+$/, "") : text);
+}
+
+/** The cells of each row that are not null, by message id. */
+async function cellsOf(flow: TableFlow): Promise<ReadonlyMap<number, readonly Cell[]>> {
+  const described = await flow.sql(
+    "SELECT column_name AS name, data_type AS type FROM information_schema.columns WHERE table_name = '%'",
+  );
+  const columns = described.filter(({ name }) => name !== "akasa_id");
+  // MariaDB reports JSON as LONGTEXT, with a binary collation.
+  const binary = await flow.sql(
+    "SELECT column_name AS name FROM information_schema.columns WHERE table_name = '%' AND collation_name = 'utf8mb4_bin'",
+  );
+  const types = columns.map(({ name, type }) => (binary.some((one) => one["name"] === name) ? "json" : String(type)));
+  const rows = await flow.read("akasa_id", ...columns.map(({ name }) => String(name)));
+  return new Map(
+    rows.map(([id, ...texts]) => [
+      Number(id),
+      texts.flatMap((text, index) => (text === null ? [] : [{ type: types[index] ?? "", text }])),
+    ]),
+  );
+}
+
+function testRandomReadings(dialect: SqlDialect, test: DeclareTest): void {
+  for (const [round, conflicts] of ["dead_letter", "split", "split"].entries()) {
+    const title = `stores each value of random objects exactly or reports it, with ${conflicts}`;
+    test(`${title} (seed ${readingsSeed + round})`, async (running) => {
+      const target = { all_fields: "payload", create: true, type_conflicts: conflicts };
+      await using flow = new TableFlow(dialect, running, target);
+      const readings = randomReadings(round, 200);
+      const reasons = new Map<number, string>();
+      for (let start = 0; start < readings.length; start += 50) {
+        const dead = await flow.write(readings.slice(start, start + 50).map(({ json }) => json));
+        for (const [index, reason] of dead) reasons.set(start + index, reason);
+      }
+      const rows = await cellsOf(flow);
+      for (const [index, reading] of readings.entries()) {
+        const reason = reasons.get(index);
+        assertStoredOrReported(reading, { cells: rows.get(index + 1), reason }, isExact);
+        const isStorable = reading.leaves.every(({ text }) => text.isWellFormed() && !text.includes("\0"));
+        if (conflicts === "split" && isStorable) assert.equal(reason, undefined, reading.json);
+      }
+      assert.ok(rows.size > readings.length / 4, `only ${rows.size} readings are stored`);
     });
   }
 }

@@ -66,7 +66,9 @@ export class TableFlow implements AsyncDisposable {
     const quote = this.#dialect.name === "mysql" ? "`" : '"';
     const names = columns.map((name) => quote + name.replaceAll(quote, quote + quote) + quote);
     const texts = names.map((name, index) => `CASE WHEN ${name} IS NOT NULL THEN concat(${name}, '') END AS c${index}`);
-    const rows = await this.sql(`SELECT ${texts.join(", ")} FROM % ORDER BY ${names[0]}`);
+    // A name may contain a percent sign.
+    const rows =
+      (await this.#system.query?.(`SELECT ${texts.join(", ")} FROM ${this.table} ORDER BY ${names[0]}`)) ?? [];
     return rows.map((row) => Object.values(row) as (string | null)[]);
   }
 

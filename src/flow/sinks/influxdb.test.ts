@@ -9,7 +9,15 @@ import { startHttpServer } from "../../../test/kit/http-server.ts";
 import { Influxdb } from "../../../test/kit/influxdb.ts";
 import { SkipTest } from "../../../test/kit/skip-test.ts";
 import { TestAuthority } from "../../../test/kit/test-certificates.ts";
-import { batchOf, openWriter } from "../contract/system-under-test.ts";
+import {
+  assertStoredOrReported,
+  isSameNumber,
+  isSameText,
+  type Leaf,
+  randomReadings,
+  readingsSeed,
+} from "../contract/random-readings.ts";
+import { arrivedAt, batchOf, openWriter } from "../contract/system-under-test.ts";
 import type { Settings } from "../definition/flow-definition.ts";
 import { completeSettings, openDriver } from "./mod.ts";
 
@@ -112,6 +120,11 @@ for (const status of [408, 429, 503]) {
     assert.match(server.requests.at(-1)?.body ?? "", /^m time=1 \d+$/);
     assert.equal(server.requests.at(-1)?.headers["content-encoding"], undefined);
   });
+}
+
+function isExactField(leaf: Leaf, stored: unknown): boolean {
+  if (typeof stored === "string") return isSameText(leaf, stored);
+  return typeof stored === leaf.type && isSameNumber(leaf.text, String(stored));
 }
 
 describe("InfluxDB", () => {
@@ -358,6 +371,33 @@ describe("InfluxDB", () => {
     assert.equal((await server.query('SELECT * FROM "keyed"')).length, stored.length);
     assert.ok(stored.includes("a= ") && stored.includes("a,#"));
   });
+
+  for (const [round, conflicts] of ["dead_letter", "split", "split"].entries()) {
+    const title = `stores each value of random objects exactly or reports it, with ${conflicts}`;
+    test(`${title} (seed ${readingsSeed + round})`, async (server) => {
+      const target = { measurement: `'random${round}'`, all_fields: "payload", type_conflicts: conflicts };
+      await using opened = openWriter("influxdb", { connection: connectionTo("plant"), target });
+      const readings = randomReadings(round, 200);
+      const { dead } = await opened.writer.write(
+        batchOf(
+          readings.map(({ json }) => json),
+          0,
+        ),
+      );
+      const points = new Map(
+        (await server.query(`SELECT * FROM random${round}`)).map(([time, ...values]) => [
+          Math.round(Number(time) / 1e6) - arrivedAt,
+          values.filter((value) => value !== null),
+        ]),
+      );
+      for (const [index, reading] of readings.entries()) {
+        const reason = dead.find((one) => one.index === index)?.reason;
+        assertStoredOrReported(reading, { cells: points.get(index), reason }, isExactField);
+        if (conflicts === "split") assert.doesNotMatch(reason ?? "", /conflict/);
+      }
+      assert.ok(points.size > readings.length / 8, `only ${points.size} readings are stored`);
+    });
+  }
 
   test("keeps the last value of a point that several batches in flight contain", async (server) => {
     const point = { tags: { s: "payload.s" }, fields: { n: "payload.n" }, time: "'1767225600123456789'" };
