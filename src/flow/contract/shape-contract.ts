@@ -411,6 +411,16 @@ function testDerivedNames(test: DeclareShapeTest): void {
     });
   }
 
+  test("a name that begins like an internal column does not damage later columns", async (open) => {
+    await using flow = await open(created);
+    await flow.expect([{ DB_ROW_ID_x: 1, DB_TRX_ID: 2 }]);
+    await flow.expect([{ later: "x" }]);
+    assert.deepEqual(await flow.read("akasa_id", "later"), [
+      ["1", null],
+      ["2", "x"],
+    ]);
+  });
+
   test("a reserved name gets an underscore, and an invalid name a hash", async (open) => {
     await using flow = await open(created);
     await flow.expect([{ akasa_id: 7, akasa_at: 8, "": 9, "a\nb": 10, ["long".repeat(20)]: 11 }]);

@@ -57,9 +57,9 @@ export class ColumnNames {
     if (hashed !== undefined) return hashed;
     if (this.#isUsable(wanted)) return wanted;
     // A plain word is invalid only if it is reserved or too long.
-    return /^\w+$/.test(wanted) && !this.#rules.isValid(wanted) && this.#isUsable(`${wanted}_`)
-      ? `${wanted}_`
-      : this.hashedNameOf(key);
+    const isReserved = /^\w+$/.test(wanted) && !this.#rules.isValid(wanted);
+    const underscored = isReserved ? [`${wanted}_`, `_${wanted}`] : [];
+    return underscored.find((name) => this.#isUsable(name)) ?? this.hashedNameOf(key);
   }
 
   /** Returns a name that belongs to this key alone. It is invalid only if the server rejects all candidates. */

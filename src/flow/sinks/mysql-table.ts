@@ -35,8 +35,11 @@ const exactCollations = "'utf8mb4_0900_bin', 'utf8mb4_nopad_bin'";
 /** InnoDB limits a key to 3072 bytes, and a character counts as four. */
 const keyCharactersMax = 720;
 
-/** InnoDB's internal columns. MySQL's instant ADD COLUMN does not check for them, and the server can crash. */
-const innodbNames = /^(?:DB_ROW_ID$|DB_TRX_ID$|DB_ROLL_PTR$|FTS_DOC_ID$|DB_ROW_HASH_|!HIDDEN!)/;
+/**
+ * InnoDB's internal columns. MySQL's instant ADD COLUMN takes any name that begins like one of the first three for an
+ * internal column. Older rows then return garbage in new columns, and the server can crash.
+ */
+const innodbNames = /^(?:DB_ROW_ID|DB_TRX_ID|DB_ROLL_PTR|FTS_DOC_ID$|DB_ROW_HASH_|!HIDDEN!)/;
 
 const columnDefault = { toSqlString: (): string => "DEFAULT" };
 
