@@ -57,6 +57,16 @@ export function fixedPoint(scale: number): ColumnEncoder {
   };
 }
 
+/** For DECIMAL columns. The server checks this too, but its error costs the whole row. */
+export function integerDigits(digitsMax: number): ColumnEncoder {
+  const tooLarge = new Unstorable(`the number is too large: the column stores ${digitsMax} digits before the point`);
+  return (value) => {
+    const decimal = decimalOf(value);
+    if (decimal === null || decimal.digits === "") return value;
+    return decimal.digits.length + decimal.exponent > digitsMax ? tooLarge : value;
+  };
+}
+
 /** The largest argument of `toExponential`. */
 const fractionDigitsMax = 100;
 

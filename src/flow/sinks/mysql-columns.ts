@@ -4,6 +4,7 @@ import {
   type ColumnEncoder,
   fixedPoint,
   floatingPoint,
+  integerDigits,
   type SqlValue,
   timeOfDay,
   timestamp,
@@ -56,9 +57,10 @@ export function mysqlEncoder({ type, isNullable }: MysqlColumn): ColumnEncoder {
     case "mediumint":
     case "int":
     case "bigint":
-    case "decimal":
     case "bit":
-      return fixedPoint(Number(scale ?? 0));
+      return fixedPoint(0);
+    case "decimal":
+      return both(fixedPoint(Number(scale ?? 0)), integerDigits(Number(size) - Number(scale ?? 0)));
     case "float":
     case "double": {
       const encode = floatingPoint(name === "float" ? 32 : 64);
@@ -86,6 +88,9 @@ export function mysqlEncoder({ type, isNullable }: MysqlColumn): ColumnEncoder {
     case "varchar":
     case "varbinary":
     case "tinytext":
+    case "text":
+    case "mediumtext":
+    case "longtext":
       return numberAsText;
     case "binary":
       return both(numberAsText, fixedBytes(Number(size)));
@@ -93,10 +98,6 @@ export function mysqlEncoder({ type, isNullable }: MysqlColumn): ColumnEncoder {
       return enumeration(type);
     case "json":
       return rejecting(hasInexactNumber, "the JSON column would round a number that needs more than 64 bits");
-    case "text":
-    case "mediumtext":
-    case "longtext":
-      return timeAsText;
     default:
       return unchecked;
   }
@@ -114,7 +115,7 @@ function rejecting(isRejected: (value: SqlValue) => boolean, reason: string): Co
   return (value) => (isRejected(value) ? unstorable : value);
 }
 
-/** The server would round a floating-point literal to the length of the column. */
+/** The server would round a floating-point literal, to the length of the column or to fewer digits than it needs. */
 function numberAsText(value: SqlValue): SqlValue {
   return typeof value === "number" ? String(value) : timeAsText(value);
 }
