@@ -275,6 +275,12 @@ describe("InfluxDB", () => {
     );
   });
 
+  test("does not block the flow with an error that quotes a control character", async (server) => {
+    const payloads = [{ "a\u0001": 1 }, { "a\u0001": "on" }, { "a\u0001": 2 }];
+    assert.deepEqual(await write({ measurement: "'control'", all_fields: "payload" }, payloads), [1]);
+    assert.equal((await server.query('SELECT * FROM "control"')).length, 2);
+  });
+
   test("gets no point outside the retention policy", async (server) => {
     await server.query("CREATE DATABASE recent WITH DURATION 1d");
     const payloads = [{ t: "2020-01-01T00:00:00Z" }, { t: "2200-01-01T00:00:00Z" }, { t: "2300-01-01T00:00:00Z" }];

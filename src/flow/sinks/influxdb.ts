@@ -209,7 +209,16 @@ class InfluxdbDriver implements Driver {
     }
     if (lines.length === 0) return refusals;
     const body = lines.join("\n");
-    await this.send(this.#gzip ? gzipSync(body, { level: 1 }) : Buffer.from(body), signal);
+    try {
+      await this.send(this.#gzip ? gzipSync(body, { level: 1 }) : Buffer.from(body), signal);
+    } catch (error) {
+      // InfluxDB quotes a rejected name in a header. With a control character, the response is not valid HTTP.
+      const isUnreadable = error instanceof Error && "code" in error && error.code === "HPE_INVALID_HEADER_TOKEN";
+      if (!isUnreadable || !/[^\P{Cc}\t\r\n]/u.test(body)) throw error;
+      throw withSummary(
+        new RowError("the server rejected a point that contains a control character", { cause: error }),
+      );
+    }
     return refusals;
   }
 
