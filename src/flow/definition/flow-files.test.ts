@@ -35,10 +35,13 @@ describe("a folder of flows", () => {
       table: "t",
       values: { id: "id", c: "payload.c" },
       all_fields: null,
+      expand_lists: false,
       unknown_fields: "dead_letter",
+      type_conflicts: "dead_letter",
       create: false,
       max_columns: 200,
       upsert: [],
+      newest_by: null,
     });
   });
 

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { after, before, describe, it } from "node:test";
+import { Client } from "pg";
 import { Mariadb } from "../../../test/kit/mariadb.ts";
 import { Postgresql } from "../../../test/kit/postgresql.ts";
 import { SkipTest } from "../../../test/kit/skip-test.ts";
@@ -174,5 +175,22 @@ describe("PostgreSQL with a certificate for another name", () => {
     await server.query("CREATE ROLE ann LOGIN; REVOKE CREATE ON SCHEMA public FROM PUBLIC");
     const connection = { port: server.port, database: "postgres", user: "ann" };
     await assertNeedsPrivilege("postgresql", connection, () => server.query("GRANT CREATE ON SCHEMA public TO ann"));
+  });
+});
+
+describe("a PostgreSQL database in Latin-1", () => {
+  const test = withServer(() => Postgresql.start());
+
+  test("gets a column for a key that it cannot encode", async (server) => {
+    await server.query("CREATE DATABASE latin ENCODING 'LATIN1' LOCALE 'C' TEMPLATE template0");
+    const connection = { host: "127.0.0.1", port: server.port, database: "latin", user: "akasa" };
+    const target = { table: "made", all_fields: "payload", create: true };
+    await using opened = openWriter("postgresql", { connection, target });
+    assert.equal((await opened.writer.write(batchOf(['{"温度":21,"n":2}'], 1))).written, 1);
+    const reader = new Client(connection);
+    await reader.connect();
+    const { rows } = await reader.query("SELECT * FROM made");
+    await reader.end();
+    assert.match(JSON.stringify(rows), /"key_[\da-f]{8}":21/);
   });
 });
