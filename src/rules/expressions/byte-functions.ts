@@ -1,4 +1,6 @@
 /** Functions that decode members of a payload and read numbers from bytes. */
+import { isUtf8 } from "node:buffer";
+
 import { parseJson } from "../../base/mod.ts";
 import { bufferOf, doubleValue, floatValue, integerValue, memoryOf } from "../decoders/decoded-value.ts";
 import { Decoder } from "../decoders/decoder.ts";
@@ -47,6 +49,7 @@ const plainFunctions: Functions = {
   "size(bytes): int": (bytes: Uint8Array) => BigInt(bytes.length),
   "bytes.size(): int": (bytes: Uint8Array) => BigInt(bytes.length),
   "bytes.at(int): int": byteAt,
+  "bytes.isText(): bool": isUtf8,
   "bytes.hex(): string": (bytes: Uint8Array) => bufferOf(bytes).toString("hex"),
   "bytes.base64(): string": (bytes: Uint8Array) => bufferOf(bytes).toString("base64"),
   "bytes.string(): string": (bytes: Uint8Array) => bufferOf(bytes).toString(),

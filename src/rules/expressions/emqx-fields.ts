@@ -35,7 +35,14 @@ const messageFields: Readonly<Record<string, Value>> = {
   topic: { text: "topic", type: "string" },
   qos: { text: "qos", type: "number" },
   // In EMQX the payload is a string, which is parsed only for member access.
-  payload: { text: "text", type: "string", parsed: parsedPayload },
+  payload: {
+    text: "text",
+    type: "string",
+    parsed: parsedPayload,
+    bytes: "raw",
+    output: "isText ? dyn(text) : raw",
+    formats: [],
+  },
   publish_received_at: milliseconds,
   event: { text: '"message.publish"', type: "string" },
   "flags.retain": { text: "retain", type: "bool" },

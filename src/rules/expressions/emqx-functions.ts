@@ -1,4 +1,5 @@
 // The functions of EMQX's SQL that have an equivalent in CEL.
+import { base64Decoded, bytesOf, decodedAs, schemaDecoded, sparkplugDecoded } from "./emqx-decoding.ts";
 import { milliseconds } from "./emqx-fields.ts";
 import {
   allOf,
@@ -36,6 +37,11 @@ function exact(translate: Translation["translate"]): Translation {
   return { counts: [translate.length, translate.length], translate };
 }
 
+/** A function of the bytes of its parameter. */
+function ofBytes(type: Value["type"], textOf: (bytes: string) => string): Translation {
+  return exact((data) => computed({ text: textOf(bytesOf(data)), type }, [data]));
+}
+
 /** EMQX omits empty parts: the first part of /plant/7 is plant. */
 function partsOf(text: string, separator: string): string {
   return `${text}.split(${separator}).filter(part, part != "")`;
@@ -69,6 +75,16 @@ const functions: Readonly<Record<string, Translation>> = {
   int: plain("number", (value) => `int(${value})`),
   float: plain("number", (value) => `double(${value})`),
   json_decode: exact(decoded),
+  base64_decode: { counts: [1, 3], translate: base64Decoded },
+  base64_encode: ofBytes("string", (bytes) => `${bytes}.base64()`),
+  hexstr2bin: exact((data) => decodedAs("hex", data)),
+  bin2hexstr: ofBytes("string", (bytes) => `${bytes}.hex().upperAscii()`),
+  bytesize: ofBytes("number", (bytes) => `size(${bytes})`),
+  gunzip: exact((data) => decodedAs("gzip", data)),
+  zip_uncompress: exact((data) => decodedAs("gzip", data)),
+  schema_decode: { counts: [2, 3], translate: schemaDecoded },
+  spb_decode: exact(sparkplugDecoded),
+  sparkplug_decode: exact(sparkplugDecoded),
   // Only the functions that end in `_var` count JSON's null as null.
   is_null: exact((value) => truthOf(allOf(defined(value)), "false")),
   is_not_null: exact((value) => allOf(defined(value))),

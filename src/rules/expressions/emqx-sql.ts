@@ -1,5 +1,6 @@
 // Translates a rule in EMQX's SQL dialect into the topic filters and steps of a flow.
 import { isTopicFilter } from "../../protocol/mod.ts";
+import { binaryOf, decodingSteps, original, withBirths } from "./emqx-decoding.ts";
 import { inputOf, milliseconds, parsedPayload, type RuleInput } from "./emqx-fields.ts";
 import { callOf } from "./emqx-functions.ts";
 import {
@@ -10,6 +11,7 @@ import {
   comparisonOf,
   computed,
   constantOf,
+  type Decoding,
   defined,
   elementOf,
   entryOf,
@@ -18,18 +20,13 @@ import {
   matchOf,
   operand,
   outputOf,
+  type TranslatedStep,
   TranslationError,
   truthOf,
   usable,
   type Value,
 } from "./emqx-values.ts";
 import { Expressions } from "./expressions.ts";
-
-/** A step of a flow, as in a flow file. */
-export type TranslatedStep =
-  | { readonly where: string }
-  | { readonly for_each: string }
-  | { readonly select: Readonly<Record<string, string>> };
 
 /** An EMQX rule, translated to a flow. */
 export interface TranslatedRule {
@@ -63,17 +60,47 @@ const tokenPattern = new RegExp(
  * @throws TranslationError if a construct has no equivalent
  */
 export function translateEmqxSql(sql: string): TranslatedRule {
-  const rule = new Parser(tokensOf(sql)).rule();
-  const expressions = new Expressions({ names: ["item"] });
-  const texts = rule.steps.flatMap((step) => Object.values<string>("select" in step ? step.select : step));
-  for (const text of texts) {
+  const tokens = tokensOf(sql);
+  const parser = new Parser(tokens, null);
+  const plain = parser.rule();
+  const { decoding } = parser;
+  // A `decode` step changes the meaning of `payload` in the whole rule, so the rule is translated again.
+  const rule = decoding === null ? plain : withDecoding(new Parser(tokens, decoding).rule(), decoding);
+  if (!checkedVariablesOf(rule.steps).includes(original)) return rule;
+  if (decoding?.format === "sparkplug") {
+    throw new TranslationError("payload outside of spb_decode() has no equivalent, because decoding replaces it");
+  }
+  return { ...rule, steps: [{ for_each: "[raw]", as: original }, ...rule.steps] };
+}
+
+function withDecoding(rule: TranslatedRule, decoding: Decoding): TranslatedRule {
+  const { format } = decoding;
+  const steps = [...decodingSteps(decoding), ...rule.steps];
+  if (format !== "sparkplug") {
+    const note = `Save the schema from EMQX's Schema Registry as ${format.protobuf}, next to this file.`;
+    return { ...rule, steps, notes: [...rule.notes, note] };
+  }
+  const { filters, where } = withBirths(rule.filters);
+  const note = "A Sparkplug metric that is selected as a whole has type and value instead of datatype, int_value etc.";
+  return { filters, steps: where === null ? steps : [{ where }, ...steps], notes: [...rule.notes, note] };
+}
+
+/** The variables that the steps read. @throws TranslationError if an expression is invalid */
+function checkedVariablesOf(steps: readonly TranslatedStep[]): string[] {
+  const expressions = new Expressions({ names: ["item", original] });
+  return steps.flatMap(expressionsOf).flatMap((text) => {
     try {
-      expressions.compile(text);
+      return expressions.compile(text).variables;
     } catch (error) {
       throw new TranslationError(`${text}: ${error instanceof Error ? error.message : String(error)}`);
     }
-  }
-  return rule;
+  });
+}
+
+function expressionsOf(step: TranslatedStep): string[] {
+  if ("select" in step) return Object.values(step.select);
+  if ("decode" in step) return [];
+  return ["where" in step ? step.where : step.for_each];
 }
 
 function tokensOf(sql: string): Token[] {
@@ -101,8 +128,18 @@ class Parser {
   #selected = new Map<string, Value>();
   readonly #notes = new Set<string>();
 
-  constructor(tokens: readonly Token[]) {
+  /** The `decode` step that runs before the translated steps. */
+  readonly #earlier: Decoding | null;
+  #decoding: Decoding | null = null;
+
+  constructor(tokens: readonly Token[], earlier: Decoding | null) {
     this.#tokens = tokens;
+    this.#earlier = earlier;
+  }
+
+  /** The `decode` step that the rule needs. Call {@link rule} first. */
+  get decoding(): Decoding | null {
+    return this.#decoding;
   }
 
   rule(): TranslatedRule {
@@ -115,6 +152,9 @@ class Parser {
     );
     if (this.#at < 0) throw new TranslationError("expected FROM with a topic filter in quotes");
     this.#input = inputOf(this.#from());
+    if (!this.#input.isEvent && this.#earlier !== null) {
+      this.#selected.set("payload", { ...binaryOf(original), formats: [] });
+    }
     this.#at = start;
     const steps = isForEach ? this.#forEach() : this.#select();
     return { filters: this.#input.filters, steps, notes: [...this.#notes] };
@@ -146,13 +186,15 @@ class Parser {
 
   #forEach(): TranslatedStep[] {
     // After `for_each`, `text` is the element, so the payload is available only as JSON.
-    if (!this.#input.isEvent) this.#selected.set("payload", { ...parsedPayload, parsed: parsedPayload });
+    if (!this.#input.isEvent && this.#earlier === null) {
+      this.#selected.set("payload", { ...parsedPayload, parsed: parsedPayload, bytes: original, formats: [] });
+    }
     // The last expression is the list. Its alias names the list in WHERE, and the element in DO and INCASE.
     const [path, value] = this.#fields().at(-1) as Field;
     const hasAlias = this.#tokens[this.#at - 2 * path.length]?.text.toLowerCase() === "as";
     const list = value.parsed ?? value;
     const outer = this.#selected;
-    const element: Field = [hasAlias ? path : ["item"], { text: "item", type: "json" }];
+    const element: Field = [hasAlias ? path : ["item"], { text: "item", type: "json", entry: list.entry }];
     const inner = new Map([...outer, [element[0].join("."), element[1]]]);
     this.#selected = new Map(inner);
     const fields = this.#accept("do") ? this.#fields(element) : [...this.#all(), element];
@@ -215,7 +257,7 @@ class Parser {
   }
 
   #all(): Field[] {
-    const { all } = this.#input;
+    const all = this.#input.all.filter((name) => name !== "payload" || this.#earlier?.format !== "sparkplug");
     this.#notes.add(`Of EMQX's fields, * selects only ${all.join(", ")}.`);
     return all.map((name) => [[name], this.#field([name])]);
   }
@@ -303,7 +345,17 @@ class Parser {
     if (kind !== "word") throw new TranslationError(`expected a value, got ${text}`);
     const path = this.#path();
     const isCall = path.length === 1 && this.#accept("(");
-    return this.#indexed(isCall ? callOf(text, this.#parameters()) : this.#field(path));
+    return this.#indexed(isCall ? this.#call(text) : this.#field(path));
+  }
+
+  #call(name: string): Value {
+    const value = callOf(name, this.#parameters());
+    const { decoding } = value;
+    if (decoding === undefined) return value;
+    const [known, added] = [this.#decoding ?? decoding, decoding].map((one) => JSON.stringify(decodingSteps(one)));
+    if (known !== added) throw new TranslationError(`${name}() has no equivalent in a rule that decodes other data`);
+    this.#decoding = decoding;
+    return value;
   }
 
   /** @param subject the value after CASE, which each WHEN is compared with; null if each WHEN is a condition */

@@ -26,7 +26,37 @@ export interface Value {
   readonly constant?: string | number | boolean | null;
   /** For the raw payload: its parsed form, which member access uses. */
   readonly parsed?: Value;
+  /** For binary data: CEL for its bytes. `text` reads them as UTF-8. */
+  readonly bytes?: string;
+  /** CEL for the value in a row, if it differs from `text`. */
+  readonly output?: string;
+  /** For a value that is the whole payload: the formats that have been decoded. */
+  readonly formats?: readonly string[];
+  /** The step that must run before the value is read. */
+  readonly decoding?: Decoding;
+  /** Replaces {@link entryOf} for data whose keys have other names in a flow. */
+  readonly entry?: ((owner: Value, key: string) => Value) | undefined;
 }
+
+/** A `decode` step and its input. */
+export interface Decoding {
+  readonly input: Value;
+  readonly format: "sparkplug" | ProtobufStep;
+}
+
+interface ProtobufStep {
+  readonly protobuf: string;
+  readonly message: string;
+}
+
+type StepFormat = string | ProtobufStep;
+
+/** A step of a flow, as in a flow file. */
+export type TranslatedStep =
+  | { readonly where: string }
+  | { readonly decode: StepFormat | readonly StepFormat[] }
+  | { readonly for_each: string; readonly as?: string }
+  | { readonly select: Readonly<Record<string, string>> };
 
 /** The text of a value, in parentheses unless it binds at least as tightly as `binding`. */
 export function operand(value: Value, binding: number = Binding.member): string {
@@ -45,7 +75,9 @@ export function defined({ guards = [], optional }: Value): readonly string[] {
 }
 
 /** Conditions for a value that exists and is not null, so that operators and functions accept it. */
-export function usable({ text, type, guards = [], optional, binding = Binding.member }: Value): readonly string[] {
+export function usable(value: Value): readonly string[] {
+  const { text, type, guards = [], optional, binding = Binding.member } = value;
+  if (value.bytes !== undefined) return guards;
   if (optional !== undefined) return [...guards, `${optional}.orValue(null) != null`];
   return type === "json" ? [...guards, `${operand({ text, type, binding })} != null`] : guards;
 }
@@ -63,8 +95,8 @@ export function computed(result: Value, inputs: readonly Value[]): Value {
 
 /** CEL for a selected value: null if the value is missing. */
 export function outputOf(value: Value): string {
-  const { text, guards = [], optional } = value;
-  const present = optional === undefined ? text : `${optional}.orValue(null)`;
+  const { text, output = text, guards = [], optional } = value;
+  const present = optional === undefined ? output : `${optional}.orValue(null)`;
   return guards.length === 0 ? present : `${allOf(guards).text} ? dyn(${present}) : null`;
 }
 
@@ -105,6 +137,7 @@ export function orElse(value: Value, fallback: Value): Value {
 /** The value of a key or index, given as CEL. It is missing if `owner` has no such entry or is no container. */
 export function entryOf(owner: Value, key: string): Value {
   const container = owner.parsed ?? owner;
+  if (container.entry !== undefined) return container.entry(container, key);
   const [, name] = /^"([a-z_]\w*)"$/iu.exec(key) ?? [];
   const isName = name !== undefined && !reservedWords.has(name);
   const { guards = [], optional = asDynamic(container) } = container;
@@ -120,7 +153,7 @@ export function entryOf(owner: Value, key: string): Value {
 export function elementOf(owner: Value, position: number): Value {
   if (position > 0) return entryOf(owner, String(position - 1));
   const list = owner.parsed ?? owner;
-  const checked: Value = { text: operand(list), type: list.type, guards: isList(list) };
+  const checked: Value = { text: operand(list), type: list.type, guards: isList(list), entry: list.entry };
   return entryOf(checked, `size(${list.text}) - ${-position}`);
 }
 
