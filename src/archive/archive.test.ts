@@ -151,7 +151,7 @@ describe("export and import", () => {
     assert.deepEqual(sorted(await exported(folder.path("two"))), sorted(everything));
   });
 
-  it("leave out a session that had ended when the process did, beside the client's next one", async () => {
+  it("omit a session that ended with the process, but keep the client's next session", async () => {
     using folder = testFolder();
     const journal = await makeFolder(folder.path("one"));
     for (const expirySeconds of [0, 100]) {
@@ -168,7 +168,7 @@ describe("export and import", () => {
     );
   });
 
-  it("leave out a message whose content the store has lost, and say so", async () => {
+  it("omit a message whose body the store has lost, and report it", async () => {
     using folder = testFolder();
     await importLines(folder.path("one"), texts(everything));
     const store = await LevelStore.open(folder.path("one"));
@@ -239,7 +239,7 @@ describe("export and import", () => {
     });
   }
 
-  it("read the text as people save it, and end a line only where it ends", async () => {
+  it("read text as editors save it, and split it only at real line ends", async () => {
     const lines = [head, session("a\u2028b"), end].map((line) => JSON.stringify(line));
     const text = `\uFEFF${lines.join("\r\n")}`;
     for (const encoding of ["utf8", "utf16le"] as const) {
@@ -260,7 +260,7 @@ describe("export and import", () => {
     assert.equal(existsSync(folder.path("one")), false);
   });
 
-  it("refuse a line of endless brackets at once, and take them in a name", async () => {
+  it("reject a line of endless brackets immediately, but accept brackets in a name", async () => {
     using folder = testFolder();
     for (const endless of ["[", '{"a":']) {
       await assert.rejects(
@@ -295,7 +295,7 @@ describe("export and import", () => {
 });
 
 describe("looking into a data folder", () => {
-  it("tells sessions, their queues, and what is retained", async () => {
+  it("reports sessions, their queues and retained messages", async () => {
     using folder = testFolder();
     await importLines(folder.path("one"), texts(everything));
     const { sessions, retainedMessages, retainedBytes, storeBytes } = await inspectFolder(folder.path("one"));
@@ -331,7 +331,7 @@ describe("looking into a data folder", () => {
     assert.ok(retainedMessages === 1 && retainedBytes > 0 && storeBytes > 0);
   });
 
-  it("makes no folder where there is none, and says so", async () => {
+  it("makes no folder if there is none, and says so", async () => {
     using folder = testFolder();
     await assert.rejects(inspectFolder(folder.path("none")), failsWith("file_missing", /not an Akasa data folder/));
     await assert.rejects(inspectFolder(folder.path("none")), failsWith("file_missing", /not an Akasa data folder/));

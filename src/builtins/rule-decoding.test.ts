@@ -80,7 +80,7 @@ describe("a rule without decode", () => {
     assert.equal(await run(rule, '{"a":1,"b":NaN}\0'), '{"a":1,"b":null,"c":null}');
   });
 
-  it("still refuses a bare ON where it expects JSON", async () => {
+  it("still refuses a bare ON if it expects JSON", async () => {
     assert.equal(await run({ refuse_unless: "payload != null" }, "ON"), "refused");
   });
 

@@ -85,7 +85,7 @@ function reasonOf(packet: Packet | undefined): unknown {
   return packet !== undefined && "properties" in packet ? packet.properties.reasonString : undefined;
 }
 
-test("a 5.0 client is told that it may not publish, and why; nobody gets the message", async (t) => {
+test("a 5.0 client gets the reason why it may not publish, and the message is not delivered", async (t) => {
   const { broker, connect, denied } = sceneOf(t, {}, "c publish a");
   const client = await connect("c");
   client.subscribe("#");
@@ -109,7 +109,7 @@ test("a 5.0 client is told that it may not publish, and why; nobody gets the mes
   assert.equal(denied("publish"), 3);
 });
 
-test("filters of one SUBSCRIBE are judged one by one, and the first that is denied is explained", async (t) => {
+test("the filters of a SUBSCRIBE are authorized one by one, and the first denial is explained", async (t) => {
   const { broker, connect, denied } = sceneOf(t, {}, "c subscribe b", "c subscribe c/#");
   const client = await connect("c");
   client.take();
@@ -195,7 +195,7 @@ test("what was queued for a client it does not get once it may not receive it an
   assert.deepEqual(again.words(), ["connack present", "queued too qos1 #2"]);
 });
 
-test("decisions that come late hold up one client only, and keep its order", async (t) => {
+test("slow decisions delay only one client, and preserve its order", async (t) => {
   const { authorizer, broker, connect } = sceneOf(t, {}, "c publish no", "c subscribe no");
   authorizer.late = [];
   const client = await connect("c", { will: will("w") });

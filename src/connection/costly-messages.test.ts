@@ -24,7 +24,7 @@ function message(number: number): PublishPacket {
   return { type: "publish", topic, payload, qos: 1, packetId: number + 1, retain: false, dup: false, properties: {} };
 }
 
-test("a client whose messages cost much lets others in between them, and all are heard in their order", async () => {
+test("a client with expensive messages yields to other clients between them, and all stay in order", async () => {
   const clock = new ManualClock();
   await using broker = new MemoryBroker({}, { clock, hooks: { beforePublish: () => clock.advance(5) } });
   const [client, other] = [broker.stream(), broker.stream()];
@@ -47,7 +47,7 @@ test("a client whose messages cost much lets others in between them, and all are
   );
 });
 
-test("what a client sent before its connection breaks off counts, also where it was put off for others", async () => {
+test("what a client sent before its connection breaks off counts, even if it was put off for others", async () => {
   const clock = new ManualClock();
   await using broker = new MemoryBroker({}, { clock, hooks: { beforePublish: () => clock.advance(30) } });
   const [client, other] = [broker.stream(), broker.stream()];

@@ -14,7 +14,7 @@ function issued(subject: string, names?: string): PeerCertificate {
   return readCertificate(new X509Certificate(readFileSync(authority.issue("one", options).certFile)));
 }
 
-test("a certificate tells common name, distinguished name, alternative names and fingerprint", () => {
+test("a certificate exposes its common name, distinguished name, alternative names and fingerprint", () => {
   const certificate = issued("/C=DE/O=A, B/CN=ann", "DNS:ann.example,email:ann@example.org,URI:urn:a,IP:192.0.2.7");
   assert.equal(certificate.commonName, "ann");
   assert.equal(certificate.subject, "CN=ann,O=A\\, B,C=DE");
@@ -40,7 +40,7 @@ test("names with commas and quotes in them are one name", () => {
   assert.deepEqual(alternativeNames(undefined), []);
 });
 
-test("several common names, or none, name nobody", () => {
+test("several common names, or none, yield no identity", () => {
   assert.equal(issued("/CN=ann/CN=root").commonName, null);
   assert.equal(issued("/O=Example").commonName, null);
 });

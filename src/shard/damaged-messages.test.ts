@@ -52,7 +52,7 @@ async function receive(broker: DurableBroker, clientId: string): Promise<string[
   return messages.map((words) => words.slice(0, 1));
 }
 
-it("a message that is missing in the store, or damaged, costs nobody the others, and is counted and logged", async () => {
+it("a missing or corrupt stored message is counted and logged, and other messages are delivered", async () => {
   using folder = testFolder();
   await fill(folder.path);
   await damage(folder.path);

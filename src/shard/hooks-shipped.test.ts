@@ -195,7 +195,7 @@ describe("presence", () => {
     return { broker, events };
   }
 
-  it("tells one pair for each connection, in order, over take-overs and broken connections", async (t) => {
+  it("publishes one pair per connection, in order, across takeovers and broken connections", async (t) => {
     const { broker, events } = await watched(t);
     const first = await connected(broker, "c");
     const second = await connected(broker, "c");
@@ -246,7 +246,7 @@ describe("presence", () => {
     assert.equal(events[0]?.clientId, "a/b+c#%");
   });
 
-  it("tells nothing of a client whose identifier leaves no room for the topic, and harms nobody", async (t) => {
+  it("skips a client whose identifier makes the topic too long, and affects no other client", async (t) => {
     const { broker, events } = await watched(t);
     await connected(broker, "x".repeat(65_535));
     await connected(broker, "c");

@@ -8,7 +8,7 @@ import { askEtcd } from "../kit/etcd.ts";
 import { type RealClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { oneMachine, startEtcd } from "./cluster-processes.ts";
 
-test("a program's node that is stopped while it joins the others again lets go of its data folder", async (context) => {
+test("an embedded node that is stopped while it rejoins the cluster releases its data folder", async (context) => {
   const folder = temporaryFolder("embedded");
   const site = await oneMachine(2);
   let started: RealClient;

@@ -276,7 +276,7 @@ describe("nodes that run their etcd themselves", () => {
     assert.equal(await fetchMessage(machines, 3), "fourth");
   });
 
-  step("begin anew with the one node that is left, and refuse a lost one that returns", async (machines) => {
+  step("recover from the only remaining node, and refuse a lost node that returns", async (machines) => {
     await leaveMessage(machines, 0, "fifth");
     await machines.kill(0, 3, 4);
     const withoutTls = await machines.launch(0, machines.config(0, { tls: null })).finished;

@@ -23,7 +23,7 @@ async function etcdFor(
   }
 }
 
-test("who cannot join a cluster is told why, and so are those who run", async (context) => {
+test("a node that cannot join a cluster reports why, and so do the running nodes", async (context) => {
   const folder = temporaryFolder("refused");
   const site = await etcdFor(context, folder);
   if (site === null) return;
@@ -61,7 +61,7 @@ test("who cannot join a cluster is told why, and so are those who run", async (c
   await etcd.stop();
 });
 
-test("a machine that takes itself for another one is told that this one runs, and takes over from a dead one", async (context) => {
+test("a duplicate of a running node is refused, and a duplicate of a dead node takes over", async (context) => {
   const site = await etcdFor(context, temporaryFolder("twice"));
   if (site === null) return;
   await using etcd = site.etcdProcess;

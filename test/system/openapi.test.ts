@@ -219,7 +219,7 @@ scenario("every route names the key that the OpenAPI document forbids, and chang
   assert.equal(await found.state(), before);
 });
 
-scenario("every route refuses who may not use it, and bodies that are too large or no JSON", async () => {
+scenario("every route refuses unauthorized callers, and bodies that are too large or not JSON", async () => {
   const found = await given();
   await using _api = found.api;
   const before = await found.state();

@@ -55,7 +55,7 @@ it("a broker that only speaks MQTT over TCP starts without the code for anything
   assert.ok(files.length <= 550, `${files.length} files`);
 });
 
-it("the command runs a broker with the options of Node.js for it, also where env takes none", async () => {
+it("the command runs a broker with the options of Node.js for it, even if env takes none", async () => {
   const command = join(import.meta.dirname, "../../bin/akasa.js");
   assert.equal(readFileSync(command, "utf8").split("\n")[0], "#!/usr/bin/env node");
   const env = { ...process.env, AKASA_DURABILITY: "memory", AKASA_LISTENERS_MQTT_ADDR: "127.0.0.1:0" };

@@ -37,7 +37,7 @@ const bridgeDefaults = { version: 4, keep_alive: 60, clean_session: false, try_p
 const [users, otherUsers, acl] = [inputFile(""), inputFile(""), inputFile("")];
 
 describe("a configuration of mosquitto becomes one of Akasa", () => {
-  it("that serves this machine alone where nothing was said", () => {
+  it("that serves only this machine if nothing was configured", () => {
     const { config, notes } = converted("persistence true\npersistence_location /var/lib/mosquitto/\n");
     assert.deepEqual(config, {
       listeners: { mqtt: [{ addr: "127.0.0.1:1883" }] },
@@ -48,7 +48,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     assert.match(notes.at(-1)?.text ?? "", /durability: interval and flush_interval_seconds: 1800/);
   });
 
-  it("that opens no more than mosquitto did where it was told of no listener, or of no users", () => {
+  it("that exposes no more than mosquitto did if no listener or no users were configured", () => {
     const local = converted("allow_anonymous true\nmax_connections 100\n").config;
     assert.deepEqual(local["listeners"], { mqtt: [{ addr: "127.0.0.1:1883", limits: { max_connections: 100 } }] });
     const { config } = converted("bind_address 127.0.0.1\n");
@@ -58,7 +58,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     ]);
   });
 
-  it("with passwords, access rules, TLS and WebSocket, also with comments behind values", () => {
+  it("with passwords, access rules, TLS and WebSocket, even with comments after values", () => {
     const text =
       `allow_anonymous false\npassword_file ${users}\nacl_file ${acl}\n` +
       "listener 1883 # plain\nlistener 8883\ncertfile /c/cert.pem\nkeyfile /c/key.pem\ncafile /c/ca.pem\n" +
@@ -78,13 +78,13 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     });
   });
 
-  it("that keeps messages on disk where a plugin of mosquitto did, and says how to bring them", () => {
+  it("that keeps messages on disk if a plugin of mosquitto did, and says how to bring them", () => {
     const { config, notes } = converted("global_plugin /usr/lib/mosquitto_persist_sqlite.so\nlistener 1883\n");
     assert.equal(config["durability"], "local");
     assert.match(notes[0]?.text ?? "", /copy retained messages with a flow/);
   });
 
-  it("that takes user names from certificates where mosquitto does", () => {
+  it("that takes user names from certificates if mosquitto does", () => {
     const { config } = converted(
       "listener 8883\ncertfile /c\nkeyfile /k\ncafile /a\nrequire_certificate true\nuse_identity_as_username true\n",
     );
@@ -95,7 +95,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     );
   });
 
-  it("that asks for certificates and keeps data where mosquitto was told so with a 1", () => {
+  it("that requires certificates and persists data if mosquitto's option is set to 1", () => {
     const { config, database } = converted(
       "persistence 1\npersistence_location /data\n" +
         "listener 8883\ncertfile /c\nkeyfile /k\ncafile /a\nrequire_certificate 1\nallow_anonymous 1\n",
@@ -107,7 +107,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     );
   });
 
-  it("with users for each listener where mosquitto has them so", () => {
+  it("with users for each listener if mosquitto has them so", () => {
     const { config } = converted(
       "per_listener_settings true\nlistener 1883 127.0.0.1\nallow_anonymous true\n" +
         `listener 1884\npassword_file ${users}\nlistener 1885\npassword_file ${otherUsers}\nallow_anonymous true\n`,
@@ -128,7 +128,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     assert.deepEqual(listener?.["allowed_origins"], ["https://a.example", "https://b.example"]);
   });
 
-  it("with port 1883, which mosquitto opens for users that stand before the first listener", () => {
+  it("with port 1883, which mosquitto opens for users that are listed before the first listener", () => {
     const { config } = converted(
       `per_listener_settings true\npassword_file ${users}\nlistener 1884\nallow_anonymous true\n`,
     );
@@ -150,7 +150,7 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     assert.deepEqual(config["acl"], { file: acl, format: "mosquitto" });
   });
 
-  it("with the limits in its own words, and room for the topic beside the largest payload", () => {
+  it("with translated limits, and space for the topic in addition to the largest payload", () => {
     const { config } = converted(
       "listener 1883\nallow_anonymous true\nmax_inflight_messages 0\nmax_queued_messages 500\n" +
         "persistent_client_expiration 2w\nmessage_size_limit 4096\nlog_type all\n",
@@ -413,7 +413,7 @@ describe("a bridge", () => {
   });
 });
 
-it("memory_limit leaves room for the process itself", () => {
+it("memory_limit leaves headroom for the process itself", () => {
   assert.equal(converted("memory_limit 20000000").config["max_memory_bytes"], 20_000_000 + 256 * 1024 * 1024);
 });
 

@@ -6,7 +6,7 @@ import type { ClusterState } from "../node/membership.ts";
 import { catchUp, type CatchUpDependencies } from "./catch-up.ts";
 import { keepProcessAlive } from "../node/retry.ts";
 
-test("a copy that a full disk has cut short is made again in a database that was opened anew", async () => {
+test("a copy that a full disk interrupted is repeated in a reopened database", async () => {
   const steps: string[] = [];
   const noting = (step: string) => (): Promise<void> => {
     steps.push(step);

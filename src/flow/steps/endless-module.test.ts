@@ -109,7 +109,7 @@ describe("a program that never ends", () => {
     ["from the beginning", endless],
     ["after it has waited while the program of another flow ran", endlessLater],
   ] as const) {
-    it(`pauses its flow, and the other flows go on: ${when}`, async () => {
+    it(`pauses its flow, and the other flows continue: ${when}`, async () => {
       await using running = new TestFlows();
       running.write("bad", run);
       running.write("good", passes);
@@ -146,7 +146,7 @@ it("programs that end the thread of all flows pause theirs one after the other, 
   await running.stop(flows);
 });
 
-it("a flow that was let go on stays so when another one ends the thread, whatever its file says", async () => {
+it("a resumed flow stays resumed when another flow ends the thread, whatever its file says", async () => {
   await using running = new TestFlows();
   running.write("bad", exitsWhileLoading);
   running.write("good", passes, { from: ["good"], paused: true });
@@ -174,7 +174,7 @@ it("a message that crashes the flow thread twice becomes a dead letter, and its 
   await running.stop(flows);
 });
 
-it("a program that leaves a promise behind which fails stops no flow, and the log names its own", async () => {
+it("a module's unhandled rejection stops no flow, and the log names the module's flow", async () => {
   await using running = new TestFlows();
   const run = 'function run(messages) { void Promise.reject(new Error("nobody waits")); return messages; }';
   running.write("hasty", run);
@@ -188,7 +188,7 @@ it("a program that leaves a promise behind which fails stops no flow, and the lo
   await running.stop(flows);
 });
 
-describe("an error that a program throws where nobody can catch it", () => {
+describe("an uncaught exception in a module", () => {
   it("stops no flow, and the log names its own", async () => {
     await using running = new TestFlows();
     const run = `function run(messages) {

@@ -346,7 +346,7 @@ describe("a part of a Sparkplug message that cannot be read", () => {
     ["a Latin-1 description", text("4205 1807 4201b0"), { metadata: { size: 7 } }, /^m: metadata: /],
   ];
   for (const [name, metric, details, error] of cases) {
-    it(`is left out: ${name}`, () => {
+    it(`is omitted: ${name}`, () => {
       const { metrics, errors } = new Stream().send("NBIRTH/n", sparkplugPayload(metric));
       const head = { name: "m", type: "String", timestamp: Date.UTC(2026, 0, 1), value: "v", isHistorical: false };
       assert.deepEqual(metrics, [{ ...head, ...details }]);
@@ -354,7 +354,7 @@ describe("a part of a Sparkplug message that cannot be read", () => {
     });
   }
 
-  it("is left out: a Latin-1 value, also in a template, without affecting the alias", () => {
+  it("is omitted: a Latin-1 value, also in a template, without affecting the alias", () => {
     const stream = new Stream();
     const unit = { name: "unit", alias: 1, type: 12, hex: "7a02b043" };
     const template = { name: "t", type: 19, members: [unit, { name: "m", type: 11, boolean: true }] };

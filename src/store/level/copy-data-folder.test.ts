@@ -36,7 +36,7 @@ async function numbersIn(path: string): Promise<Set<number>> {
   return found;
 }
 
-it("a copy of a store that is written to has all that was safe when it began, and nothing without what came before", async () => {
+it("a copy of a store under writes has all that was durable when it began, and has no gaps", async () => {
   using folder = testFolder();
   const from = join(folder.path, "running");
   const journal = await openLocal(from);
@@ -61,7 +61,7 @@ it("a copy of a store that is written to has all that was safe when it began, an
   assert.equal((await numbersIn(from)).size, messages);
 });
 
-it("a copy goes on where a table has gone, because of a large store some always go meanwhile", async () => {
+it("a copy continues if a table disappears, because a large store always compacts meanwhile", async () => {
   using folder = testFolder();
   const [from, to] = [join(folder.path, "stopped"), join(folder.path, "copy")];
   // Each start makes a table of what the last run has written.
@@ -80,7 +80,7 @@ it("a copy goes on where a table has gone, because of a large store some always 
   assert.deepEqual(readdirSync(join(to, "db")).toSorted(), others.toSorted());
 });
 
-it("a store that is opened anew at the same time has a manifest at every moment", async () => {
+it("a store that is reopened concurrently has a manifest at all times", async () => {
   using folder = testFolder();
   const from = join(folder.path, "running");
   await (await openLocal(from)).close();
@@ -101,7 +101,7 @@ it("a store that is opened anew at the same time has a manifest at every moment"
   }
 });
 
-it("a copy that the disk has no room for is refused before it fills the disk", async () => {
+it("a copy that does not fit on the disk is refused before it fills the disk", async () => {
   using folder = testFolder();
   await checkFreeSpace(folder.path, 1);
   await assert.rejects(checkFreeSpace(folder.path, Number.MAX_SAFE_INTEGER), { code: "file_unwritable" });

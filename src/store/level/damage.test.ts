@@ -97,7 +97,7 @@ describe("a damaged store", () => {
     await assert.rejects(openLocal(copy.path), isDamage(log));
   });
 
-  it("is told from a write that the end of the process interrupted, which costs only that write", async () => {
+  it("is distinguished from a write that a crash interrupted, which loses only that write", async () => {
     using copy = testFolder();
     cpSync(folder.path, copy.path, { recursive: true });
     const log = fileOf(join(copy.path, "db"), /\.log$/);
@@ -110,7 +110,7 @@ describe("a damaged store", () => {
     assert.equal((await topicsIn(copy.path)).length, 12);
   });
 
-  it("is noticed where a value has changed beneath checksums of the database that are right", async () => {
+  it("is noticed if a value has changed beneath checksums of the database that are right", async () => {
     using copy = testFolder();
     cpSync(folder.path, copy.path, { recursive: true });
     const store = await LevelStore.open(copy.path);

@@ -5,7 +5,7 @@ import { it } from "node:test";
 import { testFolder } from "../contract/journal-kind.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 
-it("a reserve that cannot be made takes no room", async () => {
+it("a reserve that cannot be created uses no space", async () => {
   using folder = testFolder();
   const reserve = new DiskReserve(folder.path, join(folder.path, "db"));
   await reserve.keep();

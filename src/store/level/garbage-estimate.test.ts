@@ -33,7 +33,7 @@ describe("when the files of the store are merged", () => {
     assert.equal(estimate.isDue(50_000, false), false);
   });
 
-  it("does not wait for the end of deleting where there is no room, or where nearly all of the store is garbage", () => {
+  it("does not wait for deletions to end if the disk is full, or if nearly all of the store is garbage", () => {
     const full = new GarbageEstimate();
     full.changed(1000, 500);
     assert.equal(full.isDue(100 * megabyte, true), true);

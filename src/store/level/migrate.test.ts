@@ -65,7 +65,7 @@ describe("data of an older format", () => {
     assert.deepEqual([await store.text(), store.version], ["234", 5]);
   });
 
-  it("goes on with the step in whose midst the process ended", async () => {
+  it("resumes the step during which the process ended", async () => {
     await using store = await OldStore.make(1);
     const steps = [appending(1), appending(2, { once: true }), appending(3)];
     await assert.rejects(store.migrate(steps, 4), /the process ended/);
@@ -74,7 +74,7 @@ describe("data of an older format", () => {
     assert.deepEqual([await store.text(), store.version], ["123", 4]);
   });
 
-  it("is left alone where a step is missing", async () => {
+  it("is left alone if a step is missing", async () => {
     await using store = await OldStore.make(1);
     await assert.rejects(store.migrate([appending(1), appending(3)], 4), (error: unknown) => {
       assert.ok(error instanceof AkasaError);

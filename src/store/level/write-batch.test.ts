@@ -26,7 +26,7 @@ describe("a write batch", () => {
     await database.close();
   });
 
-  it("is not used again where it has become large, or for another database", async () => {
+  it("is not used again if it has become large, or for another database", async () => {
     using folder = testFolder();
     const database = await openDatabase(join(folder.path, "database"), true);
     const batches = new WriteBatches();

@@ -17,7 +17,7 @@ test("a shard that keeps up gets several batches in one page", () => {
   assert.deepEqual(pages.take(1)?.numbers, [3, 4]);
 });
 
-test("the messages of a shard that is far behind are not kept in memory", () => {
+test("the messages of a shard that lags far are not kept in memory", () => {
   const pages = new RecentPages(limits);
   for (let number = 1; number <= 7; number++) pages.add([entry(number, Buffer.alloc(1024 * 1024))]);
   assert.equal(pages.take(1), null);

@@ -178,7 +178,7 @@ describe("one store for several shards", () => {
     assert.deepEqual(seen, [["$flow/a", "$flow/b", "d"], ["c"]]);
   });
 
-  it("gives a shard that takes another's place that one's sessions, those that moved there included", async () => {
+  it("gives a replacement shard the sessions of its predecessor, including those that moved there", async () => {
     using folder = testFolder();
     await using shared = await Shared.open(folder.path, 2);
     const { log } = shared.at(0);
@@ -198,7 +198,7 @@ describe("one store for several shards", () => {
     assert.ok(next > own.lastSession, "numbers go on");
   });
 
-  it("gives a shard that takes another's place its part while others write all the time", async () => {
+  it("gives a replacement shard its part while other shards write all the time", async () => {
     using folder = testFolder();
     await using shared = await Shared.open(folder.path, 2);
     shared.server.detach(0);
@@ -222,7 +222,7 @@ describe("one store for several shards", () => {
     assert.ok(writes < 300, `after ${writes} writes`);
   });
 
-  it("brings what one shard has for another there in its order once it is safe, and once", async () => {
+  it("delivers messages from one shard to another in order and once, when they are durable", async () => {
     using folder = testFolder();
     const got: string[] = [];
     const note = ({ publication, from }: ForwardedMessage): void =>
@@ -251,7 +251,7 @@ describe("one store for several shards", () => {
     assert.deepEqual(left, []);
   });
 
-  it("tells a shard how much is on its way there, and not what goes to others", async () => {
+  it("reports to a shard how much is in flight to it, excluding other shards", async () => {
     using folder = testFolder();
     await using shared = await Shared.open(folder.path, 3);
     const [from, to] = [shared.at(0), shared.at(1)];
@@ -271,7 +271,7 @@ describe("one store for several shards", () => {
     assert.equal(to.arriving, 0);
   });
 
-  it("keeps what a shard did not record for who takes its place, and for the next start", async () => {
+  it("keeps what a shard did not record for its successor, and for the next start", async () => {
     using folder = testFolder();
     const seen: string[] = [];
     {
@@ -301,7 +301,7 @@ describe("one store for several shards", () => {
     while (shared.journals.some(({ refuses }) => refuses)) await new Promise(setImmediate);
   });
 
-  it("gives a shard its part also where another one ends amid the reading", async () => {
+  it("gives a shard its part even if another shard ends during the read", async () => {
     using folder = testFolder();
     {
       await using shared = await Shared.open(folder.path, 2);
@@ -346,7 +346,7 @@ describe("one store for several shards", () => {
     await server.close();
   });
 
-  it("forgets what a shard has left unsafe, where its place goes to another machine", async () => {
+  it("discards a shard's uncommitted changes if its slot moves to another node", async () => {
     using folder = testFolder();
     {
       await using shared = await Shared.open(folder.path, 2);
