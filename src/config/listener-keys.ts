@@ -176,7 +176,8 @@ export const certificateKeys = {
     type: ["string", "null"],
     default: null,
     description: [
-      "PEM file with the certificate authorities for client certificates. Required if verify_peer is true.",
+      "PEM file with the certificate authorities for client certificates. Required if verify_peer is true. If cert_file",
+      "has only one certificate, its chain is completed from this file.",
     ],
   },
   key_file: { type: "string", description: "PEM file with the server's private key." },
@@ -237,6 +238,22 @@ export const tlsKeys = {
     description: [
       "File with pre-shared keys (TLS-PSK), used instead of certificates. Each line is `IDENTITY:HEXADECIMAL-KEY`, as",
       "in mosquitto. Reloaded when it changes.",
+    ],
+  },
+  crl_check: {
+    enum: ["chain", "leaf"],
+    default: "chain",
+    description: [
+      "chain: every certificate in a client's chain is checked against crl_file. leaf: only the client's own, as in",
+      "mosquitto, so the clients of a revoked intermediate CA are accepted.",
+    ],
+  },
+  identity_format: {
+    enum: ["standard", "mosquitto"],
+    default: "standard",
+    description: [
+      "mosquitto: for use_identity_as_username, cn is the first of several common names, and dn has the format of",
+      "OpenSSL's RFC2253 option, which escapes characters outside ASCII.",
     ],
   },
   psk_hint: {

@@ -59,6 +59,7 @@ export interface TlsConfig {
     readonly certificates: readonly { readonly certFile: string; readonly keyFile: string }[];
     readonly caFile: string | null;
     readonly crlFile: string | null;
+    readonly crlCheck: TlsListenerConfig["crl_check"];
     /** If set, there are no certificates. */
     readonly pskFile: string | null;
   };
@@ -78,7 +79,13 @@ export function tlsConfigOf(settings: CertificateConfig | TlsListenerConfig): Tl
   const pskFile = mqtt?.psk_file ?? null;
   const certificates = pskFile === null ? all.map((one) => ({ certFile: one.cert_file, keyFile: one.key_file })) : [];
   return {
-    files: { certificates, caFile: settings.ca_file, crlFile: settings.crl_file, pskFile },
+    files: {
+      certificates,
+      caFile: settings.ca_file,
+      crlFile: settings.crl_file,
+      crlCheck: mqtt?.crl_check ?? "chain",
+      pskFile,
+    },
     pskHint: mqtt?.psk_hint ?? null,
     ciphers: mqtt?.ciphers ?? null,
     versionMin: settings.tls_version_min,

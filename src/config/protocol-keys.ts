@@ -77,6 +77,13 @@ export const protocolKeys = {
       "`$SYS/broker/connection/`.",
     ],
   },
+  drop_denied_wills: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Accept a client whose will the access rules deny, and drop the will, as mosquitto does. false: refuse the client.",
+    ],
+  },
   max_will_payload_bytes: {
     type: "integer",
     minimum: 0,

@@ -87,6 +87,10 @@ function singleProblems(listener: ClientListener): Problem[] {
     refuse("use_identity_as_username", `expected null: ${reason}`);
   }
   if (!("verify_peer" in settings)) return problems;
+  if (settings.crl_check === "leaf" && settings.crl_file === null) refuse("crl_check", "leaf needs crl_file");
+  if (settings.identity_format === "mosquitto" && !/^[cd]n$/.test(settings.use_identity_as_username ?? "")) {
+    refuse("identity_format", "mosquitto needs use_identity_as_username cn or dn");
+  }
   return [...problems, ...keyProblems(settings, listener.path), ...certificateProblems(settings, listener.path)];
 }
 

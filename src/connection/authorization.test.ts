@@ -141,6 +141,21 @@ test("a client that may not connect, or not publish its will, is refused with 0x
   assert.deepEqual([broker.shard.sessions.size, denied("connect"), denied("will")], [0, 1, 1]);
 });
 
+test("with drop_denied_wills, a client connects without a denied will, but still needs the right to connect", async (t) => {
+  const { authorizer, broker, connect, denied } = sceneOf(t, { drop_denied_wills: true }, "c connect", "w publish a");
+  const watcher = await connect("watcher");
+  watcher.subscribe("#");
+  assert.deepEqual((await connect("c", { will: will("a") })).words(), ["refused 135"]);
+  assert.deepEqual((await connect("w", { will: will("a") })).words(), ["connack"]);
+  await connect("other", { will: will("b") });
+  watcher.take();
+  authorizer.denied.clear();
+  for (const clientId of ["w", "other"]) await connect(clientId);
+  await broker.settled();
+  const topics = watcher.take().map((packet) => packet.type === "publish" && packet.topic);
+  assert.deepEqual([topics, denied("will")], [["b"], 1]);
+});
+
 test("a will that may not be published any more when it is due is not", async (t) => {
   const { authorizer, broker, connect, denied } = sceneOf(t, {});
   const watcher = await connect("watcher");

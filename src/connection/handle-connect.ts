@@ -164,6 +164,7 @@ function* awaitLogin(connection: Connection, pending: Promise<Verdict>): PacketS
 /**
  * Checks that an authenticated client may connect and publish its will. Bridges use a will for their connection status,
  * which Mosquitto ACLs usually do not cover. If such a will is not allowed, the client connects without it.
+ * `drop_denied_wills` extends that to every will.
  * @returns the will to keep
  */
 function* authorize(
@@ -182,6 +183,7 @@ function* authorize(
   const { denied } = connection.context.statistics;
   const action = toConnect.allowed ? DeniedAction.will : DeniedAction.connect;
   denied[action] = (denied[action] as number) + 1;
+  if (toConnect.allowed && connection.context.settings.dropsDeniedWills) return null;
   const refusal = toConnect.allowed ? toPublish : toConnect;
   // [MQTT-3.1.4-2]
   throw new ConnectRefused(ReasonCode.notAuthorized, refusal.allowed ? "" : refusal.reason);

@@ -20,6 +20,8 @@ export interface ConnectionSettings {
   readonly strictInflight: boolean;
   /** Reserve all topics that begin with `$SYS`, `$CONTROL/` or `$share`, except for the state of bridges. */
   readonly strictDollarTopics: boolean;
+  /** Accept a client without its will if the access rules deny the will. */
+  readonly dropsDeniedWills: boolean;
   readonly willPayloadBytesMax: number;
   /** Replay a retained message only while its publisher may publish to its topic. */
   readonly checksRetainedSource: boolean;

@@ -44,3 +44,17 @@ test("several common names, or none, yield no identity", () => {
   assert.equal(issued("/CN=ann/CN=root").commonName, null);
   assert.equal(issued("/O=Example").commonName, null);
 });
+
+test("a certificate with an empty subject has only its alternative names", () => {
+  const certificate = issued("/", "DNS:d");
+  const parts = ["cn", "dn", "mosquitto_cn", "mosquitto_dn", "san"] as const;
+  assert.deepEqual(
+    parts.map((part) => identityOf(certificate, part)),
+    [null, null, null, null, "d"],
+  );
+});
+
+test("in mosquitto's format, an attribute without a name is shown encoded", () => {
+  const certificate = { ...issued("/CN=x"), subject: "CN=x,1.2.3.4=ab" };
+  assert.equal(identityOf(certificate, "mosquitto_dn"), "CN=x,1.2.3.4=#0C026162");
+});

@@ -1,15 +1,17 @@
 import type { X509Certificate } from "node:crypto";
 import type { Peer, PeerCertificate } from "../base/mod.ts";
 
-/** The part of a certificate that names the user. */
-export type IdentityPart = "cn" | "dn" | "san";
+/** The part of a certificate that names the user. The last two are `cn` and `dn` as mosquitto reads them. */
+export type IdentityPart = "cn" | "dn" | "san" | "mosquitto_cn" | "mosquitto_dn";
 
 /** Extracts the identifying fields of a verified certificate. */
 export function readCertificate(certificate: X509Certificate): PeerCertificate {
+  // Despite its type, the property is undefined for an empty subject.
+  const subject = (certificate.subject as string | undefined) ?? "";
   return {
-    commonName: commonNameOf(certificate),
+    commonName: subject === "" ? null : commonNameOf(certificate),
     // Node has one line for each part, the most general first; RFC 4514 section 2.1 wants the most specific first.
-    subject: certificate.subject.split("\n").toReversed().join(","),
+    subject: subject === "" ? null : subject.split("\n").toReversed().join(","),
     alternativeNames: alternativeNames(certificate.subjectAltName),
     fingerprint256: certificate.fingerprint256,
   };
@@ -22,6 +24,10 @@ export function identityOf(certificate: PeerCertificate, part: IdentityPart): st
       return certificate.commonName;
     case "dn":
       return certificate.subject;
+    case "mosquitto_cn":
+      return certificate.commonName ?? firstCommonNameIn(certificate.subject ?? "");
+    case "mosquitto_dn":
+      return certificate.subject === null ? null : inOpensslFormat(certificate.subject);
     case "san": {
       const find = (kind: string): string | undefined => {
         return certificate.alternativeNames.find((name) => name.startsWith(`${kind}:`))?.slice(kind.length + 1);
@@ -47,6 +53,43 @@ function commonNameOf(certificate: X509Certificate): string | null {
   const name: unknown = certificate.toLegacyObject().subject.CN;
   // oxlint-disable-next-line no-control-regex -- control characters are matched deliberately
   return typeof name === "string" && name !== "" && !/[\u0000-\u001f\u007f]/.test(name) ? name : null;
+}
+
+/** The attributes of each part of a {@link PeerCertificate.subject}. A comma or plus sign in a value is escaped. */
+function attributesIn(subject: string): string[][] {
+  return (subject.match(/(?:\\.|[^\\,])+/gs) ?? []).map((part) => part.split(" + "));
+}
+
+/** The most general of several common names, as in `CN=ann,CN=Users,DC=example`. */
+function firstCommonNameIn(subject: string): string | null {
+  const name =
+    attributesIn(subject)
+      .toReversed()
+      .flat()
+      .find((attribute) => attribute.startsWith("CN="))
+      ?.slice(3) ?? "";
+  // Only control characters are escaped with digits.
+  const hasControl = /\\[0-9A-F]/.test(name.replaceAll("\\\\", ""));
+  return name === "" || hasControl ? null : name.replaceAll(/\\(.)/gs, "$1");
+}
+
+/** Formats a subject as `openssl x509 -nameopt RFC2253` does, which escapes every byte outside ASCII. */
+function inOpensslFormat(subject: string): string {
+  const parts = attributesIn(subject).map((attributes) => attributes.toReversed().map(dumpedIfUnknown).join("+"));
+  return parts.join(",").replaceAll(/\P{ASCII}+/gu, (text) => hexOf(Buffer.from(text)).replaceAll(/../g, "\\$&"));
+}
+
+/** RFC 4514 section 2.4: an attribute without a name is shown encoded. RFC 5280 prescribes the type UTF8String. */
+function dumpedIfUnknown(attribute: string): string {
+  const [, type, value] = /^([\d.]+)=(.*)$/s.exec(attribute) ?? [];
+  if (type === undefined || value === undefined) return attribute;
+  const bytes = Buffer.from(value.replaceAll(/\\(\W)/g, "$1"));
+  const utf8String = 0x0c;
+  return bytes.length < 0x80 ? `${type}=#${hexOf(Buffer.from([utf8String, bytes.length, ...bytes]))}` : attribute;
+}
+
+function hexOf(bytes: Buffer): string {
+  return bytes.toString("hex").toUpperCase();
 }
 
 /** Splits `DNS:a, URI:"b, c"`. Names that contain commas or quotes are JSON strings. */

@@ -103,11 +103,11 @@ export async function openClientListener(options: ClientListenerOptions): Promis
   let stage: Pick<TlsStage, "use">;
   let listener: ListeningSocket;
   if (newServer !== null && material.suitsAddon) {
-    const native = new NativeTls(material, { newServer, clients: tls, turn, next: admit });
+    const native = new NativeTls(material, { newServer, clients: tls, turn, clock, next: admit });
     listener = await openChannelListener(options, countedBy(native.admit));
     stage = native;
   } else {
-    const nodes = new TlsStage(material, tls, enter);
+    const nodes = new TlsStage(material, tls, enter, clock);
     listener = await openSocketListener(options, nodes.enter);
     stage = nodes;
   }

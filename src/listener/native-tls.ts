@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { runImmediately } from "../base/mod.ts";
+import { type Clock, runImmediately } from "../base/mod.ts";
 import type { Channel, NewTlsServer, TlsServerHandle, Turn } from "../transport/mod.ts";
 import { certified, readCertificate } from "./certificate.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
@@ -13,6 +13,7 @@ export interface NativeTlsOptions {
   readonly newServer: NewTlsServer;
   readonly clients: ClientCertificates;
   readonly turn: Turn;
+  readonly clock: Clock;
   /** Receives each channel after its TLS handshake. */
   readonly next: Admit;
 }
@@ -24,16 +25,19 @@ export class NativeTls {
   /** Postponed handshakes, in FIFO order. */
   readonly #queue = new Set<TlsChannel>();
   #server: TlsServerHandle;
+  #material: TlsMaterial;
 
   /** @throws AkasaError `file_malformed` */
   constructor(material: TlsMaterial, options: NativeTlsOptions) {
     this.#options = options;
+    this.#material = material;
     this.#server = this.#serverOf(material);
   }
 
   /** Sets the certificates for new connections. Open connections are not affected. */
   use(material: TlsMaterial): void {
     this.#server = this.#serverOf(material);
+    this.#material = material;
   }
 
   readonly admit: Admit = (carrier, handshake) => {
@@ -69,9 +73,16 @@ export class NativeTls {
   }
 
   #secured(channel: TlsChannel, carrier: Channel, handshake: PendingHandshake): void {
-    const { clients, next } = this.#options;
+    const { clients, clock, next } = this.#options;
     const { version, serverName, certificate } = channel.describe();
-    const read = certificate === null ? null : readCertificate(new X509Certificate(certificate));
+    const parsed = certificate === null ? null : new X509Certificate(certificate);
+    const problem = parsed && this.#material.revocationProblemOf(parsed, clock.wallTime());
+    if (problem !== null) {
+      handshake.refuse("certificate", problem);
+      channel.destroy();
+      return;
+    }
+    const read = parsed && readCertificate(parsed);
     const proven = certified(read, clients.identityPart);
     const { peer } = carrier;
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.

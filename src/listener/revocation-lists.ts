@@ -1,8 +1,9 @@
 import type { X509Certificate } from "node:crypto";
+import type { Steps } from "../base/mod.ts";
 import { readCertificate } from "./certificate.ts";
 
 /** DER tags (X.690 section 8.1.2). */
-const Tag = { sequence: 0x30, utcTime: 0x17, generalizedTime: 0x18 } as const;
+const Tag = { integer: 0x02, sequence: 0x30, extensions: 0xa0, utcTime: 0x17, generalizedTime: 0x18 } as const;
 
 /** A CA for client certificates, with the expiry of its certificate revocation lists (CRLs). */
 export interface ListedAuthority {
@@ -21,14 +22,90 @@ export function listedAuthorities(
 ): readonly ListedAuthority[] {
   const read = lists.map(readList);
   return authorities.map((authority) => {
-    // RFC 5280 section 4.1.2.6: a CA's name has the same encoding in its CRLs as in its certificate.
-    const subject = sequencesIn(authority.raw, signedParts(authority.raw))[3];
+    const subject = subjectOf(authority);
     const own = read.filter((list) => subject !== undefined && list?.issuer?.equals(subject) === true);
     return {
       name: readCertificate(authority).subject ?? "(no name)",
       listedUntil: own.length === 0 ? null : Math.max(...own.map((list) => list?.expiresAt ?? 0)),
     };
   });
+}
+
+/** The encoded subject. RFC 5280 section 4.1.2.6: a CA's name has the same encoding in its CRLs and certificates. */
+export function subjectOf({ raw }: X509Certificate): Buffer | undefined {
+  return sequencesIn(raw, signedParts(raw))[3];
+}
+
+/** The encoded name of a certificate's CA, and the serial number as in {@link RevocationEntries.serials}. */
+export function issuerOf({ raw }: X509Certificate): { readonly name: Buffer | undefined; readonly serial: string } {
+  const parts = signedParts(raw);
+  const serial = parts.find(({ tag }) => tag === Tag.integer);
+  return { name: sequencesIn(raw, parts)[1], serial: serial === undefined ? "" : serialOf(raw, serial) };
+}
+
+/** The content of a CRL. Times are in milliseconds since 1970. */
+export interface RevocationEntries {
+  /** The encoded name of the issuing CA. */
+  readonly issuer: Buffer;
+  readonly issuedAt: number;
+  readonly expiresAt: number;
+  /** The serial numbers of the revoked certificates, in hexadecimal. */
+  readonly serials: ReadonlySet<string>;
+  /** True if the list has only the changes since another list (RFC 5280 section 5.2.4). */
+  readonly isDelta: boolean;
+  /** The bytes that `signature` covers. */
+  readonly signed: Buffer;
+  readonly signature: Buffer;
+}
+
+/** The encoded identifier 2.5.29.27 of the extension Delta CRL Indicator. */
+const deltaIndicator = Buffer.from("0603551d1b", "hex");
+
+const entriesPerStep = 1000;
+
+/** Reads a PEM CRL in steps, because it can be large. Returns null if it is corrupt. */
+export function* readEntries(pem: string): Steps<RevocationEntries | null> {
+  const { issuer, expiresAt = 0 } = readList(pem) ?? {};
+  const der = derOf(pem);
+  try {
+    const [signed, , signature] = partsIn(der, partAt(der, 0));
+    if (issuer === undefined || signed === undefined || signature?.end !== der.length) return null;
+    const parts = [...partsIn(der, signed)];
+    const issued = parts.find(isTime);
+    if (issued === undefined) return null;
+    const [, , entries] = parts.filter(({ tag }) => tag === Tag.sequence);
+    const serials = new Set<string>();
+    for (const entry of entries === undefined ? [] : partsIn(der, entries)) {
+      serials.add(serialOf(der, partAt(der, entry.start)));
+      if (serials.size % entriesPerStep === 0) yield;
+    }
+    const extensions = parts.find(({ tag }) => tag === Tag.extensions);
+    return {
+      issuer,
+      issuedAt: timeOf(der, issued),
+      expiresAt,
+      serials,
+      isDelta: extensions !== undefined && der.subarray(extensions.start, extensions.end).includes(deltaIndicator),
+      signed: der.subarray(signed.at, signed.end),
+      // A bit string begins with the number of unused bits.
+      signature: der.subarray(signature.start + 1),
+    };
+  } catch {
+    // The CRL is truncated.
+    return null;
+  }
+}
+
+function serialOf(der: Buffer, { start, end }: Part): string {
+  return der.toString("hex", start, end);
+}
+
+function isTime({ tag }: Part): boolean {
+  return tag === Tag.utcTime || tag === Tag.generalizedTime;
+}
+
+function derOf(pem: string): Buffer {
+  return Buffer.from(pem.replaceAll(/-----[^-]+-----/g, ""), "base64");
 }
 
 interface RevocationList {
@@ -39,11 +116,11 @@ interface RevocationList {
 
 /** Returns null for a corrupt CRL, which OpenSSL reports later. */
 function readList(pem: string): RevocationList | null {
-  const der = Buffer.from(pem.replaceAll(/-----[^-]+-----/g, ""), "base64");
+  const der = derOf(pem);
   try {
     const parts = signedParts(der);
     // RFC 5280 section 5.1: thisUpdate and the optional nextUpdate.
-    const [, next] = parts.filter(({ tag }) => tag === Tag.utcTime || tag === Tag.generalizedTime);
+    const [, next] = parts.filter(isTime);
     return {
       issuer: sequencesIn(der, parts)[1],
       expiresAt: next === undefined ? Number.POSITIVE_INFINITY : timeOf(der, next),
@@ -64,10 +141,15 @@ interface Part {
 
 /** Returns the fields of the signed part of a certificate or CRL (RFC 5280 sections 4.1 and 5.1). */
 function signedParts(der: Buffer): readonly Part[] {
-  const signed = partAt(der, partAt(der, 0).start);
-  const parts: Part[] = [];
-  for (let at = signed.start; at < signed.end; at = parts.at(-1)?.end ?? signed.end) parts.push(partAt(der, at));
-  return parts;
+  return [...partsIn(der, partAt(der, partAt(der, 0).start))];
+}
+
+function* partsIn(der: Buffer, { start, end }: Part): Generator<Part> {
+  for (let at = start; at < end;) {
+    const part = partAt(der, at);
+    yield part;
+    at = part.end;
+  }
 }
 
 function sequencesIn(der: Buffer, parts: readonly Part[]): readonly Buffer[] {

@@ -47,7 +47,7 @@ export function addHandshakes(
     socket.resume();
   };
   const material = tls === null ? null : TlsMaterial.load(tls);
-  const secure = tls === null || material === null ? null : new TlsStage(material, tls, passToServer);
+  const secure = tls === null || material === null ? null : new TlsStage(material, tls, passToServer, options.clock);
   const first = secure?.enter ?? passToServer;
   const stage = proxy === null ? first : proxyStage(proxy, first);
   server.removeAllListeners("connection");

@@ -1,5 +1,6 @@
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readPemFile, type Steps, AkasaError } from "../base/mod.ts";
+import { LeafRevocations } from "./leaf-revocations.ts";
 import { type PreSharedKeys, readPskFile } from "./psk-file.ts";
 import { type ListedAuthority, listedAuthorities } from "./revocation-lists.ts";
 
@@ -11,6 +12,8 @@ export interface TlsFiles {
   readonly caFile: string | null;
   /** The CRLs of those CAs. */
   readonly crlFile: string | null;
+  /** Which certificates of a client the CRLs apply to. Default: `chain`. */
+  readonly crlCheck?: "chain" | "leaf";
   /** The pre-shared keys of a listener without certificates. */
   readonly pskFile?: string | null;
 }
@@ -29,7 +32,10 @@ export interface LoadedCertificate {
 export interface LoadedTlsFiles {
   readonly certificates: readonly LoadedCertificate[];
   readonly authorities: readonly string[];
+  /** The CRLs for OpenSSL; empty if there are `leafRevocations`. */
   readonly revocations: readonly string[];
+  /** Null unless the CRLs apply only to a client's own certificate. */
+  readonly leafRevocations: LeafRevocations | null;
   /** The CAs that need CRLs; empty if no CRL file is configured. */
   readonly listedAuthorities: readonly ListedAuthority[];
   /** By identity; null for a listener with certificates. */
@@ -43,7 +49,8 @@ export interface LoadedTlsFiles {
  * in steps because a CA bundle can be large.
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`
  */
-export function* loadTlsFiles({ certificates, caFile, crlFile, pskFile = null }: TlsFiles): Steps<LoadedTlsFiles> {
+export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
+  const { certificates, caFile, crlFile, crlCheck = "chain", pskFile = null } = files;
   const digest = createHash("sha256");
   const read = (file: string): string => {
     const text = readPemFile(file);
@@ -63,13 +70,17 @@ export function* loadTlsFiles({ certificates, caFile, crlFile, pskFile = null }:
   }
   yield;
   const revocations = crlFile === null ? [] : blocksOf(read(crlFile), "X509 CRL", crlFile);
+  const isLeafOnly = crlFile !== null && crlCheck === "leaf";
+  const leafRevocations = isLeafOnly ? yield* LeafRevocations.read(crlFile, revocations, trusted) : null;
   const listed = crlFile === null ? [] : listedAuthorities(trusted, revocations);
   const preSharedKeys = pskFile === null ? null : yield* readPskFile(pskFile, digest);
   return {
     certificates: loaded,
     authorities,
-    revocations,
-    listedAuthorities: listed,
+    revocations: isLeafOnly ? [] : revocations,
+    leafRevocations,
+    // A CA that signs only other CAs needs no CRL then.
+    listedAuthorities: isLeafOnly ? listed.filter(({ listedUntil }) => listedUntil !== null) : listed,
     preSharedKeys,
     digest: digest.digest("hex"),
   };

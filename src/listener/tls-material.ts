@@ -1,4 +1,4 @@
-import { constants, hkdfSync } from "node:crypto";
+import { constants, hkdfSync, type X509Certificate } from "node:crypto";
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
 import { finishInSlices, finishNow, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
@@ -88,6 +88,14 @@ export class TlsMaterial {
       required: verify && required,
       ticketKeys: ticketSecret === null ? null : ticketKeysOf(ticketSecret, digest, nativeTicketBytes),
     };
+  }
+
+  /**
+   * Returns why a client certificate that has passed the handshake is refused, or null.
+   * @param now milliseconds since 1970
+   */
+  revocationProblemOf(certificate: X509Certificate, now: number): string | null {
+    return this.#loaded.leafRevocations?.problemOf(certificate, now) ?? null;
   }
 
   /** Returns the context of the first certificate that matches the host name, or null to use the default. */

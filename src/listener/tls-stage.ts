@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createServer, type Server, type TLSSocket } from "node:tls";
+import type { Clock } from "../base/mod.ts";
 import { certified, type IdentityPart, readCertificate } from "./certificate.ts";
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
 import type { TlsMaterial } from "./tls-material.ts";
@@ -25,13 +26,15 @@ export class TlsStage {
   readonly #server: Server;
   readonly #clients: ClientCertificates;
   readonly #next: Stage;
+  readonly #clock: Clock;
   /** Associates server events with their connection, which `tlsClientError` does not identify. */
   readonly #incoming = new AsyncLocalStorage<IncomingConnection>();
   /** The identity whose key OpenSSL requested last. A finished handshake proves that the client has that key. */
   readonly #pskIdentities = new WeakMap<TLSSocket, string>();
   #material: TlsMaterial;
 
-  constructor(material: TlsMaterial, clients: ClientCertificates, next: Stage) {
+  constructor(material: TlsMaterial, clients: ClientCertificates, next: Stage, clock: Clock) {
+    this.#clock = clock;
     this.#material = material;
     this.#clients = clients;
     this.#next = next;
@@ -93,6 +96,11 @@ export class TlsStage {
     }
     if (certificate !== undefined && !socket.authorized) {
       connection.handshake.refuse("certificate", String(socket.authorizationError));
+      return;
+    }
+    const problem = certificate && this.#material.revocationProblemOf(certificate, this.#clock.wallTime());
+    if (typeof problem === "string") {
+      connection.handshake.refuse("certificate", problem);
       return;
     }
     const tls = { version: socket.getProtocol(), serverName: textOrNull(socket.servername) };

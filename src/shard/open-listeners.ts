@@ -177,7 +177,10 @@ function tlsOf(
   return { ...tlsConfigOf(settings), ticketSecret, identityPart: identityPartOf(settings), usesPskIdentity };
 }
 
-function identityPartOf({ use_identity_as_username: part }: ClientListener["settings"]): IdentityPart | null {
+function identityPartOf(settings: ClientListener["settings"]): IdentityPart | null {
+  const { use_identity_as_username: part } = settings;
+  const isMosquitto = "identity_format" in settings && settings.identity_format === "mosquitto";
+  if (isMosquitto && (part === "cn" || part === "dn")) return `mosquitto_${part}`;
   return part === "psk" ? null : part;
 }
 

@@ -60,6 +60,7 @@ export function settingsOf(
       strictKeepAlive: config.strict_keep_alive,
       strictInflight: config.strict_inflight_server,
       strictDollarTopics: config.strict_dollar_topics,
+      dropsDeniedWills: config.drop_denied_wills,
       willPayloadBytesMax: config.max_will_payload_bytes,
       checksRetainedSource: config.acl.check_retained_source,
       sessionExpirySecondsMax: config.max_session_expiry_interval,

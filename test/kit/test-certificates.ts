@@ -54,7 +54,7 @@ export class TestAuthority implements Disposable {
     const signed = ["-CA", this.caFile, "-CAkey", this.#keyFile, "-set_serial", `${serial}`, "-days", `${days}`];
     const extensions = ["-addext", "basicConstraints=CA:FALSE"];
     if (names !== undefined) extensions.push("-addext", `subjectAltName=${names}`);
-    openssl(["req", "-x509", ...newKey, "-subj", subject, ...signed, ...extensions, ...this.#out(file)]);
+    openssl(["req", "-x509", ...newKey, "-utf8", "-subj", subject, ...signed, ...extensions, ...this.#out(file)]);
     return { certFile: join(this.folder, `${file}.pem`), keyFile: join(this.folder, `${file}.key`), serial };
   }
 

@@ -38,7 +38,7 @@ async function outcomes(options: Readonly<Record<string, string>>): Promise<stri
   const broker = await startBroker(loadConfig({ file: result.config, env: {} }).config);
   try {
     const only = ["anonymous", "ann", "bob", "eve", "ann-wildcard-id", "ann-wrong-password"];
-    return [...new Set(await everyPair({ only })([port]))].map((outcome) => outcome.replaceAll("0:", ""));
+    return [...new Set(await everyPair({ only })([port], broker))].map((outcome) => outcome.replaceAll("0:", ""));
   } finally {
     await broker.stop();
   }

@@ -1,6 +1,5 @@
 /** Runs the same clients against mosquitto and against Akasa with the imported configuration, and compares. */
 import assert from "node:assert/strict";
-import { pbkdf2Sync } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
@@ -11,7 +10,7 @@ import type { ConnectionOptions } from "node:tls";
 
 import { freePort, SkipTest, temporaryFolder, TestAuthority, type TestCertificate } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
-import { compare, importConf, inputFile, type Setup } from "./mosquitto-comparison.ts";
+import { compare, hashOf, importConf, inputFile, passwordLines, salt, type Setup } from "./mosquitto-comparison.ts";
 import {
   bridgeProbe,
   defaultRestrictions,
@@ -25,15 +24,7 @@ import { scenario } from "./scenario.ts";
 
 const dynamicSecurityPlugin = "/usr/lib/x86_64-linux-gnu/mosquitto_dynamic_security.so";
 
-const salt = Buffer.alloc(12, 7);
-const hashOf = (name: string): string => pbkdf2Sync(name, salt, 101, 64, "sha512").toString("base64");
-
-/** Each user's password is the user name. */
-function users(...names: readonly string[]): string {
-  const lines = names.map((name) => `${name}:$7$101$${salt.toString("base64")}$${hashOf(name)}\n`);
-  return `password_file ${inputFile(lines.join(""))}`;
-}
-
+const users = (...names: readonly string[]): string => `password_file ${inputFile(passwordLines(...names))}`;
 const rules = (...lines: readonly string[]): string => `acl_file ${inputFile(`${lines.join("\n")}\n`)}`;
 const included = (text: string): string => `include_dir ${dirname(inputFile(`${text}\n`, "more.conf"))}`;
 const listener = (index: number): string => `listener PORT${index} 127.0.0.1`;
@@ -236,8 +227,7 @@ const setups: Readonly<Record<string, Setup>> = {
   "a will that the ACL file denies": {
     conf: perListener("allow_anonymous true", `${users("ann")}\n${household}`),
     probe: willsAndRetained(["secret/a", "w/a"], "w/a"),
-    works: ["retained w/a/kept"],
-    lost: [{ outcome: /will for secret/, printed: /may not publish its will is refused/ }],
+    works: ["retained w/a/kept", "connects with a will for secret/a"],
   },
   "TLS with passwords and a list of ciphers": {
     conf: `${listener(0)}\n${serverTls}\ntls_version tlsv1.2\nciphers EECDH+AES256+AESGCM\n${users("ann")}`,

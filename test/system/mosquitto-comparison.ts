@@ -1,5 +1,6 @@
 /** Runs one configuration on mosquitto and, after the import, on Akasa, and compares what the same clients can do. */
 import assert from "node:assert/strict";
+import { pbkdf2Sync } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import { dirname, join } from "node:path";
@@ -13,8 +14,15 @@ import { type Finished, freePorts, type RealClient, run, SkipTest, temporaryFold
 const program = "/usr/sbin/mosquitto";
 const portsPerSetup = 8;
 
+/** mosquitto or Akasa. */
+export interface Reloadable {
+  /** Reads the changed files again, as after SIGHUP. */
+  reload(): Promise<unknown>;
+  stop(): Promise<unknown>;
+}
+
 /** Lists what succeeded, one line for each outcome. */
-export type Probe = (ports: readonly number[]) => Promise<string[]>;
+export type Probe = (ports: readonly number[], broker: Reloadable) => Promise<string[]>;
 
 /** A configuration and the clients that try it. */
 export interface Setup {
@@ -38,6 +46,19 @@ export function inputFile(content: string, name = "input"): string {
   const path = join(temporaryFolder("differential"), name);
   writeFileSync(path, content);
   return path;
+}
+
+/** The salt of all password hashes. */
+export const salt: Buffer = Buffer.alloc(12, 7);
+
+/** The hash of a password in Base64, with 101 iterations. */
+export function hashOf(password: string): string {
+  return pbkdf2Sync(password, salt, 101, 64, "sha512").toString("base64");
+}
+
+/** The content of a password file in which each user's password is the user name. */
+export function passwordLines(...names: readonly string[]): string {
+  return names.map((name) => `${name}:$7$101$${salt.toString("base64")}$${hashOf(name)}\n`).join("");
 }
 
 /** Collects the text that is written to a stream. The test runner's own binary reports pass through. */
@@ -76,12 +97,22 @@ export async function runMosquitto(conf: string): Promise<RealClient> {
 }
 
 /** Starts Akasa in this process, unless it has a memory limit, which would count the memory of all tests. */
-async function runImported(file: string): Promise<{ stop(): Promise<unknown> }> {
+async function runImported(file: string): Promise<Reloadable> {
   const { config } = loadConfig({ file, env: {} });
   if (!readFileSync(file, "utf8").includes("max_memory_bytes:")) return startBroker(config);
   const akasa = run(process.execPath, [join(import.meta.dirname, "../../src/cli/main.ts"), "start", "--config", file]);
   await akasa.line(/listening/);
-  return akasa;
+  return { stop: () => akasa.stop(), reload: () => Promise.reject(new Error("a reload needs Akasa in this process")) };
+}
+
+/** mosquitto logs before it reloads, but accepts no client until it has finished. */
+async function runOriginal(conf: string): Promise<Reloadable> {
+  const mosquitto = await runMosquitto(conf);
+  const reload = (): Promise<unknown> => {
+    mosquitto.signal("SIGHUP");
+    return mosquitto.line(/Reloading config/);
+  };
+  return { stop: () => mosquitto.stop(), reload };
 }
 
 /** Fails if Akasa allows more than mosquitto, or lacks an outcome that the import did not report. */
@@ -89,16 +120,16 @@ export async function compare(setup: Setup): Promise<void> {
   const { conf, probe, prepare, works, lost = [], mountPoints, isIncomplete = false } = setup;
   const ports = await freePorts(portsPerSetup);
   const path = confFile(conf.replaceAll(/PORT(\d)/g, (_, index: string) => String(ports[Number(index)])));
-  const outcomesOn = async (start: () => Promise<{ stop(): Promise<unknown> }>): Promise<string[]> => {
+  const outcomesOn = async (start: () => Promise<Reloadable>): Promise<string[]> => {
     await using _servers = await prepare?.(ports);
     const broker = await start();
     try {
-      return [...new Set(await probe(ports))];
+      return [...new Set(await probe(ports, broker))];
     } finally {
       await broker.stop();
     }
   };
-  const observed = await outcomesOn(() => runMosquitto(path));
+  const observed = await outcomesOn(() => runOriginal(path));
   const result = await importConf(path);
   const original = mountPoints === undefined ? observed : await withoutMountPoints(observed, mountPoints);
   assert.deepEqual(without(works, original), [], `mosquitto shows only:\n${original.join("\n")}`);

@@ -18,6 +18,7 @@ import { readConf } from "../mosquitto/read-conf.ts";
 import { configText, reportLines } from "../mosquitto/report.ts";
 import { runningMosquitto } from "../mosquitto/running-mosquitto.ts";
 import { CommandError } from "../report-error.ts";
+import { safeText } from "../safe-text.ts";
 
 interface ImportOptions {
   readonly output: string;
@@ -32,6 +33,7 @@ Password files and certificates stay in place. Retained messages, sessions, subs
 from mosquitto's database, which mosquitto writes when it stops. Bridges become flows.
 
 A listener or bridge with a restriction that Akasa cannot enforce is written disabled, and the exit code is 78.
+The exit code is also 78 if a file, address or interface of the result is unusable on this machine.
 
 Example:
   systemctl stop mosquitto
@@ -87,11 +89,18 @@ async function runImport(file: string, options: ImportOptions): Promise<void> {
   }
   if (conversion.flows.size > 0) messages.push(`${flowsDir}: bridges written as flows`);
   process.stdout.write(`${[...messages, ...reportLines(conversion)].join("\n")}\n`);
+  // Loaded on demand, so that `akasa --help` does not load the broker.
+  const { startProblems } = await import("../mosquitto/start-problems.ts");
   // Reports values that mosquitto accepts and Akasa does not now, instead of at the first start.
-  if (conversion.hasListener) loadConfig({ file: output, env: {} });
-  if (!conversion.hasListener || (conversion.disabled.length > 0 && !allowUntranslated)) {
-    throw new CommandError(ExitCode.config, incompleteImport(conversion, options));
-  }
+  const problems = conversion.hasListener ? await startProblems(loadConfig({ file: output, env: {} }).config) : [];
+  const isIncomplete = !conversion.hasListener || (conversion.disabled.length > 0 && !allowUntranslated);
+  const errors = [
+    ...(isIncomplete ? [incompleteImport(conversion, options)] : []),
+    ...(problems.length === 0
+      ? []
+      : [`Akasa will not start with ${output} on this machine:`, ...problems.map((problem) => safeText(problem))]),
+  ];
+  if (errors.length > 0) throw new CommandError(ExitCode.config, errors.join("\n"));
 }
 
 function incompleteImport({ hasListener, restrictions }: Conversion, options: ImportOptions): string {

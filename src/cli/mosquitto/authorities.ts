@@ -1,4 +1,5 @@
 /** Reads the CA certificates of a `capath` directory as OpenSSL does. */
+import { X509Certificate } from "node:crypto";
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
@@ -32,8 +33,34 @@ export function hasOnlyHashedAuthorities(folder: string): boolean {
   }
 }
 
+/** True if a file has several certificates. */
+export function hasChain(file: string): boolean {
+  try {
+    return certificatesOf(file).length > 1;
+  } catch {
+    // The import reports unusable certificate files at its end.
+    return false;
+  }
+}
+
+/** True if an intermediate CA among the PEM certificates has issued the certificate in a file. */
+export function isIssuedByOneOf(file: string, pem: string): boolean {
+  try {
+    const leaf = new X509Certificate(readPemFile(file));
+    const authorities = certificatesIn(pem).map((block) => new X509Certificate(block));
+    return authorities.some((authority) => leaf.checkIssued(authority) && authority.subject !== authority.issuer);
+  } catch {
+    // The import reports unusable certificate files at its end.
+    return false;
+  }
+}
+
 function certificatesOf(file: string): string[] {
-  const blocks = readPemFile(file).matchAll(/-----BEGIN ((?:TRUSTED )?CERTIFICATE)-----[^-]+-----END \1-----/g);
+  return certificatesIn(readPemFile(file));
+}
+
+function certificatesIn(pem: string): string[] {
+  const blocks = pem.matchAll(/-----BEGIN ((?:TRUSTED )?CERTIFICATE)-----[^-]+-----END \1-----/g);
   return Array.from(blocks, ([text]) => `${text}\n`);
 }
 

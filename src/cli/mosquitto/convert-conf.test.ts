@@ -67,13 +67,22 @@ describe("a configuration of mosquitto becomes one of Akasa", () => {
     assert.deepEqual(config, {
       listeners: {
         mqtt: [{ addr: "[::]:1883", authenticators: ["users"] }],
-        mqtts: [{ addr: "[::]:8883", cert_file: "/c/cert.pem", key_file: "/c/key.pem", authenticators: ["users"] }],
+        mqtts: [
+          {
+            addr: "[::]:8883",
+            ca_file: "/c/ca.pem",
+            cert_file: "/c/cert.pem",
+            key_file: "/c/key.pem",
+            authenticators: ["users"],
+          },
+        ],
         ws: [{ addr: "192.168.1.4:9001", limits: { max_connections: 50 }, authenticators: ["users"] }],
       },
       auth: { enable: true },
       authenticators: [{ name: "users", password_file: { file: users, format: "mosquitto" } }],
       acl: { file: acl, format: "mosquitto" },
       ...mosquittoDefaults,
+      drop_denied_wills: true,
       durability: "memory",
     });
   });

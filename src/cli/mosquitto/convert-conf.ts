@@ -35,9 +35,6 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
   for (const bridge of bridges) bridgeConverter.add(bridge);
   noteMissingTlsFiles(sections, findings);
   reportVersionDifferences(sections, sources, findings);
-  for (const { line } of sources.filter(authorizes)) {
-    findings.note(line, "a client that may not publish its will is refused; mosquitto 2.0 drops the will instead");
-  }
 
   const enabled: Record<string, Keys[]> = {};
   const disabledListeners: Record<string, Keys[]> = {};
@@ -68,6 +65,7 @@ export function convertConf(lines: readonly ConfLine[], options: ConversionOptio
       listeners: hasListener ? enabled : { mqtt: null },
       ...access.global,
       ...general,
+      ...(sources.some(authorizes) ? { drop_denied_wills: true } : {}),
       durability: isPersistent || usesSqlite ? "local" : "memory",
     },
     disabledListeners,

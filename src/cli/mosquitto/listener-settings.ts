@@ -89,8 +89,19 @@ export function sharedLimitKeys(listeners: readonly Listener[]): Keys {
   return aliases.length > 0 ? { topic_alias_max: Math.min(65_535, ...aliases) } : {};
 }
 
-function interfaceKeys({ options, port }: Listener, findings: Findings): Keys {
+/** The name of a network interface in place of a listener's host, as libwebsockets and some builds accept it. */
+function interfaceAsHost({ address, port }: Listener): string | null {
+  return port !== 0 && Object.hasOwn(networkInterfaces(), address) ? address : null;
+}
+
+function interfaceKeys(listener: Listener, findings: Findings): Keys {
+  const { options, port } = listener;
   const line = options.line("bind_interface");
+  const host = interfaceAsHost(listener);
+  if (host !== null && line !== undefined && line.value.toLowerCase() !== host.toLowerCase()) {
+    findings.reject(line, "the listener names another interface", listener);
+  }
+  if (host !== null) return { interface: host };
   if (line === undefined || line.value === "" || port === 0) return {};
   // mosquitto ignores the case of the name.
   const name = Object.keys(networkInterfaces()).find((own) => own.toLowerCase() === line.value.toLowerCase());
@@ -128,7 +139,7 @@ function addressOf(listener: Listener, findings: Findings): string {
   if (!(port >= 1 && port <= 65_535)) findings.reject(listener.line, "expected a port from 1 to 65535", listener);
   const domain = options.line("socket_domain");
   const isIpv4 = domain?.value.toLowerCase() === "ipv4";
-  if (address === "") return isIpv4 ? `0.0.0.0:${port}` : `[::]:${port}`;
+  if (address === "" || interfaceAsHost(listener) !== null) return isIpv4 ? `0.0.0.0:${port}` : `[::]:${port}`;
   const host = address.replace(/^\[(.*)\]$/, "$1");
   if (domain !== undefined && host === "localhost") return isIpv4 ? `127.0.0.1:${port}` : `[::1]:${port}`;
   if (domain !== undefined && isIP(host) !== (isIpv4 ? 4 : 6)) {

@@ -2,7 +2,7 @@
 import { createSecureContext } from "node:tls";
 
 import { AkasaError } from "../../base/mod.ts";
-import { joinAuthorities } from "./authorities.ts";
+import { hasChain, isIssuedByOneOf, joinAuthorities } from "./authorities.ts";
 import type { ConversionOptions, Keys } from "./conversion.ts";
 import { type Findings, fileProblem } from "./findings.ts";
 import type { GeneratedFiles } from "./generated-files.ts";
@@ -45,6 +45,7 @@ export function tlsKeys(listener: Listener, conversion: ListenerConversion): Key
   return {
     ...keys,
     ...(identity === null ? {} : { use_identity_as_username: identity }),
+    ...(identity === "cn" || identity === "dn" ? { identity_format: "mosquitto" } : {}),
     ...(version?.value.toLowerCase() === "tlsv1.3" ? { tls_version_min: "TLSv1.3" } : {}),
     ...cipherKeys(listener, findings),
   };
@@ -97,14 +98,28 @@ function certificateKeys(listener: Listener, files: GeneratedFiles, findings: Fi
     }
   }
   const keys: Keys = { cert_file: certificate, key_file: options.value("keyfile") ?? certificate };
-  if (!verifiesClients(listener)) return keys;
+  if (!verifiesClients(listener)) return { ...keys, ...chainKeys(listener, certificate, files, findings) };
   return {
     ...keys,
     ca_file: caFileOf(listener, files, findings),
     verify_peer: true,
     fail_if_no_peer_cert: true,
-    ...(options.line("crlfile") === undefined ? {} : { crl_file: options.value("crlfile") }),
+    ...(options.line("crlfile") === undefined ? {} : { crl_file: options.value("crlfile"), crl_check: "leaf" }),
   };
+}
+
+/**
+ * OpenSSL completes the chain of a single certificate from `cafile` and `capath`. `cafile` is used in place, because a
+ * renewal may replace the intermediate CA.
+ */
+function chainKeys(listener: Listener, certificate: string, files: GeneratedFiles, findings: Findings): Keys {
+  const { options } = listener;
+  if (hasChain(certificate)) return {};
+  const [folder, file] = [options.value("capath"), options.value("cafile")];
+  const inFolder = folder === undefined ? null : joinAuthorities(folder, []);
+  if (inFolder?.ok === true && isIssuedByOneOf(certificate, inFolder.pem))
+    return { ca_file: caFileOf(listener, files, findings) };
+  return file === undefined ? {} : { ca_file: file };
 }
 
 /** Akasa has one list for all TLS versions. */
