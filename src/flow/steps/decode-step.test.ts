@@ -4,12 +4,14 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 
-import { sparkplugPayload } from "../../../test/kit/sparkplug.ts";
+import { sequencedPayload, sparkplugPayload } from "../../../test/kit/sparkplug.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
+import { silentLogger, systemClock } from "../../base/mod.ts";
 import { checkFlowFolder } from "../definition/check-flow-folder.ts";
 import { readFlowFile } from "../definition/flow-files.ts";
 import { readDraft } from "../host/read-draft.ts";
-import { FlowTrial } from "./flow-trial.ts";
+import { FlowSteps, type StepsResult } from "./flow-steps.ts";
+import { FlowTrial, publicationOf } from "./flow-trial.ts";
 
 const head = { qos: 1, retain: false, properties: {}, clientId: "c", at: 0 } as const;
 const guide = readFileSync(join(import.meta.dirname, "../../../docs/guide/flows-decoding.md"), "utf8");
@@ -54,6 +56,29 @@ describe("the decode step", () => {
       assert.deepEqual(await valuesOf(steps, expression, payload), rows);
     });
   }
+
+  it("passes the metrics of a large birth on in slices, in order", async () => {
+    const dependencies = { directory: ".", clock: systemClock, logger: silentLogger };
+    const definitions = [{ decode: "sparkplug" }, { for_each: "payload.metrics" }];
+    const steps = new FlowSteps(definitions, { name: "item.name" }, { dependencies, states: {} });
+    const names = Array.from({ length: 16_000 }, (_, index) => `m${index}`);
+    const batch = [names, ["next"]].map((some, number) => {
+      const payload = sequencedPayload(
+        0,
+        some.map((name) => ({ name, type: 11 })),
+      );
+      return { number, publication: publicationOf({ ...head, topic: "spBv1.0/g/NBIRTH/n", payload }) };
+    });
+    const slices = [];
+    for (
+      let slice: StepsResult | undefined = await steps.run(batch);
+      slice !== undefined;
+      slice = await slice.next?.()
+    ) {
+      slices.push(Array.from(slice.rows.keys(), ({ values }) => values["name"]));
+    }
+    assert.deepEqual(slices, [names.slice(0, 15_000), names.slice(15_000), ["next"]]);
+  });
 
   it("rejects an unknown format, and sparkplug after a step that changes payloads", async () => {
     await assert.rejects(valuesOf([{ decode: "xml" }], "1", ""), /steps\.0\.decode: expected base64, /);

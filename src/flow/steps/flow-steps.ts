@@ -255,7 +255,11 @@ export class FlowSteps {
           if (values instanceof Failure) fail(values.of(message));
           else split(message, values["for_each"], step.names, { made, parts, partsMax: step.partsMax, fail });
         }
-        messages = parts;
+        // Later steps that derive ids or read the batch need all parts of a message together.
+        const mayDivide = this.#steps.slice(index + 1).every(({ kind }) => ["where", "select", "time"].includes(kind));
+        const [first = [], ...later] = mayDivide ? slicesOf(parts) : [parts];
+        for (const slice of later.toReversed()) deferred.push({ step: index + 1, messages: slice });
+        messages = first;
       } else {
         const { position } = step;
         const output = await step.module.run(messages, { position, made });
@@ -404,6 +408,12 @@ function timed(
     fail(new Failure("time", from, error).of(message));
     return null;
   }
+}
+
+/** Only the parts of a large Sparkplug message need several slices. */
+function slicesOf(parts: readonly StepMessage[]): (readonly StepMessage[])[] {
+  const size = slicePartsMax + partsMax;
+  return Array.from({ length: Math.ceil(parts.length / size) }, (_, at) => parts.slice(at * size, (at + 1) * size));
 }
 
 /** A missing key counts as false: it is how a condition selects one kind of device. Other errors are recorded. */
