@@ -55,7 +55,7 @@ interface Sealer {
 }
 
 async function newSealer(): Promise<Sealer> {
-  const { ValueChecksummer } = (await import(`${import.meta.dirname}/../src/store/level/sealed-value.ts`)) as {
+  const { ValueChecksummer } = (await import(`${import.meta.dirname}/../src/store/events/value-checksum.ts`)) as {
     readonly ValueChecksummer: new () => Sealer;
   };
   return new ValueChecksummer();

@@ -109,8 +109,6 @@ async function filled(folder: string, count: number): Promise<string> {
   if (existsSync(path)) return path;
   const partial = mkdtempSync(`${path}-`);
   await withBroker(stream, partial, (broker) => generate(broker, "durable-write", { ...writers["50x32"], count }));
-  // The next start converts LevelDB's log to a table, which would distort the first measured start.
-  await withBroker(stream, partial, () => Promise.resolve());
   execFileSync("sync", ["--file-system", partial]);
   renameSync(partial, path);
   return path;

@@ -70,8 +70,10 @@ const fixedShardTests = [
   "tensorflow",
   "user-databases",
   "import-go-auth",
+  "full-store",
   "incomplete-backup",
   "released-data",
+  "store-migration",
   "system-entries",
 ];
 const sameWithShards = new RegExp(`/(?:${fixedShardTests.join("|")})\\b`);

@@ -40,7 +40,7 @@ export class MemoryInUse {
   }
 }
 
-/** Resident memory without mapped files (the executable, LevelDB's tables). Without /proc, the whole RSS. */
+/** Resident memory without mapped files such as the executable. Without /proc, the whole RSS. */
 export function anonymousResidentBytes(): number {
   try {
     const kilobytes = /^RssAnon:\s+(\d+)/m.exec(readFileSync("/proc/self/status", "latin1"))?.[1];

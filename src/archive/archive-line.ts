@@ -248,7 +248,7 @@ const queueMessageFields = {
 };
 
 const missingMessages = Type.Union([
-  Type.Object({ from: Type.Literal("sessions"), messages: count }, exact),
+  Type.Object({ from: Type.Enum(["sessions", "unknown"]), messages: count }, exact),
   Type.Object({ from: Type.Literal("queue"), name: Type.String(), messages: count }, exact),
   Type.Object(
     { from: Type.Literal("stream"), name: Type.String(), messages: count, firstOffset: offset, lastOffset: offset },

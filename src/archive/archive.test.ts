@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 import fc from "fast-check";
 import { type Clock, silentLogger, systemClock, AkasaError } from "../base/mod.ts";
-import { LevelStore, LocalJournal } from "../store/mod.ts";
+import { DiskStore, LocalJournal } from "../store/mod.ts";
 import { noVisitor } from "../store/contract/journal-kind.ts";
 import { type ArchiveLine, archiveVersion } from "./archive-line.ts";
 import { exportLines } from "./export-lines.ts";
@@ -15,6 +15,7 @@ import { inspectFolder } from "./inspect-folder.ts";
 import type { MessageLine } from "./message-line.ts";
 import { makeFolder } from "./open-folder.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
+import { keysIn, setValue } from "../store/contract/stored-entries.ts";
 
 function testFolder(): { readonly path: (name: string) => string } & Disposable {
   const root = temporaryFolder("archive");
@@ -141,7 +142,7 @@ describe("export and import", () => {
     let now = 0;
     const clock: Clock = { ...systemClock, wallTime: () => at, now: () => (now += 0.001) };
     const broker = new LocalJournal(
-      await LevelStore.open(folder.path("one")),
+      await DiskStore.open(folder.path("one")),
       { storeBytesMax: 1e12 },
       { clock, pace: systemClock, logger: silentLogger },
     );
@@ -171,9 +172,9 @@ describe("export and import", () => {
   it("omit a message whose body the store has lost, and report it", async () => {
     using folder = testFolder();
     await importLines(folder.path("one"), texts(everything));
-    const store = await LevelStore.open(folder.path("one"));
-    const [body = assert.fail("no body")] = await store.database.keys({ gte: Buffer.of(7), lt: Buffer.of(8) }).all();
-    await store.database.del(body);
+    const store = await DiskStore.open(folder.path("one"));
+    const [body = assert.fail("no body")] = await keysIn(store.database, { gte: Buffer.of(7), lt: Buffer.of(8) });
+    await setValue(store.database, body, null);
     await store.close();
     let lost = 0;
     const lines: string[] = [];

@@ -1,11 +1,11 @@
 import { TransformStream } from "node:stream/web";
 import { AkasaError } from "../base/mod.ts";
-import type { Publication, QueuedMessage, StoredDelayed, StoredMessage } from "../store/mod.ts";
+import type { Publication, QueuedMessage, StoredDelayed, StoredMessage, StoreView } from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, type QueueEntryLine, type SessionLine } from "./archive-line.ts";
 import { destinationLines } from "./export-destinations.ts";
 import { messageToLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
-import { type FolderReports, type FolderVisitor, openUnread } from "./open-folder.ts";
+import { type FolderReports, type FolderVisitor, journalOf, viewFolder } from "./open-folder.ts";
 
 /** Callbacks of an export. */
 export interface ExportReports extends FolderReports {
@@ -25,13 +25,18 @@ const linesPerChunk = 1000;
  * @throws AkasaError `file_missing`, `store_locked`, `store_damaged`, `store_too_new`; `usage` if a multi-shard broker
  * was killed with messages in flight between shards
  */
-export async function* exportLines(path: string, reports: ExportReports = {}): AsyncGenerator<string> {
+export async function* exportLines(source: string | StoreView, reports: ExportReports = {}): AsyncGenerator<string> {
   const { onProgress = () => {}, onLost = () => {} } = reports;
   const found = new LineCollector();
-  const journal = await openUnread(path, found, reports);
+  await using opened = typeof source === "string" ? await viewFolder(source, reports) : null;
+  const view = opened ?? (source as StoreView);
+  const journal = journalOf(view.borrow(), found);
   try {
     if (await journal.hasForwarded()) {
-      throw new AkasaError("usage", `${path}: messages are in flight between shards; start and stop the broker once`);
+      throw new AkasaError(
+        "usage",
+        `${view.path}: messages are in flight between shards; start and stop the broker once`,
+      );
     }
     yield headLine;
     const restored = streamOf<readonly ArchiveLine[]>(async (give) => {
@@ -53,6 +58,7 @@ export async function* exportLines(path: string, reports: ExportReports = {}): A
       onProgress(page.length);
     }
     const missing: MissingMessages[] = lost === 0 ? [] : [{ from: "sessions", messages: lost }];
+    if (view.omittedMessages > 0) missing.push({ from: "unknown", messages: view.omittedMessages });
     const clientIdOf = (session: number): string | null => (found.has(session) ? found.clientId(session) : null);
     for await (const lines of destinationLines(journal, { clientIdOf, onMissing: (entry) => missing.push(entry) })) {
       for (const line of lines) yield textOf(line);

@@ -22,7 +22,7 @@ export interface ImportedCounts extends DestinationCounts {
 }
 
 /** Bytes of events per commit. */
-const commitBytes = 4 * 1024 * 1024;
+const commitBytes = 2 * 1024 * 1024;
 
 /**
  * Creates a data directory from the lines of an export. An invalid line or a truncated export aborts the import and

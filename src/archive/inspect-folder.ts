@@ -1,6 +1,6 @@
 import type { Publication, StoredDelayed, StoredQueue } from "../store/mod.ts";
 import { type DestinationSummaries, summarizeDestinations } from "./inspect-destinations.ts";
-import { type FolderReports, type FolderVisitor, openFolder } from "./open-folder.ts";
+import { type FolderReports, type FolderVisitor, readView, viewFolder } from "./open-folder.ts";
 
 /** One session of a data folder. */
 export interface SessionSummary {
@@ -36,7 +36,7 @@ export interface FolderSummary extends DestinationSummaries {
 export interface InspectOptions extends FolderReports {
   /** True to read and verify every message of the sessions, streams and queues. */
   readonly verifies?: boolean;
-  /** Called with a number of missing or corrupt messages in the queues of sessions. */
+  /** Called with a number of missing or corrupt messages outside streams and work queues. */
   readonly onLost?: (messages: number) => void;
 }
 
@@ -46,7 +46,8 @@ export interface InspectOptions extends FolderReports {
  */
 export async function inspectFolder(path: string, options: InspectOptions = {}): Promise<FolderSummary> {
   const totals = new FolderTotals();
-  const journal = await openFolder(path, totals, options);
+  await using view = await viewFolder(path, options);
+  const journal = await readView(view, totals, options.onProgress);
   const { storeBytes } = journal.statistics;
   await using _ = { [Symbol.asyncDispose]: () => journal.close() };
   const { verifies = false, onLost = () => {}, onProgress = () => {} } = options;
@@ -54,6 +55,7 @@ export async function inspectFolder(path: string, options: InspectOptions = {}):
     const isWanted = (session: number): boolean => totals.sessions.has(session);
     for await (const page of journal.queuedMessages({ isWanted, onLost })) onProgress(page.length);
   }
+  if (view.omittedMessages > 0) onLost(view.omittedMessages);
   const destinations = await summarizeDestinations(journal, options);
   const sessions = [...totals.sessions.values()].toSorted(
     (one, other) => other.queuedBytes - one.queuedBytes || (one.clientId < other.clientId ? -1 : 1),

@@ -4,6 +4,8 @@ import { localName, tenantOf } from "../protocol/mod.ts";
 /** Messages that were missing or corrupt in the store. A stream's lie between its two offsets, inclusive. */
 export type MissingMessages = { readonly messages: number } & (
   | { readonly from: "sessions" }
+  /** The keys of the messages are corrupt too. */
+  | { readonly from: "unknown" }
   | { readonly from: "queue"; readonly name: string }
   | { readonly from: "stream"; readonly name: string; readonly firstOffset: number; readonly lastOffset: number }
 );
@@ -15,6 +17,7 @@ export function describeMissing(missing: readonly MissingMessages[]): string {
 
 function describe(entry: MissingMessages): string {
   if (entry.from === "sessions") return `${entry.messages} queued messages of sessions or flows`;
+  if (entry.from === "unknown") return `at least ${entry.messages} queued, retained or delayed messages`;
   const tenant = tenantOf(entry.name);
   const name = JSON.stringify(`${tenant === undefined ? "" : `${tenant}/`}${localName(entry.name)}`);
   const offsets = entry.from === "stream" ? ` between offsets ${entry.firstOffset} and ${entry.lastOffset}` : "";

@@ -1,5 +1,5 @@
 /** Inspects, exports and imports the data directory of a stopped broker. */
-export { copyDataFolder, isDataFolder } from "../store/mod.ts";
+export { isDataFolder } from "../store/mod.ts";
 export type { ArchiveLine } from "./archive-line.ts";
 export { emptyIfUnused } from "./empty-if-unused.ts";
 export { type ExportReports, exportLines, headLine } from "./export-lines.ts";
@@ -8,3 +8,4 @@ export { type ImportedCounts, importLines } from "./import-lines.ts";
 export { importMosquitto } from "./import-mosquitto.ts";
 export { describeMissing, type MissingMessages } from "./missing-messages.ts";
 export { type FolderSummary, inspectFolder, type SessionSummary } from "./inspect-folder.ts";
+export { viewFolder } from "./open-folder.ts";

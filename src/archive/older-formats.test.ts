@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
+import { DiskStore, formatVersion } from "../store/mod.ts";
 import { exportLines } from "./export-lines.ts";
 
 interface Recorded {
@@ -34,7 +35,10 @@ for (const format of [1, 2]) {
         const found: unknown[] = [];
         for await (const line of exportLines(folder)) found.push(JSON.parse(line));
         assert.deepEqual(found, lines);
-        assert.equal(readFileSync(join(folder, "FORMAT"), "utf8"), "akasa data folder, format 3\n");
+        // An export changes nothing, but a broker migrates the directory.
+        const version = times === 0 ? format : formatVersion;
+        assert.equal(readFileSync(join(folder, "FORMAT"), "utf8"), `akasa data folder, format ${version}\n`);
+        await (await DiskStore.open(folder)).close();
       }
     });
   });

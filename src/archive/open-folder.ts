@@ -1,7 +1,15 @@
 import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, silentLogger, systemClock, AkasaError, withoutSystemEntries } from "../base/mod.ts";
-import { isDataFolder, LevelStore, type LevelStoreOptions, LocalJournal, type StoreVisitor } from "../store/mod.ts";
+import {
+  isDataFolder,
+  DiskStore,
+  type DiskStoreOptions,
+  type JournalDatabase,
+  LocalJournal,
+  StoreView,
+  type StoreVisitor,
+} from "../store/mod.ts";
 
 /** Returns a frozen clock whose monotonic time equals wall clock time, so that stored timestamps pass unchanged. */
 function frozenClock(): Clock {
@@ -19,36 +27,37 @@ export interface FolderVisitor extends StoreVisitor {
 export type OnProgress = (count: number) => void;
 
 /** Callbacks for reading a data directory. */
-export interface FolderReports extends LevelStoreOptions {
+export interface FolderReports extends DiskStoreOptions {
   /** Receives counts of store entries or lines. */
   readonly onProgress?: OnProgress;
 }
 
 /**
- * Opens the data directory of a stopped broker and passes its contents to the visitor. The caller must close it.
+ * Opens the data directory of a stopped broker for reading. Nothing in the directory changes.
+ * @param temporaryFolder where a directory of an older storage format is upgraded in a copy
  * @throws AkasaError `file_missing` if it is not a data directory; `store_locked` while a broker uses it;
  * `store_damaged`, `store_too_new`
  */
-export async function openFolder(
+export async function viewFolder(
   path: string,
-  visitor: FolderVisitor,
   reports: FolderReports = {},
-): Promise<LocalJournal> {
-  const journal = await openUnread(path, visitor, reports);
-  await restore(journal, visitor, reports.onProgress);
-  return journal;
-}
-
-/** Like {@link openFolder}, but the caller must first call `restore` with the visitor. */
-export async function openUnread(
-  path: string,
-  visitor: FolderVisitor,
-  reports: FolderReports = {},
-): Promise<LocalJournal> {
+  temporaryFolder?: string,
+): Promise<StoreView> {
   if (!(await isDataFolder(path))) {
     throw new AkasaError("file_missing", `${path}: not an Akasa data folder (it has no FORMAT file)`);
   }
-  return open(path, visitor, { ...reports, repairsOnCopy: true });
+  return StoreView.ofStopped(path, reports, temporaryFolder);
+}
+
+/** Passes the contents of a view to the visitor. The caller must close the journal, and then the view. */
+export async function readView(
+  view: StoreView,
+  visitor: FolderVisitor,
+  onProgress?: OnProgress,
+): Promise<LocalJournal> {
+  const journal = journalOf(view.borrow(), visitor);
+  await restore(journal, visitor, onProgress);
+  return journal;
 }
 
 /**
@@ -62,7 +71,7 @@ export async function makeFolder(path: string): Promise<LocalJournal> {
   if ((await entriesOf(path)).length > 0) {
     throw new AkasaError("usage", `${path}: is not empty; import into a new folder`);
   }
-  const journal = await open(path, noVisitor);
+  const journal = journalOf(await DiskStore.open(path), noVisitor);
   await restore(journal, noVisitor);
   return journal;
 }
@@ -77,8 +86,8 @@ async function entriesOf(path: string): Promise<readonly string[]> {
   return withoutSystemEntries(await readdir(path).catch(() => []));
 }
 
-async function open(path: string, visitor: FolderVisitor, options: LevelStoreOptions = {}): Promise<LocalJournal> {
-  const store = await LevelStore.open(path, options);
+/** Returns a journal whose `restore` the caller must call with the visitor. */
+export function journalOf(store: JournalDatabase, visitor: FolderVisitor): LocalJournal {
   const journal = new LocalJournal(
     store,
     { storeBytesMax: Number.POSITIVE_INFINITY },

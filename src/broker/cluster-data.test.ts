@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { silentLogger, systemClock } from "../base/mod.ts";
 import { EtcdClient, NodeLog, ReplicatedWriter } from "../cluster/mod.ts";
 import { createConfig } from "../config/mod.ts";
-import { LevelStore, StoreWriter } from "../store/mod.ts";
+import { DiskStore, StoreWriter } from "../store/mod.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { startBroker } from "./start-broker.ts";
 
@@ -14,7 +14,7 @@ test("a cluster refuses the data of a broker without one, also if that has kept 
   await broker.publish({ topic: "a", payload: "kept", qos: 1, retain: true });
   await broker.stop();
   const common = { clock: systemClock, logger: silentLogger };
-  const store = await LevelStore.open(folder);
+  const store = await DiskStore.open(folder);
   const replica = new StoreWriter(store, { storeBytesMax: 1e9 }, { pace: systemClock, logger: silentLogger });
   // Nobody is asked: the data is looked at first.
   const client = new EtcdClient({ urls: ["http://127.0.0.1:1"], clock: systemClock, tls: null });

@@ -1,5 +1,5 @@
 // Divides the memory of the container or machine between the idle broker and its data. Payloads, socket buffers and
-// LevelDB are outside the V8 heap, so the heap limit alone does not keep the process inside a container's limit.
+// the store are outside the V8 heap, so the heap limit alone does not keep the process inside a container's limit.
 import { availableParallelism } from "node:os";
 import { memoryAvailable } from "../base/mod.ts";
 import type { Config, ConfigInput } from "./config.ts";

@@ -18,7 +18,7 @@ const sessionsMax = 1_000_000;
 const sessionShareBytes = 2048;
 
 /**
- * Shares of the data memory (see memory-budget.ts). The rest is left for connections, LevelDB, copies of messages in
+ * Shares of the data memory (see memory-budget.ts). The rest is left for connections, the store, copies of messages in
  * transit, and garbage.
  */
 const dataShare = { retained: 1 / 5, queued: 1 / 8, sessions: 1 / 2, buffer: 1 / 12, packet: 1 / 32 } as const;

@@ -2,6 +2,7 @@ import { AuthenticationCounters } from "../auth/mod.ts";
 import { readRuleFile } from "../access/mod.ts";
 import { type Logger, systemClock, AkasaError } from "../base/mod.ts";
 import { allHooksOf, type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
+import type { StoreView } from "../store/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
 import { loadModules } from "./hook-set.ts";
@@ -56,7 +57,7 @@ export async function problemsInFiles(
 }
 
 /** Loads `settle-store.ts` on demand, because only backups need it. */
-export async function settleStore(config: Config): Promise<void> {
+export async function settleStore(view: StoreView, config: Config): Promise<void> {
   const loaded = await import("./settle-store.ts");
-  return loaded.settleStore(config);
+  return loaded.settleStore(view, config);
 }

@@ -3,8 +3,9 @@ import { it } from "node:test";
 import { silentLogger, systemClock } from "../base/mod.ts";
 import { DropReason } from "../session/mod.ts";
 import { noVisitor, testFolder } from "../store/contract/journal-kind.ts";
-import { LevelStore, LocalJournal } from "../store/mod.ts";
+import { DiskStore, LocalJournal } from "../store/mod.ts";
 import { DurableBroker } from "./fuzz/durable-broker.ts";
+import { entriesIn, keysIn, setValue } from "../store/contract/stored-entries.ts";
 
 /** First bytes of the keys of entries in queues, and of bodies that several queues share. */
 const [queues, bodies] = [6, 7];
@@ -31,16 +32,16 @@ async function fill(folder: string): Promise<void> {
 
 /** Deletes a shared body, and changes a byte of an entry that has its own. */
 async function damage(folder: string): Promise<void> {
-  const store = await LevelStore.open(folder);
+  const store = await DiskStore.open(folder);
   const { database } = store;
-  const keys = await database.keys({ gte: Buffer.of(bodies), lt: Buffer.of(bodies + 1) }).all();
+  const keys = await keysIn(database, { gte: Buffer.of(bodies), lt: Buffer.of(bodies + 1) });
   assert.equal(keys.length, 5);
-  await database.del(keys[2] as Buffer);
-  const entries = await database.iterator({ gte: Buffer.of(queues), lt: Buffer.of(bodies) }).all();
+  await setValue(database, keys[2] as Buffer, null);
+  const entries = await entriesIn(database, { gte: Buffer.of(queues), lt: Buffer.of(bodies) });
   // Its session was made last.
   const [key, value] = entries.at(-2) ?? assert.fail("no entries");
   value[value.length - 60] = (value.at(-60) as number) ^ 1;
-  await database.put(key, value);
+  await setValue(database, key, value);
   await store.close();
 }
 
@@ -70,8 +71,8 @@ it("a missing or corrupt stored message is counted and logged, and other message
     );
   }
   // Nothing of it is left.
-  const store = await LevelStore.open(folder.path);
-  assert.deepEqual(await store.database.keys({ gte: Buffer.of(queues), lt: Buffer.of(bodies + 1) }).all(), []);
+  const store = await DiskStore.open(folder.path);
+  assert.deepEqual(await keysIn(store.database, { gte: Buffer.of(queues), lt: Buffer.of(bodies + 1) }), []);
   await store.close();
 });
 
@@ -82,7 +83,7 @@ it("a start says that the content of messages is missing", async () => {
   const told: unknown[] = [];
   const logger = { ...silentLogger, error: (message: string, fields?: object) => void told.push([message, fields]) };
   const services = { clock: systemClock, logger };
-  const journal = new LocalJournal(await LevelStore.open(folder.path), { storeBytesMax: 1e12 }, services);
+  const journal = new LocalJournal(await DiskStore.open(folder.path), { storeBytesMax: 1e12 }, services);
   await journal.restore(noVisitor);
   await journal.close();
   assert.deepEqual(told, [["store is missing message bodies; messages lost", { messages: 1 }]]);

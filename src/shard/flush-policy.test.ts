@@ -4,7 +4,9 @@ import { describe, it } from "node:test";
 import { ManualClock, silentLogger } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { noVisitor, openLocal, testFolder } from "../store/contract/journal-kind.ts";
-import { type FlushPolicy, LevelStore, localFlushPolicy, LocalJournal, type Publication } from "../store/mod.ts";
+import { keyAt } from "../store/engine/entries.ts";
+import { KeySpace } from "../store/events/store-keys.ts";
+import { type FlushPolicy, DiskStore, localFlushPolicy, LocalJournal, type Publication } from "../store/mod.ts";
 import { MemoryBroker } from "./fuzz/memory-broker.ts";
 import { restoreShard } from "./restore-shard.ts";
 
@@ -14,18 +16,18 @@ const interval: FlushPolicy = { fsyncsAcknowledged: false, intervalMilliseconds:
 async function start(flushPolicy: FlushPolicy) {
   const folder = testFolder();
   const [clock, pace] = [new ManualClock(), new ManualClock()];
-  const store = await LevelStore.open(folder.path);
+  const store = await DiskStore.open(folder.path);
   const batches: string[] = [];
-  const target = store.target.bind(store);
-  store.target = (counts, failed) => {
-    const batch = target(counts, failed);
-    const write = batch.write.bind(batch);
-    batch.write = (flush) => write(flush).then(() => void batches.push(flush === "now" ? "fsync" : "write"));
-    return batch;
-  };
   const journal = new LocalJournal(store, { storeBytesMax: 1e9 }, { clock, pace, logger: silentLogger, flushPolicy });
   const broker = new MemoryBroker({}, { clock, journal });
   await restoreShard(broker.shard, journal, silentLogger);
+  const write = store.database.write.bind(store.database);
+  store.database.write = async (batch, flush) => {
+    // The time record is not a commit.
+    const isCommit = batch.count !== 1 || keyAt(batch.bytes, 0)[0] !== KeySpace.time;
+    await write(batch, flush);
+    if (isCommit) batches.push(flush === "now" ? "fsync" : "write");
+  };
   const until = async (isDone: () => boolean) => {
     do await broker.settled();
     while (!isDone());

@@ -5,7 +5,7 @@ import {
   type FlushPolicy,
   type FromStore,
   type Journal,
-  LevelStore,
+  DiskStore,
   localFlushPolicy,
   LocalJournal,
   MemoryJournal,
@@ -31,8 +31,9 @@ function flushPolicyOf(config: Config): FlushPolicy | null {
   };
 }
 
-function openStore({ data_dir }: Config, logger: Logger): Promise<LevelStore> {
-  return LevelStore.open(data_dir, {
+function openStore({ data_dir }: Config, logger: Logger): Promise<DiskStore> {
+  return DiskStore.open(data_dir, {
+    logger,
     // A torn write is not corruption: it was never acknowledged.
     onInterrupted: (write) => logger.warn("store ignored an incomplete last write", { ...write }),
   });

@@ -1,19 +1,19 @@
 import { silentLogger, systemClock, unpredictableRandom } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
-import { openJournal } from "./open-journal.ts";
+import { LocalJournal, type StoreView } from "../store/mod.ts";
 import { StreamsLoader } from "./open-streams.ts";
 import { restoreShard } from "./restore-shard.ts";
 import { settingsOf } from "./settings.ts";
 import { Shard } from "./shard.ts";
 
 /**
- * Delivers the messages in flight between shards to their queues, in the data directory of a stopped broker. Works like
- * a startup without listeners, hooks and flows.
- * @throws AkasaError the data directory cannot be opened
+ * Delivers the messages in flight between shards to their queues, in a view of a data directory. Works like a startup
+ * without listeners, hooks and flows.
+ * @throws AkasaError `store_damaged`
  */
-export async function settleStore(config: Config): Promise<void> {
+export async function settleStore(view: StoreView, config: Config): Promise<void> {
   const services = { clock: systemClock, logger: silentLogger };
-  const journal = await openJournal(config, services);
+  const journal = new LocalJournal(view.borrow(), { storeBytesMax: Infinity }, services);
   const shard = new Shard(settingsOf(config, 1), { ...services, random: unpredictableRandom(), journal });
   const streams = new StreamsLoader(shard, unpredictableRandom(), null);
   try {

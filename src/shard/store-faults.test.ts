@@ -22,6 +22,8 @@ class FaultyBroker implements AsyncDisposable {
   private constructor(folder: Disposable, store: BreakableStore) {
     this.#folder = folder;
     this.store = store;
+    // Otherwise the size limit could be the cause of a refusal before the disk is.
+    store.reportedSize = 0;
     this.#pace = new ManualClock();
     const lines: string[] = [];
     const collect = (line: string): void => void lines.push(line);

@@ -95,6 +95,14 @@ export class EventJournal implements Journal {
     return this.#sink.refuses;
   }
 
+  get onlyDeletes(): boolean {
+    return this.#sink.refuses && !this.#sink.failing && !this.isCutOff;
+  }
+
+  get isAlmostFull(): boolean {
+    return this.#sink.isAlmostFull === true;
+  }
+
   get isCutOff(): boolean {
     return false;
   }

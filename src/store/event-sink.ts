@@ -1,5 +1,5 @@
 import type { JournalStatistics } from "./journal.ts";
-import type { StoreListener } from "./level/store-writer.ts";
+import type { StoreListener } from "./writer/store-writer.ts";
 import type { PackedValues } from "./packed-values.ts";
 import type { QueueRequest } from "./stored-message.ts";
 import type { StreamRequest, StreamResponse } from "./streams/stream-request.ts";
@@ -19,6 +19,8 @@ export interface EventSink {
   readonly refuses: boolean;
   /** True if the store rejects writes for lack of space rather than because of another error. */
   readonly outOfRoom: boolean;
+  /** See `Journal.isAlmostFull`. */
+  readonly isAlmostFull?: boolean;
   /** Set by the journal. */
   listener: SinkListener;
   /**

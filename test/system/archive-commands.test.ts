@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { cpSync, readdirSync, rmSync, statSync, truncateSync } from "node:fs";
+import { cpSync, rmSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa, type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
@@ -74,16 +74,16 @@ scenario("inspect and export say that the last write to a data folder was interr
     const publisher = await connect("publisher");
     for (const topic of ["one", "two"]) await publisher.publishAcked(topic, "x", { qos: 1, retain: true });
     await publisher.disconnect();
+    // A clean shutdown would leave an empty log.
+    const killed = join(folder, "killed");
+    cpSync(data, killed, { recursive: true });
     await broker.stop();
-    const log = readdirSync(join(data, "db")).find((name) => name.endsWith(".log")) ?? assert.fail("no log");
-    truncateSync(join(data, "db", log), statSync(join(data, "db", log)).size - 5);
+    const log = join(killed, "store", "log-00000001");
+    truncateSync(log, statSync(log).size - 5);
     for (const command of ["inspect", "export"]) {
-      // Either brings the folder in order.
-      const copy = join(folder, command);
-      cpSync(data, copy, { recursive: true });
-      const { exitCode, errors } = await akasa(command, copy).finished;
+      const { exitCode, errors } = await akasa(command, killed).finished;
       assert.equal(exitCode, 0);
-      assert.match(errors, /\.log: the last write was interrupted and is ignored/);
+      assert.match(errors, /log-00000001: the last write was interrupted and is ignored/);
     }
   } finally {
     rmSync(folder, { recursive: true, force: true });

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { silentLogger } from "../../src/base/mod.ts";
 import { createBroker } from "../../src/broker/mod.ts";
-import { LevelStore } from "../../src/store/mod.ts";
+import { DiskStore } from "../../src/store/mod.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { type RealClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { oneMachine, startEtcd } from "./cluster-processes.ts";
@@ -38,7 +38,7 @@ test("an embedded node that is stopped while it rejoins the cluster releases its
   for (const { ID } of leases) await askEtcd(site, "lease/revoke", { ID });
   await gone.promise;
   await broker.stop();
-  const store = await LevelStore.open(data_dir);
+  const store = await DiskStore.open(data_dir);
   await store.close();
   await etcd.stop();
   assert.equal(broker.state, "stopped");

@@ -7,7 +7,7 @@ import type { IClientOptions } from "mqtt";
 import { readPemFile, systemClock } from "../../src/base/mod.ts";
 import { EtcdClient, readClusterState } from "../../src/cluster/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
-import { LevelStore } from "../../src/store/mod.ts";
+import { DiskStore } from "../../src/store/mod.ts";
 import { needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import {
@@ -250,7 +250,7 @@ describe("nodes that run their etcd themselves", () => {
   });
 
   step("refuse the data of another cluster, and say so on both sides", async (machines) => {
-    const foreign = await LevelStore.open(machines.dataOf(0));
+    const foreign = await DiskStore.open(machines.dataOf(0));
     await foreign.beginCopy(5n);
     await foreign.close();
     assert.match((await machines.launch(0).finished).errors, /contains the data of another cluster/);

@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { silentLogger, systemClock, Lease } from "../../src/base/mod.ts";
 import { createBroker } from "../../src/broker/mod.ts";
 import { localNodeInfo, EtcdClient, Membership } from "../../src/cluster/mod.ts";
-import { LevelStore } from "../../src/store/mod.ts";
+import { DiskStore } from "../../src/store/mod.ts";
 import { type RealClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, oneMachine, startEtcd } from "./cluster-processes.ts";
 
@@ -44,7 +44,7 @@ test("a node that cannot join a cluster reports why, and so do the running nodes
   const [first = "", second = "", third = ""] = site.nodes;
   await using broker = createBroker(settingsOf(first, "first"), { logger: { ...silentLogger, warn } });
   await broker.start();
-  const foreign = await LevelStore.open(join(folder, "foreign"));
+  const foreign = await DiskStore.open(join(folder, "foreign"));
   await foreign.beginCopy(5n);
   await foreign.close();
   await assert.rejects(createBroker(settingsOf(second, "foreign")).start(), /contains the data of another cluster/);
@@ -54,7 +54,7 @@ test("a node that cannot join a cluster reports why, and so do the running nodes
   const refused = broker.cluster?.refused.map(({ name }) => name) ?? [];
   assert.ok(refused.includes(second));
   // Nothing of the foreign data was touched.
-  const untouched = await LevelStore.open(join(folder, "foreign"));
+  const untouched = await DiskStore.open(join(folder, "foreign"));
   assert.deepEqual(await untouched.position(), { log: 5n, position: 0 });
   await untouched.close();
   await broker.stop();

@@ -49,7 +49,7 @@ scenario(
     await works(running);
     assert.equal((await again.publishAcked("full", "room again", { qos: 1 })).reasonCode, 0);
     const lines = (await running.logged()).filter(({ level }) => level === "error").map(({ message }) => message);
-    assert.equal(lines.filter((line) => line.includes("store write failed")).length, 1, lines.join("\n"));
+    assert.equal(lines.filter((line) => line.includes("store disk is full")).length, 1, lines.join("\n"));
   },
   { within: 100_000 },
 );

@@ -1,9 +1,9 @@
-// Commands that read a data directory with a corrupt table.
+// Commands that read a data directory with corrupt stream data, in the current format and in format 3.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, linkSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { LevelStore } from "../../src/store/mod.ts";
+import { convertToLevelDb } from "../../src/store/contract/leveldb-folder.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
@@ -32,23 +32,25 @@ async function createIntact(): Promise<string> {
     }
     await client.publishAcked("state", "bystander", { retain: true });
   }
-  const store = await LevelStore.open(data_dir);
-  await store.database.compactRange(Buffer.of(0), Buffer.of(255));
-  await store.close();
   return data_dir;
 }
 
 type Corruption = (table: Buffer, at: number) => void;
 
 const flipFooterBit: Corruption = (table) => void table.writeUInt8((table.at(-1) ?? 0) ^ 1, table.length - 1);
-const overwriteBlock: Corruption = (table, at) => void table.fill(0xff, at, at + 40_000);
+const overwriteBlock: Corruption = (table, at) => void table.fill(0xff, at, Math.min(table.length, at + 40_000));
 
-/** Returns a data directory with one corrupt table. */
-async function corrupted(corrupt: Corruption): Promise<{ data_dir: string; file: string; bytes: Buffer }> {
+/** Returns a data directory with one corrupt file. */
+async function corrupted(
+  corrupt: Corruption,
+  format: 3 | 4,
+): Promise<{ data_dir: string; file: string; bytes: Buffer }> {
   const data_dir = temporaryFolder("corrupt");
   cpSync(await (intact ??= createIntact()), data_dir, { recursive: true });
+  if (format === 3) await convertToLevelDb(data_dir);
   const marker = payloadOf(corruptOffset).subarray(2000, 2016);
-  const files = readdirSync(join(data_dir, "db")).map((name) => join(data_dir, "db", name));
+  const folder = join(data_dir, format === 3 ? "db" : "store");
+  const files = readdirSync(folder).map((name) => join(folder, name));
   const file = files.find((each) => readFileSync(each).includes(marker)) ?? assert.fail("no table has the message");
   const bytes = readFileSync(file);
   corrupt(bytes, bytes.indexOf(marker));
@@ -70,9 +72,13 @@ function assertAccounted(text: string): RegExp {
   return new RegExp(`${messages} messages of stream "log" between offsets ${firstOffset} and ${lastOffset}`);
 }
 
-for (const [name, corrupt] of Object.entries({ footer: flipFooterBit, block: overwriteBlock })) {
-  scenario(`export and inspect report a corrupt ${name}, and leave its table as it is`, async () => {
-    const { data_dir, file, bytes } = await corrupted(corrupt);
+for (const [name, corrupt, format] of [
+  ["table footer", flipFooterBit, 3],
+  ["table block", overwriteBlock, 3],
+  ["segment", overwriteBlock, 4],
+] as const) {
+  scenario(`export and inspect report a corrupt ${name}, and leave its file as it is`, async () => {
+    const { data_dir, file, bytes } = await corrupted(corrupt, format);
     const before = readdirSync(data_dir);
     const exported = await akasa("export", data_dir).finished;
     assert.ok(readFileSync(file).equals(bytes), "export has changed the table");
@@ -85,22 +91,24 @@ for (const [name, corrupt] of Object.entries({ footer: flipFooterBit, block: ove
     assert.deepEqual(readdirSync(data_dir), before);
   });
 
-  scenario(`a broker that repairs a corrupt ${name} leaves hard-linked copies of the table as they are`, async () => {
-    const { data_dir, file, bytes } = await corrupted(corrupt);
-    const link = join(temporaryFolder("linked"), "table");
-    linkSync(file, link);
-    await using running = await startRunningBroker({ ...settings, data_dir });
-    const client = await RawClient.connected(running, 5);
-    await client.publishAcked("log", "last");
-    await client.subscribe("$stream/log@earliest");
-    while (String((await client.receive()).payload) !== "last");
-    assert.ok(readFileSync(link).equals(bytes));
-  });
+  scenario(
+    `a broker starts with a corrupt ${name}, and leaves hard-linked copies of the file as they are`,
+    async () => {
+      const { data_dir, file, bytes } = await corrupted(corrupt, format);
+      const link = join(temporaryFolder("linked"), "table");
+      linkSync(file, link);
+      await using running = await startRunningBroker({ ...settings, data_dir });
+      const client = await RawClient.connected(running, 5);
+      await client.publishAcked("log", "last");
+      await client.subscribe("$stream/log@earliest");
+      while (String((await client.receive()).payload) !== "last");
+      assert.ok(readFileSync(link).equals(bytes));
+    },
+  );
 }
 
-scenario("an incomplete backup fails, lists the loss, and keeps the live table and the earlier backup", async () => {
-  const { data_dir, file, bytes } = await corrupted(flipFooterBit);
-  // The broker itself may repair its table at any time, so the test watches the file through a link.
+scenario("an incomplete backup fails, lists the loss, and keeps the live file and the earlier backup", async () => {
+  const { data_dir, file, bytes } = await corrupted(overwriteBlock, 4);
   const folder = temporaryFolder("backup");
   const [link, target] = [join(folder, "table"), join(folder, "backup")];
   linkSync(file, link);

@@ -43,10 +43,9 @@ it("a broker that only speaks MQTT over TCP starts without the code for anything
   const { dependencies } = JSON.parse(readFileSync(join(import.meta.dirname, "../../package.json"), "utf8")) as {
     readonly dependencies: object;
   };
-  // Store and command line.
   assert.deepEqual(
     Object.keys(dependencies).filter((name) => packages.has(name)),
-    ["classic-level", "commander"],
+    ["commander"],
   );
   const layers = new Set(loaded.flatMap((url) => /\/src\/(\w+)\//.exec(url)?.[1] ?? []));
   for (const name of ["archive", "cluster", "flow", "http", "rules"]) assert.equal(layers.has(name), false, name);

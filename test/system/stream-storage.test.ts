@@ -3,7 +3,9 @@ import { createHash, randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { exportLines } from "../../src/archive/mod.ts";
-import { LevelStore } from "../../src/store/mod.ts";
+import { keysIn, setValue } from "../../src/store/contract/stored-entries.ts";
+import { KeySpace, spaceRange } from "../../src/store/events/store-keys.ts";
+import { DiskStore } from "../../src/store/mod.ts";
 import { type ConfigOverrides, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
 import { userProperty } from "../kit/streams-under-test.ts";
@@ -68,7 +70,7 @@ scenario("a stream's disk use stays within twice max_bytes plus the stated const
     await Promise.all(Array.from({ length: 4 }, () => publish(running, "log", payloads)));
     assert.ok(sizeOf(folder) < 2 * max_bytes + overheadBytes, `${sizeOf(folder)} bytes in round ${round}`);
   }
-  await eventually(() => assert.ok(sizeOf(join(folder, "db")) < 2 * max_bytes + 16 * megabyte));
+  await eventually(() => assert.ok(sizeOf(join(folder, "store")) < 2 * max_bytes + 16 * megabyte));
   const oldest = await (await subscribe(running, "$stream/log@earliest")).receive();
   assert.equal(userProperty(oldest, "akasa-offset"), "6241");
   assert.ok(payloads.some((payload) => payload.equals(oldest.payload)));
@@ -93,7 +95,7 @@ for (const [kind, name, operation] of [
     await using running = await start(folder, { ...others, max_store_bytes: 4 * megabyte });
     assert.ok(await isRefusing(running));
     assert.equal((await running.broker.call?.(operation, { name, confirm: true }))?.ok, true);
-    await eventually(() => assert.ok(sizeOf(join(folder, "db")) < megabyte));
+    await eventually(() => assert.ok(sizeOf(join(folder, "store")) < megabyte));
     await eventually(async () => assert.ok(!(await isRefusing(running))));
     await publish(running, "other", [Buffer.from("stored")]);
     assert.equal(String((await (await subscribe(running, "$stream/other@earliest")).receive()).payload), "stored");
@@ -131,7 +133,7 @@ scenario("a full disk rejects publishes to streams and queues, and loses nothing
 const [count, payloadBytes] = [1000, 4000];
 let intact: Promise<string> | undefined;
 
-/** Creates a data directory whose stream fills several tables, next to a queue and a retained message. */
+/** Creates a data directory whose stream fills several segments, next to a queue and a retained message. */
 async function createIntact(): Promise<string> {
   const folder = temporaryFolder("stream-storage");
   {
@@ -144,46 +146,42 @@ async function createIntact(): Promise<string> {
     await publish(running, "jobs", [Buffer.from("job")]);
     await (await RawClient.connected(running, 5)).publishAcked("state", "retained", { retain: true });
   }
-  await compact(folder);
   return folder;
 }
 
-async function compact(folder: string): Promise<void> {
-  const store = await LevelStore.open(folder);
-  await store.database.compactRange(Buffer.of(0), Buffer.of(255));
-  await store.close();
-}
-
-/** Returns a copy of that directory, in which `change` has replaced the table that has the message at an offset. */
-async function corrupted(offset: number, change: (table: Buffer, at: number) => Buffer): Promise<string> {
+/** Returns a copy of that directory, in which `change` has replaced the segment that has the message at an offset. */
+async function corrupted(offset: number, change: (segment: Buffer, at: number) => Buffer | null): Promise<string> {
   const folder = temporaryFolder("stream-storage");
   cpSync(await (intact ??= createIntact()), folder, { recursive: true });
   const marker = payloadOf(offset, payloadBytes).subarray(2000, 2016);
-  const tables = readdirSync(join(folder, "db")).map((name) => join(folder, "db", name));
-  const file = tables.find((each) => readFileSync(each).includes(marker)) ?? assert.fail("no table has the message");
-  const table = readFileSync(file);
-  writeFileSync(file, change(table, table.indexOf(marker)));
+  const files = readdirSync(join(folder, "store")).map((name) => join(folder, "store", name));
+  const file = files.find((each) => readFileSync(each).includes(marker)) ?? assert.fail("no file has the message");
+  const segment = readFileSync(file);
+  const changed = change(segment, segment.indexOf(marker));
+  if (changed === null) rmSync(file);
+  else writeFileSync(file, changed);
   return folder;
 }
 
-const changePayload = (table: Buffer, at: number): Buffer => table.fill(0, at, at + 8);
+const changePayload = (segment: Buffer, at: number): Buffer => segment.fill(0, at, at + 8);
 
-/** Overwrites more than one block, so that LevelDB cannot parse it. */
-const overwriteBlock = (table: Buffer, at: number): Buffer => table.fill(0xff, at, at + 40_000);
+const overwriteBlocks = (segment: Buffer, at: number): Buffer =>
+  segment.fill(0xff, at, Math.min(segment.length, at + 40_000));
 
 async function withoutOldestIndexEntries(): Promise<string> {
-  const folder = await corrupted(0, (table) => table);
-  const store = await LevelStore.open(folder);
-  const blockIndexSpace = 21;
-  await store.database.clear({ gte: Buffer.of(blockIndexSpace), limit: 3 });
+  const folder = await corrupted(0, (segment) => segment);
+  const store = await DiskStore.open(folder);
+  const keys = await keysIn(store.database, spaceRange(KeySpace.blockIndex));
+  for (const key of keys.slice(0, 3)) await setValue(store.database, key, null);
   await store.close();
   return folder;
 }
 
 const corruptions: readonly (readonly [name: string, lostOffset: number, create: () => Promise<string>])[] = [
   ["a changed payload", 500, () => corrupted(500, changePayload)],
-  ["an unreadable table block", 500, () => corrupted(500, overwriteBlock)],
-  ["a truncated table", 500, () => corrupted(500, (table) => table.subarray(0, 100_000))],
+  ["overwritten blocks", 500, () => corrupted(500, overwriteBlocks)],
+  ["a truncated segment", 500, () => corrupted(500, (segment, at) => segment.subarray(0, at))],
+  ["a missing segment", 500, () => corrupted(500, () => null)],
   ["no index entries for its oldest blocks", 0, withoutOldestIndexEntries],
 ];
 
@@ -223,13 +221,34 @@ scenario("a corrupt block is reported even if no client reads it", async () => {
   await eventually(async () => assert.match(await errorsOf(running), /stream block is missing or corrupt/));
 });
 
-scenario("retention frees the space of a corrupt table, and the store stays writable", async () => {
-  const folder = await corrupted(900, overwriteBlock);
+scenario("retention frees the space of a corrupt segment, and the store stays writable", async () => {
+  const folder = await corrupted(900, overwriteBlocks);
   await using running = await start(folder, { streams: { log: { filter: "log", max_messages: 1 } } });
   await publish(running, "log", [randomBytes(500_000), Buffer.from("old")]);
-  await eventually(() => assert.ok(sizeOf(join(folder, "db")) < megabyte));
-  assert.match(await errorsOf(running), /store table has corrupt stream data/);
-  assert.ok(sizeOf(join(folder, "corrupt")) > 0, "the original table is saved");
+  await eventually(() => assert.ok(sizeOf(join(folder, "store")) < megabyte));
   await publish(running, "log", [Buffer.from("new")]);
   assert.equal(String((await (await subscribe(running, "$stream/log@earliest")).receive()).payload), "new");
+});
+
+scenario("a flipped bit in a work queue costs one job", async () => {
+  const folder = temporaryFolder("stream-storage");
+  const jobs = ["first job", "second job", "third job"];
+  {
+    await using running = await start(folder);
+    await publish(
+      running,
+      "jobs",
+      jobs.map((job) => Buffer.from(job)),
+    );
+  }
+  const file = join(folder, "store", "checkpoint.sqlite");
+  const bytes = readFileSync(file);
+  writeFileSync(file, bytes.fill("S", bytes.indexOf("second job"), bytes.indexOf("second job") + 1));
+  let lastLine = "";
+  for await (const line of exportLines(folder)) lastLine = line;
+  assert.match(lastLine, /"missing":\[\{"from":"queue","name":"jobs","messages":1\}\]/);
+  await using running = await start(folder);
+  const worker = await subscribe(running, "$queue/jobs");
+  for (const job of [jobs[0], jobs[2]]) assert.equal(String((await worker.receive()).payload), job);
+  assert.match(await errorsOf(running), /store has corrupt entries/);
 });

@@ -34,7 +34,7 @@ scenario("a broker starts on a new volume, and keeps its data there", async () =
     await using first = await startRunningBroker(settings);
     await (await RawClient.connected(first, 5)).publishAcked("state", "kept", { retain: true });
   }
-  volume(join(settings.data_dir, "db"));
+  volume(join(settings.data_dir, "store"));
   await using second = await startRunningBroker(settings);
   const client = await RawClient.connected(second, 5);
   await client.subscribe("state");

@@ -1,10 +1,7 @@
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import type { Command } from "commander";
 
-import { copyDataFolder, type ExportReports, exportLines, type MissingMessages } from "../../archive/mod.ts";
+import { type ExportReports, exportLines, type MissingMessages, viewFolder } from "../../archive/mod.ts";
 import { AkasaError } from "../../base/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { Progress } from "../output/progress.ts";
@@ -58,16 +55,17 @@ async function writeExport(folder: string): Promise<void> {
 
 /**
  * Messages can be in transit between shards after a crash, or on a cluster node. They are delivered to their queues in
- * a copy, because a node could not resume with a directory that was modified here.
- * @param prefix start of the path of the temporary directory for that copy
+ * memory, because a node could not resume with a directory that was modified here.
+ * @param temporaryFolder see `viewFolder`
  */
 export async function* linesOf(
   folder: string,
   reports: ExportReports,
-  prefix: string = join(tmpdir(), "akasa-export-"),
+  temporaryFolder?: string,
 ): AsyncGenerator<string> {
+  await using view = await viewFolder(folder, reports, temporaryFolder);
   try {
-    yield* exportLines(folder, reports);
+    yield* exportLines(view, reports);
     return;
   } catch (error) {
     // That error is thrown before the first line.
@@ -77,13 +75,6 @@ export async function* linesOf(
     import("../../broker/mod.ts"),
     import("../../config/mod.ts"),
   ]);
-  const parent = await mkdtemp(prefix);
-  const copy = join(parent, "data");
-  try {
-    await copyDataFolder(folder, copy);
-    await settleStore(createConfig({ ...noLimits, data_dir: copy, durability: "local", shards: 1 }));
-    yield* exportLines(copy, reports);
-  } finally {
-    await rm(parent, { recursive: true, force: true });
-  }
+  await settleStore(view, createConfig({ ...noLimits, data_dir: folder, durability: "local", shards: 1 }));
+  yield* exportLines(view, reports);
 }

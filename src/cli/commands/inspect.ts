@@ -38,7 +38,7 @@ export function addInspect(program: Command): void {
         0,
       );
       const losses = [
-        ...(lost === 0 ? [] : [`${lost} queued messages of sessions or flows`]),
+        ...(lost === 0 ? [] : [`${lost} queued, retained or delayed messages`]),
         ...(corrupt === 0 ? [] : [`${corrupt} messages of streams or queues`]),
       ];
       if (losses.length === 0) return;

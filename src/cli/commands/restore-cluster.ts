@@ -1,7 +1,7 @@
-import { constants, createReadStream } from "node:fs";
-import { access, stat, symlink } from "node:fs/promises";
-import { join, resolve } from "node:path";
-import { copyDataFolder, exportText, importLines, isDataFolder } from "../../archive/mod.ts";
+import { createReadStream } from "node:fs";
+import { stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import { exportText, importLines, isDataFolder } from "../../archive/mod.ts";
 import { systemClock, systemReason, AkasaError } from "../../base/mod.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -49,18 +49,9 @@ async function isFolderSource(source: string): Promise<boolean> {
   throw new AkasaError("file_missing", `${source}: not an Akasa data folder (it has no FORMAT file)`);
 }
 
-/** Exports a copy, because opening the original would upgrade its storage format. */
-async function* linesOfFolder(source: string, copy: string): AsyncGenerator<string> {
-  await copyDataFolder(source, copy);
-  // Share the lock file, so that the copy cannot be opened while a broker still accepts messages into the original.
-  const lock = join("db", "LOCK");
-  const isLockable = await access(join(source, lock), constants.W_OK).then(
-    () => true,
-    () => false,
-  );
-  if (isLockable) await symlink(resolve(source, lock), join(copy, lock));
+async function* linesOfFolder(source: string, scratch: string): AsyncGenerator<string> {
   try {
-    yield* linesOf(copy, { onInterrupted: reportInterrupted }, `${copy}-settled`);
+    yield* linesOf(source, { onInterrupted: reportInterrupted }, dirname(scratch));
   } catch (error) {
     if (!(error instanceof AkasaError) || error.code !== "store_locked") throw error;
     throw new AkasaError("store_locked", `${source}: a broker is using this data directory; stop it first`);

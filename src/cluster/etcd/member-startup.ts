@@ -1,7 +1,7 @@
 // Decides how the local etcd member starts: from its data, by bootstrapping a cluster, or by joining as a learner.
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { pause, randomToken, AkasaError } from "../../base/mod.ts";
+import { type Logger, pause, randomToken, AkasaError } from "../../base/mod.ts";
 import {
   addLearner,
   clientUrlsOf,
@@ -21,7 +21,7 @@ import { foreignData } from "../log/replicated-writer.ts";
 import type { NodeTls } from "../peer/relay.ts";
 import { readClusterState } from "../node/membership.ts";
 import { etcdUrls, memberOf, nodeName } from "../../config/mod.ts";
-import { isDataFolder, LevelStore } from "../../store/mod.ts";
+import { isDataFolder, DiskStore } from "../../store/mod.ts";
 import { listedAs } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { hasMemberData, memberFolders, type MemberConfig, prepareMemberConfig } from "./member-config.ts";
@@ -64,7 +64,7 @@ const bootstrapToken = "akasa";
  */
 export async function planMemberStartup(options: MemberOptions): Promise<MemberSettings | null> {
   const { config, name } = options;
-  const log = await logOf(config.data_dir);
+  const log = await logOf(config.data_dir, options.logger);
   const folders = memberFolders(config, name);
   if (await hasMemberData(folders.own)) return restartMember(options, log);
   if (await hasMemberData(folders.other)) {
@@ -104,9 +104,9 @@ export function probePeers(
  * Returns the ID of the log that a data directory belongs to, or null if the directory is empty.
  * @throws AkasaError `config_invalid` for the data of a standalone broker; `store_locked` and others
  */
-export async function logOf(folder: string): Promise<bigint | null> {
+export async function logOf(folder: string, logger: Logger): Promise<bigint | null> {
   if (!(await isDataFolder(folder))) return null;
-  const store = await LevelStore.open(folder);
+  const store = await DiskStore.open(folder, { logger });
   try {
     const position = await store.position();
     if (position === null && !(await store.isEmpty())) throw foreignData(folder, position);

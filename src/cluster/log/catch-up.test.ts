@@ -14,7 +14,7 @@ test("a copy that a full disk interrupted is repeated in a reopened database", a
   };
   const fill = (): Promise<void> => {
     steps.push("fill");
-    return steps.includes("reopen") ? Promise.resolve() : Promise.reject(new Error("No space left on device"));
+    return steps.lastIndexOf("begin") > 0 ? Promise.resolve() : Promise.reject(new Error("No space left on device"));
   };
   const database: CatchUpDependencies["database"] = {
     position: () => Promise.resolve(null),
@@ -22,7 +22,6 @@ test("a copy that a full disk interrupted is repeated in a reopened database", a
     beginCopy: noting("begin"),
     fill,
     flush: noting("flush"),
-    reopen: noting("reopen"),
   };
   const source = { ...localNodeInfo(systemClock), run: "run", isReady: true, unreached: [], lease: "1", revision: 1 };
   const state: ClusterState = {
@@ -52,5 +51,5 @@ test("a copy that a full disk interrupted is repeated in a reopened database", a
     meet: () => {},
   });
   await keepProcessAlive(() => copying);
-  assert.deepEqual(steps, ["begin", "fill", "reopen", "begin", "fill", "flush"]);
+  assert.deepEqual(steps, ["begin", "fill", "begin", "fill", "flush"]);
 });

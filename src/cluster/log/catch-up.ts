@@ -4,7 +4,7 @@ import { type ClusterState, type Membership, replicasIn } from "../node/membersh
 import { storageNodeNames } from "../node/node-list.ts";
 import type { NodeLog } from "./node-log.ts";
 import type { Relay } from "../peer/relay.ts";
-import type { LevelStore } from "../../store/mod.ts";
+import type { DiskStore } from "../../store/mod.ts";
 import { retryUntilAvailable, unlessStopped, type Waiting } from "../node/retry.ts";
 
 /** Dependencies of {@link catchUp}. */
@@ -13,7 +13,7 @@ export interface CatchUpDependencies extends Waiting {
   readonly folder: string;
   /** This node's number. */
   readonly index: number;
-  readonly database: Pick<LevelStore, "position" | "isEmpty" | "beginCopy" | "fill" | "flush" | "reopen">;
+  readonly database: Pick<DiskStore, "position" | "isEmpty" | "beginCopy" | "fill" | "flush">;
   readonly log: Pick<NodeLog, "retainsAfter">;
   readonly relay: Pick<Relay, "connected" | "fetchCopy">;
   readonly membership: Pick<Membership, "read" | "note">;
@@ -48,7 +48,6 @@ export async function catchUp(dependencies: CatchUpDependencies): Promise<void> 
   const backoff = new RestartBackoff(clock, { random: dependencies.random });
   const step = { cause: "copying" as const, message: noSourceMessage };
   using _ = dependencies.onWait?.(step);
-  let hasFailed = false;
   let warnedAt = -Infinity;
   for (let since = clock.now(); ;) {
     const state = await retryUntilAvailable(dependencies, () => membership.read());
@@ -79,13 +78,10 @@ export async function catchUp(dependencies: CatchUpDependencies): Promise<void> 
     step.message = `this node is copying a snapshot from ${other}`;
     logger.info("copying a snapshot from a peer", { other });
     try {
-      // On a full disk, the last write may have stopped mid-record. Anything appended after it would be unreadable.
-      if (hasFailed) await database.reopen();
       await holdLog(dependencies, state);
       await copyFrom(source, logId, dependencies);
       return;
     } catch (error) {
-      hasFailed = true;
       logger.warn("snapshot copy failed; retrying", { other, reason: String(error) });
       await unlessStopped(dependencies, pause(clock, Math.max(pollMilliseconds, backoff.next())));
     }

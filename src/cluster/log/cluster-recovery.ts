@@ -10,7 +10,7 @@ import { homesOf } from "../node/slot-homes.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
 import { etcdUrls, nodeName } from "../../config/mod.ts";
-import { formatFile, isDataFolder, LevelStore, type LogPosition, noEntries, StoreWriter } from "../../store/mod.ts";
+import { formatFile, isDataFolder, DiskStore, type LogPosition, noEntries, StoreWriter } from "../../store/mod.ts";
 import { ownName, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
@@ -140,7 +140,7 @@ export class ClusterRecovery {
     const known = this.#state?.homes ?? homesOf({ nodes });
     const homes = Array.from({ length: Math.max(known.length, this.#folder.slots) }, (_, slot) => known[slot] ?? null);
     const position = await replaceNodeList(this.#client, { log: `${log}`, nodes, homes });
-    const store = await LevelStore.open(path);
+    const store = await DiskStore.open(path);
     try {
       await store.moveTo({ log, position });
     } finally {
@@ -157,7 +157,7 @@ export class ClusterRecovery {
   async #replayLog(path: string): Promise<void> {
     const { clock, logger } = this.#dependencies;
     const log = new NodeLog({ client: this.#client, node: 0, clock });
-    const store = await LevelStore.open(path);
+    const store = await DiskStore.open(path);
     const replica = new StoreWriter(store, { storeBytesMax: this.#config.max_store_bytes }, { pace: clock, logger });
     const frames = { sent: () => [], arrived: () => null };
     const services = { clock, logger, onFenced: () => {} };
@@ -179,7 +179,7 @@ export class ClusterRecovery {
 async function readFolder(path: string, { clock, logger }: RecoveryDependencies): Promise<FolderSummary> {
   if (!(await isDataFolder(path))) throw new AkasaError("config_invalid", `data_dir: ${path} contains no broker data`);
   const changedAt = await lastChange(path);
-  const store = await LevelStore.open(path);
+  const store = await DiskStore.open(path);
   const replica = new StoreWriter(store, { storeBytesMax: Infinity }, { pace: clock, logger });
   try {
     const position = await store.position();

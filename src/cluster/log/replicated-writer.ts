@@ -96,7 +96,7 @@ export class ReplicatedWriter implements SharedWriter {
     options.replica.directory = this.directory;
     options.replica.listener = {
       conflict: (conflict) => this.listener.conflict(conflict),
-      stretch: (stretch) => this.listener.stretch(stretch),
+      submitted: (segment) => this.listener.submitted(segment),
       applied: () => this.listener.applied(),
       written: () => this.#applied(),
       forwardedPage: (forwardedMessages) => this.listener.forwardedPage(forwardedMessages),
@@ -128,8 +128,8 @@ export class ReplicatedWriter implements SharedWriter {
     let others = 0;
     const count = (): void => void others++;
     const visitor = { ...noEntries, retained: count, delayed: count };
-    const { position, entries, lastSession, lastBody } = await options.replica.restore(visitor);
-    const hasData = entries + lastSession + others > 0 || options.replica.hasStreams;
+    const { position, lastSession, lastBody } = await options.replica.restore(visitor);
+    const hasData = lastSession + lastBody + others > 0 || options.replica.hasStreams;
     if (position === null ? hasData : position.log !== options.logId) {
       throw foreignData(path, position);
     }
@@ -167,6 +167,10 @@ export class ReplicatedWriter implements SharedWriter {
 
   get outOfRoom(): boolean {
     return this.#options.replica.outOfRoom;
+  }
+
+  get isAlmostFull(): boolean {
+    return this.#options.replica.isAlmostFull;
   }
 
   /** True while writes to the local disk fail, regardless of the quorum. */

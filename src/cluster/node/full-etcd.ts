@@ -1,7 +1,7 @@
 // Lets a node help to free a full etcd before it can register there.
 import { pause } from "../../base/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { LevelStore, loadStoreServer, StoreWriter } from "../../store/mod.ts";
+import { DiskStore, loadStoreServer, StoreWriter } from "../../store/mod.ts";
 import { type LogRetention, spaceMessages } from "../log/log-retention.ts";
 import { NodeLog } from "../log/node-log.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
@@ -54,7 +54,7 @@ export async function waitForSpace(options: Options, retention: LogRetention, lo
 /** Opens a replica that never appends, and therefore needs neither a lease nor peers. */
 async function openReadingReplica(options: Options, logId: bigint): Promise<ReplicatedWriter> {
   const { config, client, index, clock, logger } = options;
-  const database = await LevelStore.open(config.data_dir);
+  const database = await DiskStore.open(config.data_dir, { logger });
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
   const log = new NodeLog({ client, node: index, clock });
   const frames = { sent: () => [], arrived: () => null };

@@ -8,7 +8,7 @@ import { ReplicaService } from "../stateless/replica-service.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
 import { StatelessStore } from "../stateless/stateless-store.ts";
 import type { Config } from "../../config/mod.ts";
-import { LevelStore, loadStoreServer, type StoreServer, StoreWriter } from "../../store/mod.ts";
+import { damagedStore, DiskStore, loadStoreServer, type StoreServer, StoreWriter } from "../../store/mod.ts";
 import { catchUp } from "../log/catch-up.ts";
 import type { Joining } from "./unready-reason.ts";
 
@@ -72,7 +72,8 @@ export async function storageData(
   const { membership, relay, log, lease, slots, onGone, state, meet } = parts;
   const Server = await loadStoreServer();
   const folder = config.data_dir;
-  const database = await LevelStore.open(folder);
+  let corruptRuns = 0;
+  const database = await DiskStore.open(folder, { logger, onCorrupt: () => corruptRuns++ });
   await catchUp({ ...joining, folder, database, log, relay, membership, meet, random: unpredictableRandom() }).catch(
     async (error: unknown) => {
       await database.close();
@@ -85,6 +86,11 @@ export async function storageData(
     { ...common, protocol: parts.protocol, onFenced: () => onGone(fenced) },
     folder,
   );
+  if (corruptRuns > 0) {
+    // A standalone broker skips corrupt messages, but the other replicas still have them.
+    await writer.close();
+    throw damagedStore(folder, "it has corrupt messages");
+  }
   const store = new Server(writer, slotsMax, lease, slots);
   writer.given = () => store.lastNumbers;
   const service = new ReplicaService({ server: store, writer, send: (to, message) => relay.fromReplica(to, message) });

@@ -2,7 +2,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError } from "../../base/mod.ts";
 import { etcdUrls, nodeName } from "../../config/mod.ts";
-import { LevelStore, type LogPosition } from "../../store/mod.ts";
+import { DiskStore, type LogPosition } from "../../store/mod.ts";
 import { EtcdClient, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import {
   encoded,
@@ -84,7 +84,7 @@ async function restore<Result>(options: MemberOptions, fill: RestoreDependencies
     const position = isManaged
       ? await createManagedLog({ ...options, config: { ...config, data_dir: staged } })
       : await createLog(options);
-    const store = await LevelStore.open(staged);
+    const store = await DiskStore.open(staged);
     try {
       await store.attachTo(position);
     } finally {

@@ -1,9 +1,9 @@
 // The states of a data directory that is created by `akasa cluster restore`.
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, open, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { AkasaError, withoutSystemEntries } from "../../base/mod.ts";
-import { formatFile } from "../../store/mod.ts";
+import { AkasaError, syncDirectory, withoutSystemEntries } from "../../base/mod.ts";
+import { formatFile, storeFolder } from "../../store/mod.ts";
 import { membersFolder } from "../etcd/member-config.ts";
 
 /** Subdirectory in which a restore builds the data. It remains after a failure, so that the node cannot start empty. */
@@ -13,7 +13,7 @@ const stagingFolder = "restore-unfinished";
 const restoredFile = "RESTORED";
 
 /** What an interrupted {@link commitRestore} can leave behind. Other files are never deleted. */
-const movedEntries = ["db", "RESERVE", membersFolder, restoredFile];
+const movedEntries = [storeFolder, "db", "RESERVE", membersFolder, restoredFile];
 
 /** The FORMAT file is moved last, so a directory that has one is complete. */
 function isUnfinished(path: string): boolean {
@@ -33,7 +33,7 @@ export async function beginRestore(path: string): Promise<string> {
   await checkRestoreTarget(path);
   const staging = join(path, stagingFolder);
   await mkdir(staging, { recursive: true, mode: 0o700 });
-  await syncFolder(path);
+  await syncDirectory(path);
   for (const name of movedEntries) await rm(join(path, name), { recursive: true, force: true });
   for (const name of await readdir(staging)) await rm(join(staging, name), { recursive: true, force: true });
   return mkdtemp(join(staging, "attempt-"));
@@ -45,9 +45,9 @@ export async function commitRestore(path: string, staged: string): Promise<void>
   for (const name of withoutSystemEntries(await readdir(staged))) {
     if (name !== formatFile) await rename(join(staged, name), join(path, name));
   }
-  await syncFolder(path);
+  await syncDirectory(path);
   await rename(join(staged, formatFile), join(path, formatFile));
-  await syncFolder(path);
+  await syncDirectory(path);
   await rm(join(path, stagingFolder), { recursive: true, force: true });
 }
 
@@ -64,12 +64,5 @@ export function isNewlyRestored(path: string): boolean {
 /** From now on, the directory belongs to an ordinary storage node. */
 export async function clearRestoredMark(path: string): Promise<void> {
   await rm(join(path, restoredFile), { force: true });
-  await syncFolder(path);
-}
-
-async function syncFolder(path: string): Promise<void> {
-  // Windows cannot fsync a directory.
-  if (process.platform === "win32") return;
-  await using folder = await open(path, "r");
-  await folder.sync();
+  await syncDirectory(path);
 }

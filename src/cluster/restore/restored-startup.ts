@@ -37,7 +37,7 @@ export async function checkNoOtherCluster(options: MemberOptions): Promise<void>
  */
 export async function awaitRestoredMajority(options: MemberOptions): Promise<void> {
   const { config, client, clock, logger, onWait } = options;
-  const log = await logOf(config.data_dir);
+  const log = await logOf(config.data_dir, logger);
   using _ = onWait?.({ cause: "noPeers", message: waitingMessage });
   for (let polls = 0; ; polls++) {
     const state = await retryUntilAvailable(options, () => readClusterState(client));

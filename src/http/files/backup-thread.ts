@@ -3,7 +3,7 @@ import { exportLines } from "../../archive/mod.ts";
 import { AkasaError } from "../../base/mod.ts";
 import { lowerThreadPriority } from "../../runtime/mod.ts";
 import { settleStore } from "../../broker/mod.ts";
-import { copyDataFolder } from "../../store/mod.ts";
+import { StoreView } from "../../store/mod.ts";
 import type { BackupAnswer, BackupTask } from "./backup.ts";
 
 /** Characters per chunk. */
@@ -15,22 +15,22 @@ lowerThreadPriority();
 
 let lost = 0;
 const reports = { onLost: (messages: number): void => void (lost += messages) };
-const lines = linesOfCopy();
+const lines = linesOfStore();
 
 /** Yields the export without its header line, which `backupOf` has already sent. */
-async function* linesOfCopy(): AsyncGenerator<string> {
-  await copyDataFolder(config.data_dir, folder);
-  const found = exportLines(folder, reports);
+async function* linesOfStore(): AsyncGenerator<string> {
+  await using view = await StoreView.ofRunning(config.data_dir, folder);
+  const found = exportLines(view, reports);
   try {
     await found.next();
     yield* found;
     return;
   } catch (error) {
-    // The copy has transfers between shards in flight, which must be settled first.
+    // The view has transfers between shards in flight, which must be settled first.
     if (!(error instanceof AkasaError) || error.code !== "usage") throw error;
   }
-  await settleStore({ ...config, data_dir: folder, durability: "local", shards: 1, cluster: null });
-  const settled = exportLines(folder, reports);
+  await settleStore(view, { ...config, durability: "local", shards: 1, cluster: null });
+  const settled = exportLines(view, reports);
   await settled.next();
   yield* settled;
 }

@@ -1,16 +1,15 @@
-import { mkdtemp, readdir } from "node:fs/promises";
+import { mkdtemp, readdir, rmdir, unlink } from "node:fs/promises";
 import { join } from "node:path";
 import { headLine } from "../../archive/mod.ts";
 import type { Clock, Logger } from "../../base/mod.ts";
 import { TaskWorker } from "../../runtime/mod.ts";
 import type { Config } from "../../config/mod.ts";
-import { removeCopy } from "../../store/mod.ts";
 
 /** The input of the backup thread. */
 export interface BackupTask {
   /** The running broker's configuration. */
   readonly config: Config;
-  /** The destination for the copy of the data directory. */
+  /** The directory for the hard links that keep the files of streams. */
   readonly folder: string;
 }
 
@@ -30,15 +29,15 @@ const emptyLine = new TextEncoder().encode("\n");
 const firstLine = new TextEncoder().encode(`${headLine}\n`);
 
 /**
- * Streams a point-in-time export of a running broker's store. A worker thread copies the data directory and reads the
- * copy, so the broker's threads only forward chunks. The copy is removed afterwards.
+ * Streams a point-in-time export of a running broker's store. A worker thread reads the data directory, so the broker's
+ * threads only forward chunks.
  */
 export async function* backupOf(config: Config, clock: Clock, logger: Logger): AsyncGenerator<Uint8Array> {
   const parent = await mkdtemp(join(config.data_dir, prefix));
   const workerData: BackupTask = { config, folder: join(parent, "copy") };
   const worker = new TaskWorker<"more", BackupAnswer>({ program, name: "backup", workerData });
   try {
-    // Respond immediately. The thread can take a second to start and minutes to copy and open a large store, and
+    // Respond immediately. The thread can take a second to start and longer to open a large store, and
     // proxies and clients would time out.
     yield firstLine;
     for (;;) {
@@ -63,6 +62,19 @@ export async function removeCopies({ data_dir: folder }: Config): Promise<void> 
   // A missing directory is reported by the backup itself.
   for (const name of await readdir(folder).catch(() => [])) {
     if (ownFolder.test(name)) await removeCopy(join(folder, name));
+  }
+}
+
+/** Removes files sequentially. `rm` would queue tens of thousands of operations ahead of I/O that clients wait for. */
+async function removeCopy(path: string): Promise<void> {
+  try {
+    for (const entry of await readdir(path, { withFileTypes: true })) {
+      const inner = join(path, entry.name);
+      await (entry.isDirectory() ? removeCopy(inner) : unlink(inner));
+    }
+    await rmdir(path);
+  } catch {
+    // The copy only wastes space and is removed at the next startup. The backup itself is still complete.
   }
 }
 

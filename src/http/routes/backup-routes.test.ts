@@ -38,8 +38,8 @@ async function startBackups(data_dir: string): Promise<TestBackups> {
 describe("/backup", () => {
   it("starts immediately, and the log says why it was cut off", async () => {
     const data_dir = temporaryFolder("cut-backup");
-    mkdirSync(join(data_dir, "db"));
-    writeFileSync(join(data_dir, "FORMAT"), "akasa data folder, format 2\n");
+    mkdirSync(join(data_dir, "store"));
+    writeFileSync(join(data_dir, "FORMAT"), "akasa data folder, format 4\n");
     await using backups = await startBackups(data_dir);
     const answer = await fetch(backups.url);
     assert.equal(answer.status, 200);
@@ -48,7 +48,7 @@ describe("/backup", () => {
     await assert.rejects(async () => {
       while (!(await reader.read()).done);
     });
-    assert.match(backups.problems.join("\n"), /^[^\n]*the store is damaged \(it has no manifest\)[^\n]*$/);
+    assert.match(backups.problems.join("\n"), /^[^\n]*the store is damaged \(checkpoint.sqlite is missing\)[^\n]*$/);
   });
 
   it("is cleaned up at the next start if the process died during it", async () => {

@@ -1,6 +1,6 @@
 import { ManualClock, silentLogger, systemClock } from "../../base/mod.ts";
 import type { ConfigSettings } from "../../config/mod.ts";
-import { LevelStore, LocalJournal } from "../../store/mod.ts";
+import { DiskStore, LocalJournal } from "../../store/mod.ts";
 import { restoreShard } from "../restore-shard.ts";
 import { MemoryBroker, type MemoryBrokerDependencies } from "./memory-broker.ts";
 import type { MemoryClient } from "./memory-client.ts";
@@ -23,7 +23,7 @@ export class DurableBroker extends MemoryBroker {
   ): Promise<DurableBroker> {
     const clock = new ManualClock(1_700_000_000_000 + secondsLater * 1000);
     const services = { clock, pace: systemClock, logger: silentLogger };
-    const journal = new LocalJournal(await LevelStore.open(folder), { storeBytesMax: 1e12 }, services);
+    const journal = new LocalJournal(await DiskStore.open(folder), { storeBytesMax: 1e12 }, services);
     const broker = new DurableBroker(settings, journal, { ...replaced, clock });
     await restoreShard(broker.shard, journal, silentLogger);
     return broker;

@@ -4,7 +4,7 @@ import type { BreakableStore } from "../../store/fuzz/breakable-store.ts";
 import { PacedPort, PacedChannel } from "../../store/fuzz/paced-ports.ts";
 import {
   type FromStore,
-  LevelStore,
+  DiskStore,
   SessionDirectory,
   SharedJournal,
   loadStoreServer,
@@ -66,7 +66,7 @@ export class DurableCluster extends MemoryCluster {
 
   static async start(options: DurableClusterOptions): Promise<DurableCluster> {
     const writer = new StoreWriter(
-      options.store ?? (await LevelStore.open(options.folder)),
+      options.store ?? (await DiskStore.open(options.folder)),
       { storeBytesMax: 1e12 },
       { pace: systemClock, logger: silentLogger },
     );

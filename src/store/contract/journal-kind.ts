@@ -2,9 +2,9 @@ import { rmSync } from "node:fs";
 import { MessageChannel } from "node:worker_threads";
 import { silentLogger, systemClock } from "../../base/mod.ts";
 import { type Journal, MemoryJournal } from "../journal.ts";
-import { LevelStore } from "../level/level-store.ts";
-import { LocalJournal } from "../level/local-journal.ts";
-import { StoreWriter } from "../level/store-writer.ts";
+import { DiskStore } from "../folder/disk-store.ts";
+import { LocalJournal } from "../writer/local-journal.ts";
+import { StoreWriter } from "../writer/store-writer.ts";
 import { PacedPort, PacedChannel } from "../fuzz/paced-ports.ts";
 import { SharedJournal } from "../ports/shared-journal.ts";
 import type { FromStore, StorePort, ToStore } from "../ports/store-message.ts";
@@ -44,7 +44,7 @@ export function testFolder(): { readonly path: string } & Disposable {
 
 /** Opens and restores a journal of the level `local`. */
 export async function openLocal(path: string, visitor: StoreVisitor = noVisitor): Promise<LocalJournal> {
-  const store = await LevelStore.open(path);
+  const store = await DiskStore.open(path);
   const journal = new LocalJournal(store, { storeBytesMax: 1e12 }, { clock: systemClock, logger: silentLogger });
   try {
     await journal.restore(visitor);
@@ -61,7 +61,7 @@ async function openShared(
 ): Promise<OpenedJournal> {
   const folder = testFolder();
   const services = { pace: systemClock, logger: silentLogger };
-  const writer = new StoreWriter(await LevelStore.open(folder.path), { storeBytesMax: 1e12 }, services);
+  const writer = new StoreWriter(await DiskStore.open(folder.path), { storeBytesMax: 1e12 }, services);
   const server = new StoreServer(writer, 1);
   const [storeEnd, shardEnd] = ports();
   server.attach(0, storeEnd);

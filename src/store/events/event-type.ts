@@ -89,7 +89,7 @@ export const EventType = {
 export type EventType = (typeof EventType)[keyof typeof EventType];
 
 /** Version of the layout of events and of the data folder. */
-export const formatVersion = 3;
+export const formatVersion = 4;
 
 /** Size of an event's header: type and length. */
 export const eventHead = 5;

@@ -55,6 +55,16 @@ export const KeySpace = {
 /** One of {@link KeySpace}'s values. */
 export type KeySpace = (typeof KeySpace)[keyof typeof KeySpace];
 
+/** Returns the name of a key space, for messages. */
+export function spaceName(space: number): string {
+  return Object.entries(KeySpace).find(([, value]) => value === space)?.[0] ?? "unknown";
+}
+
+/** Returns the range of the keys from one key space up to and including another. */
+export function spaceRange(first: KeySpace, last: KeySpace = first): { readonly gte: Buffer; readonly lt: Buffer } {
+  return { gte: spaceStart(first), lt: spaceStart(last + 1) };
+}
+
 /** Returns the first key of a key space, which is also the end of the previous space. */
 export function spaceStart(space: number): Buffer {
   return Buffer.of(space);

@@ -3,7 +3,7 @@ import { EventJournal } from "../event-journal.ts";
 import type { EventSink, SinkListener } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
 import type { JournalStatistics } from "../journal.ts";
-import { noListener } from "../level/store-writer.ts";
+import { noListener } from "../writer/store-writer.ts";
 import type { PackedValues } from "../packed-values.ts";
 import { newStatistics } from "../ports/store-message.ts";
 import type { Destination } from "../streams/destination.ts";

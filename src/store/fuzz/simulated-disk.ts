@@ -1,32 +1,23 @@
-import { pause } from "../../base/mod.ts";
-import { BatchTarget } from "../level/batch-target.ts";
-import { positionEvent } from "../events/position-event.ts";
-import { ValueChecksummer } from "../level/sealed-value.ts";
-import { KeySpace } from "../events/store-keys.ts";
-import { type LogPosition, positionOf } from "../level/restore.ts";
-import type { StoreEntries } from "../level/store-writer.ts";
-import type { JournalDatabase, LevelStore } from "../level/level-store.ts";
-import type { Database } from "../level/open-database.ts";
 import type { Life } from "../../base/fuzz/timeline.ts";
+import { pause } from "../../base/mod.ts";
+import type { Database, DatabaseReader, Flush, Page, ReadRequest } from "../engine/database.ts";
+import { entryEnd, EntryList, keyAt, valueAt, valueLength } from "../engine/entries.ts";
+import { positionEvent } from "../events/position-event.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import { ValueChecksummer } from "../events/value-checksum.ts";
+import type { DiskStore } from "../folder/disk-store.ts";
+import type { JournalDatabase } from "../writer/journal-database.ts";
+import { type LogPosition, positionOf } from "../writer/restore.ts";
+import type { StoreEntries } from "../writer/store-writer.ts";
 
 /** Values by key. Keys are Latin-1 strings, which sort like their bytes. */
 export type Entries = ReadonlyMap<string, Buffer>;
 
-type Key = Buffer | string;
-
 /** Null: the key is deleted. */
-type Change = readonly [key: string, value: Buffer | null];
-
-interface Range {
-  readonly gt?: Key;
-  readonly gte?: Key;
-  readonly lt?: Key;
-  readonly limit?: number;
-  readonly snapshot?: { readonly entries: Entries };
-}
+export type Change = readonly [key: string, value: Buffer | null];
 
 /**
- * A deterministic in-memory replacement for a node's LevelDB, whose own threads would make runs irreproducible. It
+ * A deterministic in-memory replacement for a node's database, whose threads would make runs irreproducible. It
  * tracks which writes were fsynced, so that a simulated power loss can drop the others.
  */
 export class SimulatedDisk {
@@ -39,20 +30,32 @@ export class SimulatedDisk {
   /** Opens the database for one incarnation of the node. */
   open(life: Life): JournalDatabase {
     const wait = (): Promise<void> => pause(life, life.timeline.delay(this.usualMilliseconds));
-    // Implements only the part of LevelDB that the store uses.
-    const database = new MemoryDatabase(this, wait) as unknown as Database;
+    const delayed = <Result>(result: Result): Promise<Result> => wait().then(() => result);
+    const readerOf = (entries: () => Entries): DatabaseReader => ({
+      read: (request) => delayed(pageOf(entries(), request)),
+      getMany: (keys) => delayed(valuesOf(entries(), keys)),
+    });
     const done = (): Promise<void> => Promise.resolve();
-    return {
-      database,
-      target: (counts, failed) => new BatchTarget(database, counts, failed),
-      size: () => Promise.resolve(0),
-      guarded: (read) => read(),
-      flush: () => Promise.resolve(this.#flush()),
-      reopen: done,
-      compact: done,
-      repair: () => Promise.resolve([]),
+    const database: Database = {
+      ...readerOf(() => this.entries),
+      bytes: 0,
+      problem: null,
+      write: async (batch, flush) => {
+        const changes = changesOf(batch.bytes);
+        await wait();
+        this.write(changes, flush);
+        // Readers see the write before the writer is notified.
+        await wait();
+      },
+      snapshot: () => {
+        const entries = new Map(this.entries);
+        return { ...readerOf(() => entries), [Symbol.asyncDispose]: done };
+      },
+      limitTo: () => {},
+      maintain: done,
       close: done,
     };
+    return { path: "simulated", database, close: done };
   }
 
   /** The log position that would survive a power loss. */
@@ -68,8 +71,8 @@ export class SimulatedDisk {
   }
 
   /** The methods with which a node replaces its data by a snapshot. */
-  copyTarget(): Pick<LevelStore, "position" | "isEmpty" | "beginCopy" | "fill" | "flush" | "reopen"> {
-    const write = (changes: readonly Change[]): Promise<void> => Promise.resolve(this.write(changes, {}));
+  copyTarget(): Pick<DiskStore, "position" | "isEmpty" | "beginCopy" | "fill" | "flush"> {
+    const write = (changes: readonly Change[]): Promise<void> => Promise.resolve(this.write(changes, "later"));
     return {
       position: () => Promise.resolve(positionIn(this.entries)),
       isEmpty: () => Promise.resolve([...this.entries.keys()].every((key) => key.charCodeAt(0) === KeySpace.time)),
@@ -80,14 +83,13 @@ export class SimulatedDisk {
       },
       fill: (page) => write(page.map(([key, value]) => [textOf(key), value])),
       flush: () => Promise.resolve(this.#flush()),
-      reopen: () => Promise.resolve(),
     };
   }
 
-  write(changes: readonly Change[], { sync = false }: { readonly sync?: boolean }): void {
-    apply(changes, this.entries);
+  write(changes: readonly Change[], flush: Flush): void {
+    applyChanges(changes, this.entries);
     this.#unflushed.push(changes);
-    if (sync) this.#flush();
+    if (flush === "now") this.#flush();
   }
 
   /** Simulates a power loss. A prefix of the unsynced batches may survive. */
@@ -98,7 +100,7 @@ export class SimulatedDisk {
   }
 
   #flush(): void {
-    for (const changes of this.#unflushed) apply(changes, this.#flushed);
+    for (const changes of this.#unflushed) applyChanges(changes, this.#flushed);
     this.#unflushed = [];
   }
 }
@@ -110,84 +112,41 @@ function positionIn(entries: Entries): LogPosition | null {
   return value === undefined ? null : positionOf(positionKey, Buffer.from(value));
 }
 
-function apply(changes: readonly Change[], entries: Map<string, Buffer>): void {
+/** Applies changes to a map. */
+export function applyChanges(changes: readonly Change[], entries: Map<string, Buffer>): void {
   for (const [key, value] of changes) {
     if (value === null) entries.delete(key);
     else entries.set(key, value);
   }
 }
 
-function textOf(key: Key): string {
-  return typeof key === "string" ? key : key.toString("latin1");
+function textOf(key: Buffer): string {
+  return key.toString("latin1");
 }
 
-class MemoryDatabase {
-  readonly status = "open";
-  readonly #disk: SimulatedDisk;
-  readonly #wait: () => Promise<void>;
-
-  constructor(disk: SimulatedDisk, wait: () => Promise<void>) {
-    this.#disk = disk;
-    this.#wait = wait;
+/** Decodes a batch. */
+export function changesOf(bytes: Buffer): Change[] {
+  const changes: Change[] = [];
+  for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) {
+    changes.push([textOf(keyAt(bytes, at)), valueLength(bytes, at) < 0 ? null : Buffer.from(valueAt(bytes, at))]);
   }
+  return changes;
+}
 
-  async get(key: Key): Promise<Buffer | undefined> {
-    return (await this.getMany([key]))[0];
-  }
+/** Reads a map like a database. */
+export function valuesOf(entries: Entries, keys: readonly Buffer[]): (Buffer | null)[] {
+  return keys.map((key) => entries.get(textOf(key))).map((value) => (value === undefined ? null : Buffer.from(value)));
+}
 
-  async getMany(keys: readonly Key[]): Promise<(Buffer | undefined)[]> {
-    const values = keys.map((key) => this.#disk.entries.get(textOf(key)));
-    await this.#wait();
-    return values.map((value) => (value === undefined ? undefined : Buffer.from(value)));
+/** Reads a map like a database. */
+export function pageOf(entries: Entries, { gte, lt, limit, bytesMax, keysOnly = false }: ReadRequest): Page {
+  const [from, to] = [textOf(gte), textOf(lt)];
+  const page = new EntryList(256);
+  const keys = [...entries.keys()].filter((key) => key >= from && key < to);
+  for (const text of keys.toSorted()) {
+    const key = Buffer.from(text, "latin1");
+    if (page.count >= limit || page.length >= bytesMax) return { bytes: page.bytes, count: page.count, next: key };
+    page.put(key, keysOnly ? Buffer.alloc(0) : (entries.get(text) as Buffer));
   }
-
-  snapshot(): object {
-    return { entries: new Map(this.#disk.entries), close: () => Promise.resolve() };
-  }
-
-  iterator(range: Range): object {
-    return this.#read(range, (key, value) => [key, value]);
-  }
-
-  keys(range: Range): object {
-    return this.#read(range, (key) => key);
-  }
-
-  values(range: Range): object {
-    return this.#read(range, (_, value) => value);
-  }
-
-  batch(): object {
-    let changes: Change[] = [];
-    const put = (key: Key, value: Buffer | null): object => {
-      changes.push([textOf(key), value === null ? null : Buffer.from(value)]);
-      return batch;
-    };
-    const del = (key: Key): object => put(key, null);
-    const write = async (options: { readonly sync?: boolean } = {}): Promise<void> => {
-      await this.#wait();
-      this.#disk.write(changes, options);
-      // Readers see the write before the writer is notified.
-      await this.#wait();
-    };
-    const clear = (): void => void (changes = []);
-    const batch = { put, del, write, _put: put, _del: del, _write: write, _clear: clear };
-    return batch;
-  }
-
-  #read<Item>({ gt, gte = "", lt, limit = Infinity, snapshot }: Range, itemOf: (key: Buffer, value: Buffer) => Item) {
-    const [from, to] = [gt === undefined ? textOf(gte) : `${textOf(gt)}\0`, lt === undefined ? "\u0100" : textOf(lt)];
-    const found: (readonly [string, Buffer])[] = [];
-    for (const entry of snapshot?.entries ?? this.#disk.entries)
-      if (entry[0] >= from && entry[0] < to) found.push(entry);
-    const all = found.toSorted(([one], [other]) => (one < other ? -1 : 1)).slice(0, limit);
-    let rest = [...all];
-    const nextv = async (size: number): Promise<Item[]> => {
-      const page = rest.splice(0, size);
-      await this.#wait();
-      return page.map(([key, value]) => itemOf(Buffer.from(key, "latin1"), Buffer.from(value)));
-    };
-    const seek = (target: Key): void => void (rest = all.filter(([key]) => key >= textOf(target)));
-    return { nextv, seek, all: () => nextv(Infinity), close: () => Promise.resolve() };
-  }
+  return { bytes: page.bytes, count: page.count, next: null };
 }

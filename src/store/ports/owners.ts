@@ -1,6 +1,6 @@
 import { bodyLayout, eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { eventEnd, readEvent, type StoredEvent } from "../events/stored-event.ts";
-import { type EntryVisitor, type LastNumbers, noEntries } from "../level/restore.ts";
+import { type EntryVisitor, type LastNumbers, noEntries } from "../writer/restore.ts";
 import type { SessionMark } from "../stored-message.ts";
 import type { SharedWriter } from "./shared-writer.ts";
 

@@ -1,4 +1,4 @@
-import type { ForwardedEntry } from "../level/read-forwarded.ts";
+import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import type { SessionMark, StoredQueue } from "../stored-message.ts";
 import { packValues } from "../packed-values.ts";
 import type { FromStore, StorePort, ToStore, ForwardedPage } from "./store-message.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { ForwardedEntry } from "../level/read-forwarded.ts";
+import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import { unpackValues } from "../packed-values.ts";
 import { RecentPages } from "./recent-pages.ts";
 

@@ -1,4 +1,4 @@
-import type { ForwardedEntry, ForwardedRequest } from "../level/read-forwarded.ts";
+import type { ForwardedEntry, ForwardedRequest } from "../writer/read-forwarded.ts";
 import { pageOf } from "./part-writer.ts";
 import type { ForwardedPage } from "./store-message.ts";
 

@@ -2,7 +2,7 @@ import { AkasaError } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import type { EventSink, SinkListener } from "../event-sink.ts";
 import type { JournalStatistics } from "../journal.ts";
-import { noListener } from "../level/store-writer.ts";
+import { noListener } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
@@ -15,6 +15,7 @@ export class RemoteSink implements EventSink {
   failing = false;
   refuses = false;
   outOfRoom = false;
+  isAlmostFull = false;
   listener: SinkListener = noListener;
   readonly #port: StorePort<ToStore, FromStore>;
   readonly #reads = new PendingCalls<PackedValues | StreamResponse>();
@@ -68,6 +69,7 @@ export class RemoteSink implements EventSink {
         this.failing = message.failing;
         this.refuses = message.refuses;
         this.outOfRoom = message.outOfRoom;
+        this.isAlmostFull = message.isAlmostFull === true;
         this.statistics.storeBytes = message.storeBytes;
         if (message.failing) this.listener.failing();
         return undefined;

@@ -1,5 +1,5 @@
-import type { EntryVisitor, LastNumbers, PageRead } from "../level/restore.ts";
-import type { StoreWriter, TurnEvents } from "../level/store-writer.ts";
+import type { EntryVisitor, LastNumbers, PageRead } from "../writer/restore.ts";
+import type { StoreWriter, TurnEvents } from "../writer/store-writer.ts";
 
 /** Commits the events of several shards: a database, or a replicated log backed by a database. */
 export interface SharedWriter extends Pick<
@@ -12,6 +12,7 @@ export interface SharedWriter extends Pick<
   | "failing"
   | "refuses"
   | "outOfRoom"
+  | "isAlmostFull"
   | "listener"
   | "scan"
   | "hasMarks"

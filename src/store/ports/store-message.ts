@@ -74,6 +74,8 @@ export type FromStore =
       readonly failing: boolean;
       readonly refuses: boolean;
       readonly outOfRoom: boolean;
+      /** Absent in the messages of older nodes. */
+      readonly isAlmostFull?: boolean;
       readonly storeBytes: number;
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }

@@ -6,7 +6,7 @@ import { noVisitor, openLocal, testFolder } from "../contract/journal-kind.ts";
 import { EventLog } from "../events/event-log.ts";
 import { BreakableStore } from "../fuzz/breakable-store.ts";
 import { PacedPort, PacedChannel } from "../fuzz/paced-ports.ts";
-import { StoreWriter } from "../level/store-writer.ts";
+import { StoreWriter } from "../writer/store-writer.ts";
 import { Publication } from "../publication.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { pageOf } from "./part-writer.ts";

@@ -1,7 +1,7 @@
 import { AkasaError, type Lease } from "../../base/mod.ts";
-import type { ForwardedEntry } from "../level/read-forwarded.ts";
-import type { EntryVisitor, LastNumbers } from "../level/restore.ts";
-import type { SessionConflict } from "../level/session-directory.ts";
+import type { ForwardedEntry } from "../writer/read-forwarded.ts";
+import type { EntryVisitor, LastNumbers } from "../writer/restore.ts";
+import type { SessionConflict } from "../writer/session-directory.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { Owners } from "./owners.ts";
@@ -87,7 +87,7 @@ export class StoreServer implements SharedStore {
     this.#owners = new Owners(shardCount);
     this.#retained = new RetainedFeed(writer);
     writer.listener = {
-      stretch: ({ events, shardIndex }) => {
+      submitted: ({ events, shardIndex }) => {
         this.#owners.note(events, shardIndex);
         this.#retained.note(events);
       },
@@ -262,8 +262,8 @@ export class StoreServer implements SharedStore {
   }
 
   #sendState({ port }: Client): void {
-    const { failing, refuses, outOfRoom, statistics } = this.#writer;
-    port.send({ kind: "state", failing, refuses, outOfRoom, storeBytes: statistics.storeBytes });
+    const { failing, refuses, outOfRoom, isAlmostFull, statistics } = this.#writer;
+    port.send({ kind: "state", failing, refuses, outOfRoom, isAlmostFull, storeBytes: statistics.storeBytes });
   }
 
   async #ownerOf({ clientId, isCurrent }: Extract<ToStore, { kind: "owner" }>): Promise<SessionOwner> {

@@ -1,5 +1,6 @@
 import { tenantOf } from "../../protocol/mod.ts";
-import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { readEntries } from "../engine/database.ts";
+import { KeySpace, spaceRange } from "../events/store-keys.ts";
 import type { Destination, DestinationDefinition, DestinationStatus } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters, StoredWorkQueue } from "./stored-queue.ts";
 import { StoredStream } from "./stored-stream.ts";
@@ -48,9 +49,8 @@ export class Catalog {
 
   /** @throws AkasaError `store_damaged` */
   async load(): Promise<void> {
-    const database = this.#dependencies.database();
-    const range = { gte: spaceStart(KeySpace.destination), lt: spaceStart(KeySpace.destination + 1) };
-    for (const [key, stored] of await database.iterator(range).all()) {
+    const { database } = this.#dependencies;
+    for (const [key, stored] of await readEntries(database, spaceRange(KeySpace.destination))) {
       const id = key.readUInt32BE(1);
       if (id === 0) {
         this.#head = readJson(key, stored) as CatalogHead;
@@ -139,13 +139,10 @@ export class Catalog {
     for (const definition of definitions) this.define(definition, (before) => [...others(before), node].toSorted());
   }
 
-  /** Returns the messages of the deleted destination; null if it was gone. */
-  delete(id: number): CatalogEntry["data"] | null {
-    const data = this.change(id);
-    if (data === null) return null;
+  delete(id: number): void {
+    if (this.change(id) === null) return;
     this.#entries.delete(id);
     this.#head.definedAt = this.#head.version;
-    return data;
   }
 
   /** Adds the changed definitions and counters to a commit. */

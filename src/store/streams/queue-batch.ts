@@ -1,5 +1,5 @@
 import { KeySpace } from "../events/store-keys.ts";
-import type { Database } from "../level/open-database.ts";
+import type { Database } from "../engine/database.ts";
 import type { StreamCommand } from "./stream-command.ts";
 import { contentOf, type KeyChanges, offsetKey, placeholderValue, taggedValue } from "./stream-values.ts";
 
@@ -33,8 +33,8 @@ export class QueueBatch {
     const batch = new QueueBatch(keys.length > 0);
     const values = keys.length === 0 ? [] : await database.getMany(keys);
     for (const [index, key] of keys.entries()) {
-      const stored = values[index];
-      if (stored === undefined) continue;
+      const stored = values[index] ?? null;
+      if (stored === null) continue;
       const size = stored.length - valueOverhead;
       batch.#values.set(key.toString("latin1"), { content: contentOf(key, stored), size });
     }

@@ -1,6 +1,7 @@
+import { ownCopy } from "../engine/entries.ts";
 import { MessageBit } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import type { Database } from "../level/open-database.ts";
+import { type Database, entriesOf, pagesOf, readEntries } from "../engine/database.ts";
 import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals, SlotWorkers } from "./destination.ts";
 import type { QueueBatch } from "./queue-batch.ts";
 import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
@@ -62,7 +63,7 @@ export class StoredWorkQueue {
 
   /** @throws AkasaError `store_damaged` */
   async load(database: Database): Promise<void> {
-    for await (const [key, stored] of database.iterator(rangeOf(KeySpace.delivery, this.id))) {
+    for (const [key, stored] of await readEntries(database, rangeOf(KeySpace.delivery, this.id))) {
       this.#deliveries.set(offsetOf(key), readJson(key, stored) as Delivery);
     }
     this.commit();
@@ -212,24 +213,20 @@ export class StoredWorkQueue {
     read: (offset: number, content: () => Buffer | null) => Message | null,
   ): Promise<QueuePage<Message>> {
     const { next } = this.committed;
-    const range = { gte: this.#key(space, from), lt: this.#key(space, next), highWaterMarkBytes: pageBytes / 4 };
-    const iterator = database.iterator(range);
+    const range = { gte: this.#key(space, from), lt: this.#key(space, next), limit: Math.max(16, limit + 1) };
     const messages: Message[] = [];
-    try {
-      for (let bytes = 0; ;) {
-        const entries = await iterator.nextv(Math.max(16, limit));
-        if (entries.length === 0) return { messages, to: Math.max(from, next), isLast: true };
-        for (const [key, stored] of entries) {
-          if (messages.length >= limit || bytes >= pageBytes) return { messages, to: offsetOf(key), isLast: false };
-          const message = read(offsetOf(key), () => contentOf(key, stored));
-          if (message === null) continue;
-          messages.push(message);
-          bytes += stored.length;
-        }
+    let bytes = 0;
+    for await (const page of pagesOf(database, range)) {
+      for (const [key, stored] of entriesOf(page)) {
+        if (messages.length >= limit || bytes >= pageBytes) return { messages, to: offsetOf(key), isLast: false };
+        // A view would keep the whole page alive, and would send all of it to another thread.
+        const message = read(offsetOf(key), () => contentOf(key, ownCopy(stored)));
+        if (message === null) continue;
+        messages.push(message);
+        bytes += stored.length;
       }
-    } finally {
-      await iterator.close();
     }
+    return { messages, to: Math.max(from, next), isLast: true };
   }
 
   #removeWorkers(isGone: (slot: number) => boolean): boolean {

@@ -1,6 +1,6 @@
 import { localName, tenantField, type TopicFilter, topicBytesMatch } from "../../protocol/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { type Database, isTableError } from "../level/open-database.ts";
+import { type Database, getValue, readEntries } from "../engine/database.ts";
 import type { StreamDefinition } from "./destination.ts";
 import {
   type Block,
@@ -39,6 +39,9 @@ const pageBytes = 96 * 1024;
 /** Index entries that one narrowed read may skip. */
 const summariesPerRead = 256;
 
+/** Offsets whose index entries one step of a backward search reads, at most. */
+const windowOffsetsMax = 65_536;
+
 /** A test that is false for all records before some record, and true from that record on. */
 type RecordTest = (place: RecordPlace) => boolean;
 
@@ -59,8 +62,6 @@ export class StoredStream {
   #first: RecordPlace = { offset: 0, timestamp: -Infinity, position: 0 };
   /** The ends of the corrupt blocks found so far. */
   readonly #damaged = new Set<number>();
-  /** The ends of the gaps in the index that remained after a repair. */
-  readonly #knownGaps = new Set<number>();
 
   constructor(id: number, counters: StreamCounters, dependencies: StreamStoreDependencies) {
     this.id = id;
@@ -71,8 +72,8 @@ export class StoredStream {
   /** Reads the open block. */
   async load(database: Database): Promise<void> {
     const key = trimmedKey(this.id);
-    const stored = await database.get(key);
-    if (stored !== undefined) this.trimmedTo = (readJson(key, stored) as { readonly offset: number }).offset;
+    const stored = await getValue(database, key);
+    if (stored !== null) this.trimmedTo = (readJson(key, stored) as { readonly offset: number }).offset;
     const { tailStart, next } = this.tail.counters;
     if (!(await this.tail.load(database))) this.#reportDamage(tailStart, next);
   }
@@ -140,37 +141,20 @@ export class StoredStream {
 
   /** Returns up to `limit` index entries of the blocks that end after an offset. Corrupt entries are left out. */
   async summariesFrom(offset: number, limit: number): Promise<BlockSummary[]> {
-    const { tailStart } = this.tail.committed;
-    const summaries = await this.#readIndex(offset, limit);
-    const gapEnd = firstGapEnd(summaries, Math.max(offset, this.trimmedTo), summaries.length < limit ? tailStart : 0);
-    if (gapEnd === null || this.#knownGaps.has(gapEnd)) return summaries;
-    // One corrupt key can end an iteration early, which would hide all later blocks.
-    await this.#dependencies.repair(KeySpace.blockIndex);
-    this.#knownGaps.add(gapEnd);
-    return this.#readIndex(offset, limit);
-  }
-
-  async #readIndex(offset: number, limit: number): Promise<BlockSummary[]> {
-    const range = { ...rangeOf(KeySpace.blockIndex, this.id, offset + 1), limit, fillCache: false };
-    const entries = (await this.#dependencies.database().iterator(range).all()).filter(hasOffset);
+    const range = { ...rangeOf(KeySpace.blockIndex, this.id, offset + 1), limit };
+    const entries = (await readEntries(this.#dependencies.database, range)).filter(hasOffset);
     const summaries = entries.flatMap(([key, stored]) => readSummary(key, stored) ?? []);
     const last = entries.at(-1)?.[0];
     if (last === undefined || summaries.length > 0) return summaries;
-    return this.#readIndex(Math.max(offset + 1, offsetOf(last)), limit);
+    return this.summariesFrom(Math.max(offset + 1, offsetOf(last)), limit);
   }
 
   /** Returns a block, or null if it is corrupt or retention has deleted it. */
   async block({ start, end, position, size }: BlockSummary): Promise<Block | null> {
     const key = offsetKey(KeySpace.block, this.id, end);
-    try {
-      const stored = await this.#dependencies.database().get(key, { fillCache: false });
-      const records = stored === undefined ? null : contentOf(key, stored);
-      if (records?.length === size) return { start, position, records };
-    } catch (error) {
-      if (!isTableError(error)) throw error;
-      // A compaction would fail on this table, and with it all writes.
-      void this.#dependencies.repair(KeySpace.block);
-    }
+    const stored = await getValue(this.#dependencies.database, key);
+    const records = stored === null ? null : contentOf(key, stored);
+    if (records?.length === size) return { start, position, records };
     this.#reportDamage(start, end);
     return null;
   }
@@ -299,32 +283,26 @@ export class StoredStream {
     const inTail = findIn(end.tail);
     if (inTail !== null) return inTail;
     const mayMatch = blockTest(filter);
-    const gt = offsetKey(KeySpace.blockIndex, this.id, this.#first.offset);
-    // The search can read the whole stream, and no iterator may stay open that long: see `JournalDatabase.openCopy`.
-    for (let lt = offsetKey(KeySpace.blockIndex, this.id, end.tailStart + 1); ;) {
-      const range = { gt, lt, reverse: true, limit: summariesPerRead, fillCache: false };
-      const entries = await this.#dependencies.database().iterator(range).all();
-      for (const [key, stored] of entries) {
-        const summary = readSummary(key, stored);
-        const block = summary !== null && mayMatch(summary) ? await this.block(summary) : null;
-        const offset = block === null ? null : findIn(block);
-        if (offset !== null) return offset;
-      }
-      const last = entries.at(-1)?.[0];
-      if (last === undefined || last.compare(lt) >= 0) return 0;
-      lt = last;
+    for await (const summary of this.#summariesBefore(end.tailStart)) {
+      const block = mayMatch(summary) ? await this.block(summary) : null;
+      const offset = block === null ? null : findIn(block);
+      if (offset !== null) return offset;
+    }
+    return 0;
+  }
+
+  /** Yields the index entries of the retained blocks up to an offset, newest first. */
+  async *#summariesBefore(end: number): AsyncGenerator<BlockSummary> {
+    // The database reads only forwards, so read windows of offsets. A window grows while it has few blocks.
+    for (let [to, window] = [end, summariesPerRead]; to > this.#first.offset;) {
+      const from = Math.max(this.#first.offset, to - window);
+      const [gte, lt] = [from, to].map((offset) => offsetKey(KeySpace.blockIndex, this.id, offset + 1));
+      const entries = await readEntries(this.#dependencies.database, { gte: gte as Buffer, lt: lt as Buffer });
+      yield* entries.flatMap(([key, stored]) => readSummary(key, stored) ?? []).toReversed();
+      to = from;
+      window = entries.length < summariesPerRead ? Math.min(window * 2, windowOffsetsMax) : Math.ceil(window / 2);
     }
   }
-}
-
-/** Returns the end of the first range between two offsets that the summaries do not cover; null if there is none. */
-function firstGapEnd(summaries: readonly BlockSummary[], from: number, to: number): number | null {
-  let covered = from;
-  for (const { start, end } of summaries) {
-    if (start > covered) return start;
-    covered = Math.max(covered, end);
-  }
-  return covered < to ? to : null;
 }
 
 /** An upper bound of the place of a block's last record. */

@@ -1,5 +1,5 @@
-import { KeySpace, numberKey, spaceStart } from "../events/store-keys.ts";
-import type { Database } from "../level/open-database.ts";
+import { KeySpace, numberKey, spaceRange } from "../events/store-keys.ts";
+import { type Database, readEntries } from "../engine/database.ts";
 import type { StreamCursor } from "./destination.ts";
 import { jsonValue, type KeyChanges, readJson } from "./stream-values.ts";
 
@@ -10,8 +10,8 @@ export class StreamCursors {
 
   /** @throws AkasaError `store_damaged` */
   async load(database: Database): Promise<void> {
-    const range = { gte: spaceStart(KeySpace.cursor), lt: spaceStart(KeySpace.cursor + 1) };
-    for await (const [key, stored] of database.iterator(range)) this.#add(readJson(key, stored) as StreamCursor);
+    const entries = await readEntries(database, spaceRange(KeySpace.cursor));
+    for (const [key, stored] of entries) this.#add(readJson(key, stored) as StreamCursor);
   }
 
   ofSession(session: number): StreamCursor[] {

@@ -7,11 +7,12 @@ import { ManualClock, silentLogger, systemClock } from "../../base/mod.ts";
 import { topicMatches, type TopicFilter, topicName } from "../../protocol/mod.ts";
 import { readMessage } from "../events/message-bytes.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { LevelStore } from "../level/level-store.ts";
-import { LocalJournal } from "../level/local-journal.ts";
+import { DiskStore } from "../folder/disk-store.ts";
+import { LocalJournal } from "../writer/local-journal.ts";
 import { Publication } from "../publication.ts";
 import type { StreamCommand } from "./stream-command.ts";
 import { offsetKey } from "./stream-values.ts";
+import { setValue } from "../contract/stored-entries.ts";
 
 const [streamId, queueId] = [1, 2];
 const topics = ["a", "a/b", "a/c/d", "rare/x"];
@@ -19,7 +20,7 @@ const attemptsMax = 2;
 
 class Replica {
   journal!: LocalJournal;
-  #store!: LevelStore;
+  #store!: DiskStore;
   readonly #folder = temporaryFolder("stream-store");
   readonly #clock: ManualClock;
 
@@ -29,7 +30,7 @@ class Replica {
 
   async open(): Promise<void> {
     const services = { clock: this.#clock, pace: systemClock, logger: silentLogger };
-    this.#store = await LevelStore.open(this.#folder);
+    this.#store = await DiskStore.open(this.#folder);
     this.journal = new LocalJournal(this.#store, { storeBytesMax: 1e12 }, services);
     const ignore = (): void => {};
     const visitor = { session: ignore, presence: ignore, subscription: ignore, will: ignore, received: ignore };
@@ -55,9 +56,9 @@ class Replica {
   /** Flips a bit in a stored value. */
   async corrupt(key: Buffer): Promise<void> {
     await this.journal.settled();
-    const value = (await this.#store.database.get(key)) ?? assert.fail("the key is not stored");
+    const value = (await this.#store.database.getMany([key]))[0] ?? assert.fail("the key is not stored");
     value.writeUInt8(value.readUInt8(1) ^ 1, 1);
-    await this.#store.database.put(key, value);
+    await setValue(this.#store.database, key, value);
   }
 
   /** Returns `offset payload` for each matching message, and the number of lost messages. */

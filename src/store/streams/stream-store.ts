@@ -1,6 +1,6 @@
 import { appendedLayout, eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { eventEnd } from "../events/stored-event.ts";
-import type { TurnEvents } from "../level/store-writer.ts";
+import type { TurnEvents } from "../writer/store-writer.ts";
 import { Catalog } from "./catalog.ts";
 import { QueueBatch } from "./queue-batch.ts";
 import { StoredWorkQueue } from "./stored-queue.ts";
@@ -35,22 +35,13 @@ export class StreamStore {
   static async open(dependencies: StreamStoreDependencies): Promise<StreamStore> {
     const store = new StreamStore(dependencies);
     await store.#catalog.load();
-    await store.#cursors.load(dependencies.database());
+    await store.#cursors.load(dependencies.database);
     return store;
   }
 
   /** Number of destinations. */
   get size(): number {
     return this.#catalog.committed.size;
-  }
-
-  /** Number of messages and dead letters in all queues. */
-  get queueEntries(): number {
-    let entries = 0;
-    for (const { data } of this.#catalog.committed.values()) {
-      if (data instanceof StoredWorkQueue) entries += data.committed.messages + data.committed.deadLetters;
-    }
-    return entries;
   }
 
   /** Allows retention, which needs the store's time base. */
@@ -71,7 +62,7 @@ export class StreamStore {
   async apply(segments: readonly TurnEvents[]): Promise<KeyChanges> {
     if (this.#maintenance.isBehind) await this.#maintenance.catchUp();
     const commands = segments.flatMap(({ events }) => commandsIn(events));
-    const batch = await QueueBatch.read(this.#dependencies.database(), commands);
+    const batch = await QueueBatch.read(this.#dependencies.database, commands);
     let nextCommand = 0;
     for (const { events, shardIndex } of segments) {
       for (let at = 0, end = 0; at < events.length; at = end) {
@@ -115,11 +106,11 @@ export class StreamStore {
       case "extent":
         return stream && stream.extent();
       case "available":
-        return queue && queue.available(database(), request, time.now());
+        return queue && queue.available(database, request, time.now());
       case "granted":
         return queue && queue.granted(request);
       case "deadLetters":
-        return queue && queue.deadLetters(database(), request);
+        return queue && queue.deadLetters(database, request);
     }
   }
 
@@ -188,9 +179,7 @@ export class StreamStore {
 
   #delete(id: number, batch: QueueBatch): void {
     for (const cursor of this.#cursors.ofStream(id)) this.#cursors.delete(cursor, batch.changes);
-    const data = this.#catalog.delete(id);
-    if (!(data instanceof StoredWorkQueue)) return;
-    this.#dependencies.onQueueDeleted(data.counters.messages + data.counters.deadLetters);
+    this.#catalog.delete(id);
   }
 
   #changeQueue(id: number): StoredWorkQueue | null {

@@ -1,6 +1,6 @@
 import { messageLayout } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import type { Database } from "../level/open-database.ts";
+import { type Database, readEntries } from "../engine/database.ts";
 import { type Block, recordHead, summarize } from "./stream-block.ts";
 import {
   contentOf,
@@ -58,7 +58,7 @@ export class StreamTail {
   /** Reads the pieces of the open block. Returns false if a piece is missing or corrupt, which discards the block. */
   async load(database: Database): Promise<boolean> {
     const { next, tailStart } = this.counters;
-    const pieces = await database.iterator(rangeOf(KeySpace.piece, this.#id, tailStart)).all();
+    const pieces = await readEntries(database, rangeOf(KeySpace.piece, this.#id, tailStart));
     this.#pieces = pieces.filter(hasOffset).map(([key]) => offsetOf(key));
     const value = taggedValue(...pieces.flatMap(([key, stored]) => contentOf(key, stored) ?? []));
     let offset = tailStart;

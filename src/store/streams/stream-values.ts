@@ -1,7 +1,7 @@
 // Keys and values of streams and queues. `KeySpace` lists the layouts of the keys.
 import { numberBytes } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { openIfIntact, openValue } from "../level/sealed-value.ts";
+import { openIfIntact, openValue } from "../events/value-checksum.ts";
 
 /** The first byte of every value. It is not an event type, so a value that lost its checksum bit is invalid. */
 export const valueTag = 0x40;

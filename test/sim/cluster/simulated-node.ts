@@ -222,7 +222,7 @@ export class NodeRun {
     while (hasAlarm() === true) await pause(life, 20);
     retention.replica = null;
     await writer.close();
-    // LevelDB finishes a pending write before it closes, which the simulated disk does not.
+    // The engine finishes a pending write before it closes, which the simulated disk does not.
     await pause(life, 1000);
   }
 

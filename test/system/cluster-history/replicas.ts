@@ -2,9 +2,10 @@ import { cpSync, rmSync } from "node:fs";
 import { basename, join } from "node:path";
 import { differencesOf, movesIn } from "../../../src/store/fuzz/compare-replicas.ts";
 import type { Entries } from "../../../src/store/fuzz/simulated-disk.ts";
-import { LevelStore } from "../../../src/store/mod.ts";
+import { DiskStore } from "../../../src/store/mod.ts";
 import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 import { pauseProcess } from "../../kit/pause-process.ts";
+import { entriesIn } from "../../../src/store/contract/stored-entries.ts";
 
 /** Faults that are told. */
 const toldMax = 8;
@@ -34,9 +35,9 @@ function copyStore(from: string, to: string): void {
 }
 
 async function entriesOf(path: string): Promise<Entries> {
-  const store = await LevelStore.open(path);
+  const store = await DiskStore.open(path);
   try {
-    const entries = await store.database.iterator().all();
+    const entries = await entriesIn(store.database);
     return new Map(entries.map(([key, value]) => [key.toString("latin1"), value]));
   } finally {
     await store.close();

@@ -1,0 +1,201 @@
+import { Worker } from "node:worker_threads";
+import { AkasaError, nextTurn } from "../../base/mod.ts";
+import { PendingCalls } from "../../runtime/mod.ts";
+import { type CheckpointCall, CheckpointDatabase, type CheckpointResults } from "./checkpoint-database.ts";
+import type { Checkpoint, CheckpointReader, CheckpointSnapshot, CheckpointStatus } from "./checkpoint.ts";
+import type { Page, ReadRequest } from "./database.ts";
+import { asBuffer, decodeValues, encodeKeys, ownCopy } from "./entries.ts";
+import type { OnCorrupt } from "./runs.ts";
+
+type Result = CheckpointResults[CheckpointCall["kind"]];
+
+/** A message to the checkpoint thread. */
+export interface ThreadCall {
+  readonly id: number;
+  readonly call: CheckpointCall;
+}
+
+/** A message from the checkpoint thread. */
+export type ThreadMessage =
+  | { readonly kind: "ready" }
+  | { readonly kind: "corrupt"; readonly key: Uint8Array; readonly omitted: number }
+  | { readonly kind: "result"; readonly id: number; readonly result: Result }
+  | { readonly kind: "error"; readonly id: number; readonly code: string; readonly message: string };
+
+/**
+ * Where the database is open. A store starts `inline`, on its owner's thread, because a thread would double the start
+ * time and the memory of a small broker. It stays there if the thread cannot start, as in a bundled application.
+ */
+type Location =
+  | { readonly kind: "inline"; readonly database: CheckpointDatabase; readonly move: Promise<void> | null }
+  | { readonly kind: "thread"; readonly worker: Worker }
+  /** The thread has crashed. The next call opens the database again. */
+  | { readonly kind: "lost" }
+  | { readonly kind: "closed" };
+
+const program = new URL(`./checkpoint-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+
+/** Frequent collections of the young generation free the buffers of rows promptly. */
+const resourceLimits = { maxYoungGenerationSizeMb: 3 } as const;
+
+/** Runs a {@link CheckpointDatabase} on this thread or on a thread of its own. */
+export class CheckpointHost implements Checkpoint {
+  status: CheckpointStatus;
+  readonly #folder: string;
+  readonly #onCorrupt: OnCorrupt;
+  readonly #calls = new PendingCalls<Result>();
+  #location: Location;
+  #callsInFlight = 0;
+  #lastSnapshot = 0;
+
+  /** @throws AkasaError `store_damaged` */
+  constructor(folder: string, onCorrupt: OnCorrupt) {
+    this.#folder = folder;
+    this.#onCorrupt = onCorrupt;
+    const database = new CheckpointDatabase(folder, onCorrupt);
+    try {
+      this.status = database.check();
+    } catch (error) {
+      database.run({ kind: "close" });
+      throw error;
+    }
+    this.#location = { kind: "inline", database, move: null };
+  }
+
+  read(request: ReadRequest): Promise<Page> {
+    return this.#read(0, request);
+  }
+
+  getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
+    return this.#getMany(0, keys);
+  }
+
+  async begin(transactionBytes: number): Promise<void> {
+    // An update must not move to another connection halfway.
+    if (this.#location.kind === "inline") await this.#location.move;
+    await this.#call({ kind: "begin", transactionBytes });
+  }
+
+  async apply(changes: Buffer<ArrayBuffer>): Promise<void> {
+    await this.#call({ kind: "apply", changes }, [changes.buffer]);
+  }
+
+  async finish(firstLog: number): Promise<void> {
+    this.status = await this.#call({ kind: "finish", firstLog });
+  }
+
+  async shrink(bytes: number): Promise<void> {
+    this.status = await this.#call({ kind: "shrink", bytes });
+  }
+
+  async snapshot(): Promise<CheckpointSnapshot> {
+    await this.startThread();
+    const snapshot = ++this.#lastSnapshot;
+    await this.#call({ kind: "openSnapshot", snapshot });
+    const reader: CheckpointReader = {
+      read: (request) => this.#read(snapshot, request),
+      getMany: (keys) => this.#getMany(snapshot, keys),
+    };
+    const close = async (): Promise<void> => {
+      await this.#call({ kind: "closeSnapshot", snapshot }).catch(() => {
+        // The snapshot has ended with its thread or with the store.
+      });
+    };
+    return { ...reader, close };
+  }
+
+  async startThread(): Promise<void> {
+    try {
+      const location = this.#reopenIfLost();
+      if (location.kind !== "inline") return;
+      const move = location.move ?? this.#moveToThread(location.database);
+      this.#location = { ...location, move };
+      await move;
+    } catch {
+      // The next call reports why the database cannot be opened.
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.#location.kind === "inline") await this.#location.move;
+    const location = this.#location;
+    const closing = location.kind === "inline" || location.kind === "thread" ? this.#call({ kind: "close" }) : null;
+    this.#location = { kind: "closed" };
+    await closing;
+  }
+
+  async #read(snapshot: number, { gte, lt, limit, bytesMax, keysOnly = false }: ReadRequest): Promise<Page> {
+    const request = { gte: ownCopy(gte), lt: ownCopy(lt), limit, bytesMax, keysOnly };
+    const { bytes, count, next } = await this.#call({ kind: "read", snapshot, request });
+    return { bytes: asBuffer(bytes), count, next: next === null ? null : asBuffer(next) };
+  }
+
+  async #getMany(snapshot: number, keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
+    const encoded = encodeKeys(keys);
+    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encoded }, [encoded.buffer])));
+  }
+
+  async #call<Call extends CheckpointCall>(
+    call: Call,
+    transferred: readonly ArrayBuffer[] = [],
+  ): Promise<CheckpointResults[Call["kind"]]> {
+    const location = this.#reopenIfLost();
+    if (location.kind === "closed") throw new Error("the store is closed");
+    if (location.kind === "inline") {
+      const result = location.database.run(call) as CheckpointResults[Call["kind"]];
+      // A loop of calls must let other work run.
+      await nextTurn();
+      return result;
+    }
+    const { worker } = location;
+    // An idle thread must not keep the process alive.
+    if (this.#callsInFlight++ === 0) worker.ref();
+    try {
+      const result = await this.#calls.call((id) => worker.postMessage({ id, call } satisfies ThreadCall, transferred));
+      return result as CheckpointResults[Call["kind"]];
+    } finally {
+      if (--this.#callsInFlight === 0) worker.unref();
+    }
+  }
+
+  #reopenIfLost(): Exclude<Location, { kind: "lost" }> {
+    if (this.#location.kind !== "lost") return this.#location;
+    this.#location = { kind: "inline", database: new CheckpointDatabase(this.#folder, this.#onCorrupt), move: null };
+    return this.#location;
+  }
+
+  /** Resolves when the thread has taken over, or has failed to start. */
+  #moveToThread(inline: CheckpointDatabase): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    let worker: Worker;
+    try {
+      worker = new Worker(program, { workerData: this.#folder, execArgv: [], env: {}, resourceLimits });
+    } catch {
+      // Node.js runs without the permission to start threads.
+      return Promise.resolve();
+    }
+    worker.on("message", (message: ThreadMessage) => {
+      if (message.kind !== "ready") return this.#take(message);
+      worker.unref();
+      this.#location = { kind: "thread", worker };
+      inline.run({ kind: "close" });
+      resolve();
+    });
+    let cause: unknown;
+    worker.on("error", (error) => (cause = error));
+    worker.on("exit", () => {
+      if (this.#location.kind === "thread") this.#location = { kind: "lost" };
+      this.#calls.rejectAll(new Error("the checkpoint thread has exited", { cause }));
+      resolve();
+    });
+    return promise;
+  }
+
+  #take(message: Exclude<ThreadMessage, { kind: "ready" }>): void {
+    if (message.kind === "corrupt") return this.#onCorrupt(asBuffer(message.key), message.omitted);
+    if (message.kind === "result") return this.#calls.resolve(message.id, message.result);
+    const { id, code, message: text } = message;
+    const isDamage = code === "store_damaged";
+    this.#calls.reject(id, isDamage ? new AkasaError(code, text) : Object.assign(new Error(text), { code }));
+  }
+}

@@ -1,0 +1,44 @@
+import type { Page, ReadRequest } from "./database.ts";
+
+/** The state of a checkpoint. */
+export interface CheckpointStatus {
+  /** The number of the oldest log file whose changes the checkpoint may lack. */
+  readonly firstLog: number;
+  /** Size of the database and of the segments. */
+  readonly bytes: number;
+  /** The part of `bytes` that {@link Checkpoint.shrink} can return to the file system. */
+  readonly unusedBytes: number;
+}
+
+/** Reads a checkpoint. A page may be empty although the range has further entries. */
+export interface CheckpointReader {
+  read(request: ReadRequest): Promise<Page>;
+  getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]>;
+}
+
+/** A reader that sees no later changes. */
+export interface CheckpointSnapshot extends CheckpointReader {
+  close(): Promise<void>;
+}
+
+/**
+ * The keys and values as of some log position. An update is `begin`, any number of `apply` and `finish`. It may become
+ * durable in parts, which is harmless: the log keeps all of its changes until `finish`, and replaying them is
+ * idempotent. After a rejection, the update must start over.
+ */
+export interface Checkpoint extends CheckpointReader {
+  /** The result of the latest `finish` or `shrink`. */
+  readonly status: CheckpointStatus;
+  /** @param transactionBytes the temporary disk space that the update may use */
+  begin(transactionBytes: number): Promise<void>;
+  /** Applies encoded entries with distinct keys in ascending order. Takes ownership of their memory. */
+  apply(changes: Buffer<ArrayBuffer>): Promise<void>;
+  /** Makes the update durable, together with the number of the next log file. */
+  finish(firstLog: number): Promise<void>;
+  /** Returns up to this much unused space to the file system. */
+  shrink(bytes: number): Promise<void>;
+  snapshot(): Promise<CheckpointSnapshot>;
+  /** Moves all later calls to another thread, if threads are available. Until then, calls block. Never rejects. */
+  startThread(): Promise<void>;
+  close(): Promise<void>;
+}

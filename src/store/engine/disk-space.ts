@@ -1,0 +1,102 @@
+// Keeps a store recoverable on a full disk. Deleting data needs space first: for its log record, and for the checkpoint
+// that frees the data. Two margins provide that space:
+//
+// * The *headroom* is free space that new data may not use, so the store cannot fill the disk itself.
+// * The *reserve* is a file that is released when another program has filled the disk.
+import { isError } from "../../base/mod.ts";
+import type { Volume } from "./disk.ts";
+
+const kilobyte = 1024;
+const megabyte = 1024 * kilobyte;
+
+/** The margins are these parts of the space that is available to the store, within limits. */
+const headroom = { divisor: 4, least: 256 * kilobyte, most: 64 * megabyte } as const;
+const reserve = { divisor: 8, least: 256 * kilobyte, most: 4 * megabyte } as const;
+
+/** A full disk must regain this multiple of the headroom, so that the state does not flap. */
+const recoveryFactor = 1.25;
+
+/** A byte in the log can take this many bytes, because a checkpoint copies it before the log is removed. */
+const growthFactor = 3;
+
+/** Watches the free space of a store's file system. */
+export class DiskSpace {
+  /** True while the headroom or the reserve is missing. */
+  isFull = false;
+  /** True if little space is left beyond the margins: less than the headroom, or than a quarter of the store. */
+  isAlmostFull = false;
+  /** The size of the headroom. */
+  headroomBytes: number = headroom.most;
+  readonly #volume: Volume;
+  /** Never shrinks, or a released reserve would count as free space. */
+  #reserveBytes = 0;
+  /** The size of the reserve's file; null until it has been read. */
+  #reserved: number | null = null;
+  /** Bytes that may be written before the next measurement. */
+  #budget = 0;
+
+  constructor(volume: Volume) {
+    this.#volume = volume;
+  }
+
+  /** Counts written bytes. Returns true if {@link measure} is due. */
+  spend(bytes: number): boolean {
+    this.#budget -= bytes;
+    return this.#budget < 0;
+  }
+
+  /** Updates the state, and restores the reserve if there is space for it. @param storeBytes the size of the store */
+  async measure(storeBytes: number): Promise<void> {
+    const free = await this.#volume.free();
+    const reserved = (this.#reserved ??= await this.#volume.reserved());
+    const available = free + reserved + storeBytes;
+    this.headroomBytes = partOf(available, headroom);
+    this.#reserveBytes = Math.max(this.#reserveBytes, reserved, partOf(available, reserve));
+    const missing = this.#reserveBytes - reserved;
+    const spare = free - missing - this.headroomBytes * (this.isFull ? recoveryFactor : 1);
+    this.isFull = spare < 0;
+    this.isAlmostFull = spare < Math.max(this.headroomBytes, storeBytes / 4);
+    this.#budget = this.isFull ? Infinity : spare / growthFactor;
+    if (missing > 0 && !this.isFull) await this.#resize(this.#reserveBytes);
+  }
+
+  /** Call when a write has failed for lack of space. Returns false if the reserve was already gone. */
+  async release(): Promise<boolean> {
+    this.isFull = true;
+    const reserved = await this.#volume.reserved();
+    this.#reserveBytes = Math.max(this.#reserveBytes, reserved);
+    if (reserved > 0) await this.#resize(0);
+    return reserved > 0;
+  }
+
+  /** Restores as much of the reserve as possible, for the next start. */
+  async close(): Promise<void> {
+    const reserved = await this.#volume.reserved();
+    const bytes = Math.min(this.#reserveBytes, reserved + (await this.#volume.free()));
+    if (bytes > reserved) await this.#resize(bytes);
+  }
+
+  async #resize(bytes: number): Promise<void> {
+    await this.#volume.reserve(bytes);
+    this.#reserved = await this.#volume.reserved();
+  }
+}
+
+/** Returns the free space that a store of this size needs besides its data, in order to accept writes. */
+export function marginBytes(storeBytes: number): number {
+  // The margins are parts of a total that includes them.
+  return Math.ceil(partOf(storeBytes * 2, headroom) * recoveryFactor) + partOf(storeBytes * 2, reserve);
+}
+
+function partOf(bytes: number, { divisor, least, most }: Record<keyof typeof headroom, number>): number {
+  // Whole steps keep the reserve from being rewritten for every small change of the free space.
+  return Math.min(most, Math.max(least, Math.floor(bytes / divisor / (64 * kilobyte)) * 64 * kilobyte));
+}
+
+/** Returns true for the error of a full disk or quota. */
+export function isOutOfSpace(error: unknown): boolean {
+  if (!isError(error)) return false;
+  if (isError(error.cause) && isOutOfSpace(error.cause)) return true;
+  const code = "code" in error ? error.code : "";
+  return code === "ENOSPC" || code === "EDQUOT" || /no space left|quota exceeded/i.test(error.message);
+}

@@ -1,0 +1,166 @@
+import assert from "node:assert/strict";
+import { readdirSync, statSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { type Random, SeededRandom } from "../../base/mod.ts";
+import { testFolder } from "../contract/journal-kind.ts";
+import { KeySpace, numberKey, queuedKey } from "../events/store-keys.ts";
+import { createStore } from "../folder/create-store.ts";
+import { crashAtEveryCall } from "../fuzz/engine-history.ts";
+import { applyChanges, changesOf, type Entries, pageOf, valuesOf } from "../fuzz/simulated-disk.ts";
+import { offsetKey } from "../streams/stream-values.ts";
+import { CheckpointHost } from "./checkpoint-host.ts";
+import { allKeys, type DatabaseReader, entriesOf, readEntries } from "./database.ts";
+import { deleteRange } from "./delete-range.ts";
+import { DiskSpace } from "./disk-space.ts";
+import { Engine } from "./engine.ts";
+import { EntryList } from "./entries.ts";
+import { FolderLogFiles, FolderVolume } from "./folder-disk.ts";
+
+for (const [first, faults] of ["no other fault", "failing writes and fsyncs", "a full disk"].entries()) {
+  test(`a crash at any disk call keeps a prefix of the writes and all durable ones, with ${faults}`, async () => {
+    for (let seed = first; seed < 18; seed += 3) assert.ok((await crashAtEveryCall(seed)) > 20);
+  });
+}
+
+function open(folder: string, tableBytesMax = 200_000): Promise<Engine> {
+  const checkpoint = new CheckpointHost(folder, () => assert.fail("a run is corrupt"));
+  const space = new DiskSpace(new FolderVolume(folder));
+  return Engine.open({ files: new FolderLogFiles(folder), checkpoint, space, onInterrupted: () => {}, tableBytesMax });
+}
+
+/** Keys of every kind of group, which differ in their first bytes, in their last bytes or only in their length. */
+function randomKey(random: Random): Buffer {
+  const number = random.below(200);
+  const topic = `${"level/".repeat(random.below(2) * 4)}${number}${"\0".repeat(random.below(2))}`;
+  return [
+    queuedKey(random.below(4), number),
+    numberKey(KeySpace.session, number),
+    Buffer.concat([Buffer.of(KeySpace.retained), Buffer.from(topic)]),
+    offsetKey(KeySpace.block, random.below(3), number),
+    offsetKey(KeySpace.queueMessage, random.below(2), number),
+  ][random.below(5)] as Buffer;
+}
+
+function randomBatch(random: Random, deletionsIn10: number): EntryList {
+  const batch = new EntryList();
+  for (let changes = random.below(80); changes > 0; changes--) {
+    const size = random.below(40) === 0 ? 3000 + random.below(30_000) : 1 + random.below(400);
+    if (random.below(10) < deletionsIn10) batch.delete(randomKey(random));
+    else batch.put(randomKey(random), Buffer.alloc(size, random.below(256)));
+  }
+  return batch;
+}
+
+async function compare(reader: DatabaseReader, model: Entries, random: Random): Promise<void> {
+  const [gte, lt] = [randomKey(random), randomKey(random)].toSorted(Buffer.compare) as [Buffer, Buffer];
+  const request = { gte, lt, limit: 1 + random.below(300), bytesMax: 1 + random.below(100_000) };
+  for (const each of [request, { ...request, keysOnly: true }]) {
+    assert.deepEqual(await readEntries(reader, each), entriesOf(pageOf(model, each)));
+  }
+  const keys = Array.from({ length: 20 }, () => randomKey(random));
+  for (const each of [keys, keys.toSorted(Buffer.compare)]) {
+    assert.deepEqual(await reader.getMany(each), valuesOf(model, each));
+  }
+}
+
+for (const seed of [1, 2]) {
+  test(`reads agree with a map across checkpoints, snapshots and restarts (seed ${seed})`, async () => {
+    using folder = testFolder();
+    await createStore(folder.path);
+    const random = new SeededRandom(seed);
+    const model = new Map<string, Buffer>();
+    for (const deletionsIn10 of [1, 5, 9]) {
+      const engine = await open(folder.path);
+      const before = new Map(model);
+      await using snapshot = engine.snapshot();
+      for (let step = 0; step < 60; step++) {
+        const batch = randomBatch(random, deletionsIn10);
+        applyChanges(changesOf(batch.bytes), model);
+        await engine.write(batch, "later");
+        await compare(engine, model, random);
+        if (step % 10 === 9) await Promise.all([compare(snapshot, before, random), engine.maintain()]);
+      }
+      const all = { ...allKeys, limit: Infinity, bytesMax: Infinity };
+      assert.deepEqual(await readEntries(engine, all), entriesOf(pageOf(model, all)));
+      await engine.close();
+    }
+  });
+}
+
+function filesIn(folder: string): Map<string, number> {
+  const names = readdirSync(folder).filter((name) => name !== "RESERVE");
+  return new Map(names.map((name) => [name, statSync(join(folder, name)).size]));
+}
+
+async function fill(engine: Engine, keyOf: (number: number) => Buffer): Promise<void> {
+  for (let number = 0; number < 100; number++) {
+    await engine.write(new EntryList().put(keyOf(number), Buffer.alloc(32_000, number)), "later");
+  }
+}
+
+/** Two calls: the first second still had writes. */
+async function idle(engine: Engine): Promise<void> {
+  for (const _ of [1, 2]) await engine.maintain().then(() => engine.settled());
+}
+
+for (const [name, keyOf] of [
+  ["queued messages", (number: number) => queuedKey(1, number)],
+  ["stream blocks", (number: number) => offsetKey(KeySpace.block, 1, number)],
+] as const) {
+  test(`deleted ${name} return their space to the file system once writes pause`, async () => {
+    using folder = testFolder();
+    await createStore(folder.path);
+    const engine = await open(folder.path);
+    await fill(engine, keyOf);
+    assert.ok(engine.bytes > 3_000_000);
+    await deleteRange(engine, allKeys);
+    await idle(engine);
+    const bytes = [...filesIn(folder.path).values()].reduce((sum, size) => sum + size);
+    assert.ok(bytes < 100_000 && engine.bytes <= bytes, `${bytes} bytes, reported as ${engine.bytes}`);
+    await engine.close();
+  });
+}
+
+test("a snapshot can still read the blocks that retention has deleted", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const engine = await open(folder.path);
+  await fill(engine, (number) => offsetKey(KeySpace.block, 1, number));
+  {
+    await using snapshot = engine.snapshot();
+    await deleteRange(engine, allKeys);
+    await idle(engine);
+    const blocks = (await readEntries(snapshot, allKeys)).map(([, value]) => value[31_999]);
+    assert.deepEqual(blocks, [...Array.from({ length: 100 }).keys()]);
+  }
+  await idle(engine);
+  assert.ok(![...filesIn(folder.path).keys()].some((name) => name.startsWith("segment")));
+  await engine.close();
+});
+
+test("a store with few writes only appends to its log", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const engine = await open(folder.path);
+  for (let number = 0; number < 100; number++) {
+    await engine.write(new EntryList().put(queuedKey(1, number), Buffer.alloc(200)), "now");
+    await engine.write(new EntryList().delete(queuedKey(1, number)), "later");
+    await idle(engine);
+  }
+  assert.deepEqual(await new FolderLogFiles(folder.path).list(), [1]);
+  await engine.close();
+});
+
+test("an update that has lost its transaction cannot finish", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const checkpoint = new CheckpointHost(folder.path, () => {});
+  await checkpoint.begin(1e6);
+  await checkpoint.apply(new EntryList().put(queuedKey(1, 1), Buffer.of(1)).bytes);
+  const unordered = new EntryList().delete(queuedKey(1, 3)).delete(queuedKey(1, 2));
+  await assert.rejects(checkpoint.apply(unordered.bytes), /ascend/);
+  await assert.rejects(checkpoint.finish(2), /interrupted/);
+  assert.deepEqual([checkpoint.status.firstLog, await checkpoint.getMany([queuedKey(1, 1)])], [1, [null]]);
+  await checkpoint.close();
+});

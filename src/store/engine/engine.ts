@@ -1,0 +1,301 @@
+// The storage engine. A batch is appended to the commit log and then applied to a table in memory. A checkpoint moves
+// the table to the checkpoint database in the background, and removes the log files that it covers.
+// docs/internals/store.md has the invariants, and what a crash does at each step.
+import { assert, memoryFraction, Semaphore } from "../../base/mod.ts";
+import type { Checkpoint } from "./checkpoint.ts";
+import { CommitLog } from "./commit-log.ts";
+import type { Database, DatabaseProblem, Flush, Page, ReadRequest, Snapshot } from "./database.ts";
+import { type DiskSpace, isOutOfSpace } from "./disk-space.ts";
+import type { LogFiles } from "./disk.ts";
+import type { EntryList } from "./entries.ts";
+import { type InterruptedWrite, readLog } from "./log-records.ts";
+import { Overlay } from "./overlay.ts";
+import { RecentChanges } from "./recent-changes.ts";
+import { writeCheckpoint } from "./write-checkpoint.ts";
+
+/** What an {@link Engine} is made of. */
+export interface EngineParts {
+  readonly files: LogFiles;
+  /** The engine closes the checkpoint, but not if {@link Engine.open} rejects. */
+  readonly checkpoint: Checkpoint;
+  readonly space: DiskSpace;
+  /** Called for a torn write from the previous run, which is ignored. */
+  readonly onInterrupted: (write: InterruptedWrite) => void;
+  /** Size of the table at which a checkpoint begins. Default: 6 MB, or less with little memory. */
+  readonly tableBytesMax?: number;
+}
+
+/** The work in the background. */
+type Background =
+  | { readonly phase: "idle" }
+  | { readonly phase: "checkpointing" | "shrinking"; readonly done: Promise<void> };
+
+const megabyte = 1024 * 1024;
+
+/** A table is at most this part of the size limit and of the headroom, so that the log fills neither. */
+const tableDivisor = 8;
+
+/** Writes wait for the running checkpoint once the next table has this multiple of its usual size. */
+const waitFactor = 1.5;
+
+/** While checkpoints fail, writes fail once the table has this multiple of its usual size. */
+const backlogFactor = 8;
+
+/** Less garbage is not worth the disk wear of removing it. */
+const garbageBytesMin = 512 * 1024;
+
+/** Deleted data is removed after a second without writes, or after this many seconds. */
+const garbageSecondsMax = 60;
+
+/** A checkpoint of up to this size stays in SQLite's cache, so reading it does not block. */
+const cachedBytesMax = megabyte;
+
+/** Interval at which a store without writes measures its disk. */
+const quietMeasureSeconds = 30;
+
+/** From this part of the size limit on, space is freed every second. */
+const nearLimit = 0.9;
+
+/** A {@link Database} of a commit log and a checkpoint. */
+export class Engine implements Database {
+  readonly #checkpoint: Checkpoint;
+  readonly #space: DiskSpace;
+  readonly #log: CommitLog;
+  /** The first table takes the writes. A second table is frozen: the running checkpoint reads it. */
+  readonly #layers: { tables: RecentChanges[]; generation: number };
+  readonly #reader: Overlay;
+  /** Serializes the calls of the log. */
+  readonly #writes = new Semaphore(1);
+  readonly #tableBytesMax: number;
+  #spareTable = new RecentChanges();
+  #background: Background = { phase: "idle" };
+  /** Why the last checkpoint has failed; null if it succeeded. */
+  #failure: { readonly error: unknown } | null = null;
+  /** Resolves when the checkpoint has opened all snapshots that were requested so far. */
+  #snapshotsOpen: Promise<unknown> = Promise.resolve();
+  #bytesMax = Infinity;
+  #writesSinceMaintenance = 0;
+  #secondsWithGarbage = 0;
+  #quietSeconds = 0;
+  #closing: Promise<void> | null = null;
+
+  private constructor(parts: EngineParts, log: CommitLog, layers: { tables: RecentChanges[]; generation: number }) {
+    this.#checkpoint = parts.checkpoint;
+    this.#space = parts.space;
+    this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
+    this.#log = log;
+    this.#layers = layers;
+    this.#reader = new Overlay(parts.checkpoint, layers);
+  }
+
+  /** Replays the log. @throws AkasaError `store_damaged`, before any change */
+  static async open(parts: EngineParts): Promise<Engine> {
+    const table = new RecentChanges();
+    const layers = { tables: [table], generation: 0 };
+    const contents = await readLog(parts.files, parts.checkpoint.status.firstLog, (batch) => table.apply(batch));
+    const log = await CommitLog.open(parts.files, contents, (size) => {
+      const { bytes, length } = layers.tables[0] as RecentChanges;
+      assert(size <= length, "the unsynced batches are in the table that takes the writes");
+      return bytes.subarray(length - size, length);
+    });
+    if (contents.interrupted !== null) parts.onInterrupted(contents.interrupted);
+    const engine = new Engine(parts, log, layers);
+    await parts.space.measure(engine.bytes);
+    return engine;
+  }
+
+  get bytes(): number {
+    return this.#checkpoint.status.bytes + this.#log.bytes;
+  }
+
+  get problem(): DatabaseProblem | null {
+    if (this.#space.isFull) return { kind: "disk_full" };
+    return this.#failure === null ? null : { kind: "failing", error: this.#failure.error };
+  }
+
+  get isDiskAlmostFull(): boolean {
+    return this.#space.isAlmostFull;
+  }
+
+  get #table(): RecentChanges {
+    return this.#layers.tables[0] as RecentChanges;
+  }
+
+  /** The size of the table at which a checkpoint is due. */
+  get #tableBytes(): number {
+    return Math.min(this.#tableBytesMax, this.#bytesMax / tableDivisor, this.#space.headroomBytes / tableDivisor);
+  }
+
+  read(request: ReadRequest): Promise<Page> {
+    return this.#reader.read(request);
+  }
+
+  getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
+    return this.#reader.getMany(keys);
+  }
+
+  write(batch: EntryList, flush: Flush): Promise<void> {
+    if (this.#closing !== null) return Promise.reject(new Error("the store is closed"));
+    this.#writesSinceMaintenance++;
+    return this.#writes.run(() => this.#write(batch.bytes, flush));
+  }
+
+  snapshot(): Snapshot {
+    const layers = { tables: this.#layers.tables.map((table) => table.clone()), generation: 0 };
+    const opening = this.#checkpoint.snapshot();
+    this.#snapshotsOpen = Promise.allSettled([this.#snapshotsOpen, opening]).then(() => null);
+    return {
+      read: async (request) => new Overlay(await opening, layers).read(request),
+      getMany: async (keys) => new Overlay(await opening, layers).getMany(keys),
+      [Symbol.asyncDispose]: async () => (await opening.catch(() => null))?.close(),
+    };
+  }
+
+  limitTo(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
+  }
+
+  async maintain(): Promise<void> {
+    if (this.#closing !== null) return;
+    const isQuiet = this.#writesSinceMaintenance === 0;
+    this.#writesSinceMaintenance = 0;
+    if (this.#checkpoint.status.bytes > cachedBytesMax) void this.#checkpoint.startThread();
+    // Other programs change the free space too, but that is less urgent for a store that does not write.
+    if (!isQuiet || this.#space.isAlmostFull || this.#space.isFull || ++this.#quietSeconds % quietMeasureSeconds === 0) {
+      await this.#writes.run(() => this.#space.measure(this.bytes));
+    }
+    if (this.#background.phase !== "idle") return;
+    const { bytes, unusedBytes } = this.#checkpoint.status;
+    const { length, cancelledBytes, deletesOlder } = this.#table;
+    const hasGarbage = cancelledBytes >= garbageBytesMin || (deletesOlder && bytes >= garbageBytesMin);
+    const isSparse = unusedBytes >= Math.max(garbageBytesMin / 2, bytes / 4);
+    this.#secondsWithGarbage = hasGarbage || isSparse ? this.#secondsWithGarbage + 1 : 0;
+    const isDue = isQuiet || this.#secondsWithGarbage >= garbageSecondsMax;
+    const isTight = this.#space.isFull || this.bytes > this.#bytesMax * nearLimit;
+    if (this.#failure !== null || (isTight && length > 0) || (isDue && hasGarbage)) {
+      await this.#writes.run(() => this.#beginCheckpoint("shrink"));
+    } else if ((isTight && unusedBytes > 0) || (isDue && isSparse)) {
+      await this.#writes.run(async () => this.#beginShrinking());
+    }
+  }
+
+  /** Resolves when the work in the background has ended. */
+  async settled(): Promise<void> {
+    while (this.#background.phase !== "idle") await this.#background.done;
+  }
+
+  /** Writes a last checkpoint. If that fails, the log keeps the changes for the next start. */
+  close(): Promise<void> {
+    this.#closing ??= this.#writes.run(async () => {
+      await this.settled();
+      if (this.#table.length > 0) await this.#startCheckpoint("keep");
+      await this.settled();
+      this.#spareTable.clear(0);
+      await Promise.allSettled([this.#log.close(), this.#checkpoint.close()]);
+      await this.#space.close();
+    });
+    return this.#closing;
+  }
+
+  async #write(batch: Buffer, flush: Flush): Promise<void> {
+    if (this.#table.length >= this.#tableBytes) await this.#makeRoom();
+    try {
+      await this.#log.append(batch, flush);
+    } catch (error) {
+      if (!isOutOfSpace(error) || !(await this.#space.release())) throw error;
+      await this.#log.append(batch, flush);
+    }
+    this.#table.apply(batch);
+    if (this.#space.spend(batch.length)) await this.#space.measure(this.bytes);
+  }
+
+  /** Begins a checkpoint for a full table. Writes wait if they are faster than the checkpoints. */
+  async #makeRoom(): Promise<void> {
+    if (this.#table.length >= this.#tableBytes * waitFactor) await this.settled();
+    if (this.#failure === null) await this.#beginCheckpoint("keep");
+    // Deletions must continue, because they may be what lets the next checkpoint succeed.
+    else if (this.#table.length >= this.#tableBytesMax * backlogFactor && !this.#space.isFull)
+      throw this.#failure.error;
+  }
+
+  async #beginCheckpoint(unused: "keep" | "shrink"): Promise<void> {
+    if (this.#background.phase === "idle" && this.#closing === null) await this.#startCheckpoint(unused);
+  }
+
+  /** Freezes the table. Call only between two writes. Never rejects. */
+  async #startCheckpoint(unused: "keep" | "shrink"): Promise<void> {
+    assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
+    try {
+      // A checkpoint may become durable in parts, so the log must have all of its changes first.
+      await this.#log.rotate();
+    } catch (error) {
+      return this.#noteFailure(error);
+    }
+    const frozen = this.#table;
+    this.#layers.tables = [this.#spareTable, frozen];
+    this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, this.#log.file, unused) };
+  }
+
+  async #runCheckpoint(frozen: RecentChanges, firstLog: number, unused: "keep" | "shrink"): Promise<void> {
+    try {
+      // An older snapshot lacks this table, and must not see parts of it.
+      await this.#snapshotsOpen;
+      // A closing store has no clients left, so it may block its thread.
+      if (this.#closing === null) await this.#checkpoint.startThread();
+      const options = { firstLog, transactionBytes: this.#tableBytes, deletesFirst: this.#space.isFull };
+      await writeCheckpoint(this.#checkpoint, frozen, options);
+    } catch (error) {
+      this.#thaw(frozen);
+      await this.#noteFailure(error);
+      this.#background = { phase: "idle" };
+      return;
+    }
+    this.#failure = null;
+    this.#secondsWithGarbage = 0;
+    this.#layers.tables = [this.#table];
+    this.#layers.generation++;
+    frozen.clear(this.#tableBytesMax * waitFactor);
+    this.#spareTable = frozen;
+    await this.#log.removeBefore(firstLog).catch(() => {
+      // The next checkpoint or the next start removes the files.
+    });
+    this.#background = { phase: "idle" };
+    if (unused === "shrink") this.#beginShrinking();
+  }
+
+  /** Joins the tables after a failed checkpoint, so that the next attempt skips what has been deleted since. */
+  #thaw(frozen: RecentChanges): void {
+    const newer = this.#table;
+    frozen.apply(newer.bytes.subarray(0, newer.length));
+    this.#layers.tables = [frozen];
+    newer.clear(0);
+    this.#spareTable = newer;
+  }
+
+  async #noteFailure(error: unknown): Promise<void> {
+    this.#failure = { error };
+    if (isOutOfSpace(error)) await this.#space.release();
+  }
+
+  #beginShrinking(): void {
+    if (this.#background.phase !== "idle" || this.#closing !== null) return;
+    this.#background = { phase: "shrinking", done: this.#shrink() };
+  }
+
+  /** Returns unused space in small steps, because each step needs space itself. */
+  async #shrink(): Promise<void> {
+    try {
+      await this.#checkpoint.startThread();
+      for (let before = Infinity; this.#closing === null;) {
+        await this.#checkpoint.shrink(this.#tableBytes / 2);
+        const { unusedBytes } = this.#checkpoint.status;
+        if (unusedBytes === 0 || unusedBytes >= before || this.#table.length >= this.#tableBytes) break;
+        before = unusedBytes;
+      }
+    } catch (error) {
+      // The next checkpoint reports a failing disk.
+      if (isOutOfSpace(error)) await this.#space.release();
+    }
+    this.#background = { phase: "idle" };
+  }
+}

@@ -1,0 +1,120 @@
+// A log file is a sequence of records. A record is one batch:
+//
+//     checksum of the header (4), length of the batch (4), synced size (6), checksum of the batch (4), batch
+//
+// The synced size is the part of the file that was durable when the record was written. It tells a torn write from
+// corruption: an invalid record is corrupt if a later record says that it had been synced. The header's checksum
+// includes the record's file and offset, so a record is not valid anywhere else, not even inside a payload.
+import { crc32 } from "node:zlib";
+import { damagedStore } from "../events/damaged-store.ts";
+import type { LogFiles } from "./disk.ts";
+
+/** Bytes of a record before its batch. */
+export const recordHead = 18;
+
+const layout = { length: 4, synced: 8, checksum: 14 } as const;
+
+/** Where a record is. */
+export interface RecordPosition {
+  readonly file: number;
+  readonly offset: number;
+}
+
+/** The end of the log is incomplete, because the process or the machine crashed. Nothing in it was acknowledged. */
+export interface InterruptedWrite {
+  readonly file: string;
+  /** Size of the ignored part. */
+  readonly bytes: number;
+}
+
+/** What reading a log has found. */
+export interface LogContents {
+  /** The size of the valid part of each file, by number in ascending order. */
+  readonly sizes: ReadonlyMap<number, number>;
+  readonly interrupted: InterruptedWrite | null;
+  /** The last records, of which no record says that they were synced; null if the log is empty. */
+  readonly tail: (RecordPosition & { readonly bytes: Buffer }) | null;
+}
+
+/** Returns the header of a record. */
+export function recordHeader(batch: Buffer, position: RecordPosition, syncedSize: number): Buffer {
+  const header = Buffer.allocUnsafe(recordHead);
+  header.writeUInt32BE(batch.length, layout.length);
+  header.writeUIntBE(syncedSize, layout.synced, 6);
+  header.writeUInt32BE(crc32(batch), layout.checksum);
+  header.writeUInt32BE(headerChecksum(header, 0, position), 0);
+  return header;
+}
+
+/**
+ * Passes the batches of all files from `firstLog` on to `apply`, in order. Changes nothing.
+ * @throws AkasaError `store_damaged` if a file is missing, or a synced record is invalid
+ */
+export async function readLog(files: LogFiles, firstLog: number, apply: (batch: Buffer) => void): Promise<LogContents> {
+  const last = Math.max(firstLog, ...(await files.list()));
+  const sizes = new Map<number, number>();
+  let interrupted: InterruptedWrite | null = null;
+  let tail: LogContents["tail"] = null;
+  for (let file = firstLog; file <= last; file++) {
+    const path = files.pathOf(file);
+    const bytes = await files.read(file).catch((error: NodeJS.ErrnoException) => {
+      throw error.code === "ENOENT" ? damagedStore(path, "it is missing", error) : error;
+    });
+    // A file is synced before the next file gets a record.
+    if (interrupted !== null && bytes.length > 0) throw damagedStore(interrupted.file, "its end is corrupt");
+    let offset = 0;
+    const size = readRecords(bytes, { file, offset: 0 }, (batch, syncedSize) => {
+      offset = syncedSize;
+      apply(batch);
+    });
+    if (size > 0) tail = { file, offset, bytes: bytes.subarray(offset, size) };
+    sizes.set(file, size);
+    if (size === bytes.length) continue;
+    if (wasSynced(bytes, { file, offset: size })) throw damagedStore(path, `the record at byte ${size} is corrupt`);
+    interrupted = { file: path, bytes: bytes.length - size };
+  }
+  return { sizes, interrupted, tail };
+}
+
+/** Passes the batches of consecutive valid records to `apply`. Returns the offset after the last of these records. */
+export function readRecords(
+  bytes: Buffer,
+  from: RecordPosition,
+  apply: (batch: Buffer, syncedSize: number) => void,
+): number {
+  let { offset } = from;
+  while (isHeader(bytes, from.file, offset)) {
+    const end = offset + recordHead + bytes.readUInt32BE(offset + layout.length);
+    const batch = bytes.subarray(offset + recordHead, end);
+    if (end > bytes.length || crc32(batch) !== bytes.readUInt32BE(offset + layout.checksum)) break;
+    apply(batch, bytes.readUIntBE(offset + layout.synced, 6));
+    offset = end;
+  }
+  return offset;
+}
+
+/** Returns the offset of the first valid header after a position, or -1. */
+export function nextHeader(bytes: Buffer, { file, offset }: RecordPosition): number {
+  for (let at = offset + 1; at + recordHead <= bytes.length; at++) if (isHeader(bytes, file, at)) return at;
+  return -1;
+}
+
+function wasSynced(bytes: Buffer, { file, offset }: RecordPosition): boolean {
+  for (let at = nextHeader(bytes, { file, offset }); at >= 0; at = nextHeader(bytes, { file, offset: at })) {
+    if (bytes.readUIntBE(at + layout.synced, 6) > offset) return true;
+  }
+  return false;
+}
+
+function isHeader(bytes: Buffer, file: number, offset: number): boolean {
+  if (offset + recordHead > bytes.length) return false;
+  // These tests reject nearly every offset of a search without a checksum.
+  if (bytes.readUIntBE(offset + layout.synced, 6) > offset || bytes.readUInt32BE(offset + layout.length) === 0) {
+    return false;
+  }
+  return bytes.readUInt32BE(offset) === headerChecksum(bytes, offset, { file, offset });
+}
+
+function headerChecksum(bytes: Buffer, at: number, { file, offset }: RecordPosition): number {
+  return crc32(bytes.subarray(at + layout.length, at + recordHead), (Math.imul(file, 0x9e37_79b1) ^ offset) >>> 0);
+}

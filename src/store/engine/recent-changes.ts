@@ -1,0 +1,200 @@
+// The changes that the commit log has and the checkpoint lacks. The batches are appended to one buffer, and a skip list
+// in a typed array orders them, so a change creates no object. A node of the list is a few integers:
+//
+//     offset of the entry, first 16 bytes of the key (4 integers), next node on each level
+//
+// Most comparisons are decided by the key bytes in the node, without a second cache miss for the entry.
+import { assert } from "../../base/mod.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import { compareEntries, compareKey, entryEnd, entryHead, keyEnd, valueLength } from "./entries.ts";
+
+/** The node that follows the last node. It is also the head of the list. */
+export const noNode = 0;
+
+const levelsMax = 12;
+const prefixAt = 1;
+const prefixIntegers = 4;
+const linksAt = prefixAt + prefixIntegers;
+const initialBytes = 16 * 1024;
+const growthBytesMax = 1024 * 1024;
+const initialIntegers = 1024;
+
+/** Bits of the key spaces that hold payloads. */
+const payloadSpaces = [
+  KeySpace.queued,
+  KeySpace.body,
+  KeySpace.retained,
+  KeySpace.forwarded,
+  KeySpace.delayed,
+  KeySpace.queueMessage,
+  KeySpace.deadLetter,
+  KeySpace.block,
+].reduce<number>((bits, space) => bits | (1 << space), 0);
+
+/** The latest change of each key, in key order. A deletion stays in the list, to hide the key in the checkpoint. */
+export class RecentChanges {
+  /** The applied batches, in order. Only the first {@link length} bytes are valid, and they never change. */
+  bytes: Buffer = Buffer.allocUnsafeSlow(initialBytes);
+  length = 0;
+  /** Bytes of payloads that were both added and deleted here. */
+  cancelledBytes = 0;
+  /** True if a payload was deleted that may be in the checkpoint. */
+  deletesOlder = false;
+  #nodes = new Int32Array(initialIntegers);
+  #nodesUsed = linksAt + levelsMax;
+  #levels = 1;
+  #random = 0x2545_f491;
+  /** True if a clone uses `bytes`. */
+  #isShared = false;
+  /** The key that is searched for, and the last node before it on each level. */
+  readonly #prefix = new Int32Array(prefixIntegers);
+  readonly #path = new Int32Array(levelsMax);
+
+  /** Applies encoded entries. */
+  apply(batch: Buffer): void {
+    const start = this.length;
+    this.length += batch.length;
+    assert(this.length < 2 ** 31, "the offsets of recent changes fit their nodes");
+    if (this.length > this.bytes.length) {
+      // The buffer is reused for later tables, so tight growth saves more memory than its copies cost.
+      const grown = Buffer.allocUnsafeSlow(this.length + Math.min(this.length, growthBytesMax));
+      this.bytes.copy(grown, 0, 0, start);
+      this.bytes = grown;
+    }
+    batch.copy(this.bytes, start);
+    let at = start;
+    for (; at < this.length; at = entryEnd(this.bytes, at)) this.#insert(at);
+    assert(at === this.length, "a batch ends with an entry");
+  }
+
+  /** Returns the first node whose key is at least `key`. */
+  seek(key: Uint8Array): number {
+    this.#setPrefix(key, 0, key.length);
+    return this.#search(key, -1);
+  }
+
+  next(node: number): number {
+    return this.#nodes[node + linksAt] as number;
+  }
+
+  /** Returns the offset of a node's entry in {@link bytes}. */
+  entryOf(node: number): number {
+    return this.#nodes[node] as number;
+  }
+
+  /** Returns the offset of the key's entry, or -1 if the key has not changed. */
+  find(key: Uint8Array): number {
+    const node = this.seek(key);
+    return node !== noNode && compareKey(this.bytes, this.entryOf(node), key) === 0 ? this.entryOf(node) : -1;
+  }
+
+  /** Returns a copy for reading, which later changes do not affect. */
+  clone(): RecentChanges {
+    const clone = new RecentChanges();
+    this.#isShared = true;
+    clone.bytes = this.bytes.subarray(0, this.length);
+    clone.length = this.length;
+    clone.#nodes = this.#nodes.slice(0, this.#nodesUsed);
+    clone.#nodesUsed = this.#nodesUsed;
+    clone.#levels = this.#levels;
+    return clone;
+  }
+
+  /** Removes all changes. @param keptBytesMax a larger buffer is released */
+  clear(keptBytesMax: number): void {
+    if (this.#isShared || this.bytes.length > keptBytesMax) this.bytes = Buffer.allocUnsafeSlow(initialBytes);
+    if (this.#nodes.byteLength > keptBytesMax) this.#nodes = new Int32Array(initialIntegers);
+    this.#nodesUsed = linksAt + levelsMax;
+    this.#nodes.fill(noNode, 0, this.#nodesUsed);
+    this.#isShared = false;
+    this.#levels = 1;
+    this.length = 0;
+    this.cancelledBytes = 0;
+    this.deletesOlder = false;
+  }
+
+  #insert(at: number): void {
+    const { bytes } = this;
+    this.#setPrefix(bytes, at + entryHead, keyEnd(bytes, at));
+    const found = this.#search(bytes, at);
+    const deletesPayload = valueLength(bytes, at) < 0 && ((payloadSpaces >> (bytes[at + entryHead] as number)) & 1) > 0;
+    if (found !== noNode && this.#compare(found, bytes, at) === 0) {
+      if (deletesPayload) this.cancelledBytes += valueLength(bytes, this.entryOf(found)) + 1;
+      this.#nodes[found] = at;
+      return;
+    }
+    if (deletesPayload) this.deletesOlder = true;
+    const levels = this.#randomLevels();
+    const node = this.#allocate(linksAt + levels);
+    const nodes = this.#nodes;
+    for (; this.#levels < levels; this.#levels++) this.#path[this.#levels] = noNode;
+    nodes[node] = at;
+    for (let index = 0; index < prefixIntegers; index++) nodes[node + prefixAt + index] = this.#prefix[index] as number;
+    for (let level = 0; level < levels; level++) {
+      const link = (this.#path[level] as number) + linksAt + level;
+      nodes[node + linksAt + level] = nodes[link] as number;
+      nodes[link] = node;
+    }
+  }
+
+  /**
+   * Returns the first node that is not before a key, and fills `#path`.
+   * @param at the offset of an entry in `source`, or -1 if `source` is the key itself
+   */
+  #search(source: Uint8Array, at: number): number {
+    const nodes = this.#nodes;
+    let before = noNode;
+    let found = noNode;
+    for (let level = this.#levels - 1; level >= 0; level--) {
+      let next = nodes[before + linksAt + level] as number;
+      while (next !== found && this.#compare(next, source, at) < 0) {
+        before = next;
+        next = nodes[before + linksAt + level] as number;
+      }
+      found = next;
+      this.#path[level] = before;
+    }
+    return found;
+  }
+
+  #compare(node: number, source: Uint8Array, at: number): number {
+    const nodes = this.#nodes;
+    for (let index = 0; index < prefixIntegers; index++) {
+      const own = nodes[node + prefixAt + index] as number;
+      const wanted = this.#prefix[index] as number;
+      if (own !== wanted) return own < wanted ? -1 : 1;
+    }
+    const entry = nodes[node] as number;
+    return at < 0 ? compareKey(this.bytes, entry, source) : compareEntries(this.bytes, entry, source, at);
+  }
+
+  #setPrefix(source: Uint8Array, start: number, end: number): void {
+    for (let index = 0, at = start; index < prefixIntegers; index++) {
+      let value = 0;
+      for (let byte = 0; byte < 4; byte++, at++) value = (value << 8) | (at < end ? (source[at] as number) : 0);
+      // With the sign bit flipped, signed integers sort like the bytes.
+      this.#prefix[index] = value ^ (1 << 31);
+    }
+  }
+
+  /** Each level has a quarter of the nodes of the level below. The generator is xorshift32. */
+  #randomLevels(): number {
+    let bits = this.#random;
+    bits ^= bits << 13;
+    bits ^= bits >>> 17;
+    bits ^= bits << 5;
+    this.#random = bits;
+    return Math.min(levelsMax, 1 + (Math.clz32(bits) >> 1));
+  }
+
+  #allocate(integers: number): number {
+    const node = this.#nodesUsed;
+    this.#nodesUsed += integers;
+    if (this.#nodesUsed > this.#nodes.length) {
+      const grown = new Int32Array(this.#nodesUsed * 2);
+      grown.set(this.#nodes);
+      this.#nodes = grown;
+    }
+    return node;
+  }
+}

@@ -1,0 +1,162 @@
+// Reads the checkpoint database through one SQLite connection.
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { crc32 } from "node:zlib";
+import { damaged } from "../events/damaged.ts";
+import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import type { Page, ReadRequest } from "./database.ts";
+import { asBuffer, compareKey, entryEnd, EntryList, keyAfter, keyAt, ownCopy, valueAt } from "./entries.ts";
+import { groupOf, type OnCorrupt, runBytesMax, runChecksum, salvageRun } from "./runs.ts";
+import { readBlock, type SegmentTotals } from "./segment-files.ts";
+
+/** The single row of the table `header`, which every transaction rewrites. */
+export interface CheckpointHeader extends SegmentTotals {
+  /** See `CheckpointStatus`. */
+  firstLog: number;
+  /** The number of runs in each key space, which reveals a missing row. */
+  runs: Record<number, number>;
+}
+
+/** A row of the table `runs`. */
+export interface Run {
+  readonly id: number;
+  readonly last: Buffer;
+  readonly checksum: number;
+  /** Not verified yet. Null for a large run, which is read only if its value is needed. */
+  readonly bytes: Buffer | null;
+}
+
+/** Where a {@link RunReader} finds segments, and whom it notifies. */
+export interface RunReaderOptions {
+  readonly segmentsFolder: string;
+  readonly onCorrupt: OnCorrupt;
+}
+
+type Row = [id: number, last: unknown, checksum: number, entries: unknown];
+
+const columns = `id, last, checksum, CASE WHEN length(entries) <= ${runBytesMax} THEN entries END`;
+const noKey = Buffer.alloc(0);
+
+/** Finds, verifies and reads runs. */
+export class RunReader {
+  readonly #database: DatabaseSync;
+  readonly #options: RunReaderOptions;
+  readonly #from: StatementSync;
+  readonly #large: StatementSync;
+
+  constructor(database: DatabaseSync, options: RunReaderOptions) {
+    this.#database = database;
+    this.#options = options;
+    this.#from = database.prepare(`SELECT ${columns} FROM runs WHERE last >= ? ORDER BY last`);
+    this.#from.setReturnArrays(true);
+    this.#large = database.prepare("SELECT entries FROM runs WHERE id = ?");
+  }
+
+  /** @throws AkasaError `store_damaged` */
+  header(): CheckpointHeader {
+    const { content, checksum } = this.#database.prepare("SELECT content, checksum FROM header").get() ?? {};
+    if (typeof content !== "string" || crc32(content) !== checksum) throw damaged("the checkpoint's header is corrupt");
+    return JSON.parse(content) as CheckpointHeader;
+  }
+
+  /** Counts the runs, except for the messages of streams, whose readers notice gaps. @throws AkasaError */
+  checkCounts({ runs }: CheckpointHeader): void {
+    const counting = this.#database.prepare("SELECT count(*) AS count FROM runs WHERE last >= ? AND last < ?");
+    for (let space: number = KeySpace.session; space < KeySpace.piece; space++) {
+      const [found, expected] = [counting.get(spaceStart(space), spaceStart(space + 1))?.["count"], runs[space] ?? 0];
+      if (found !== expected) throw damaged(`key space ${space} has ${String(found)} rows instead of ${expected}`);
+    }
+  }
+
+  /** Returns the first run that ends at or after a key, or null. */
+  runFrom(key: Buffer): Run | null {
+    const row = this.#from.get(key) as Row | undefined;
+    return row === undefined ? null : runOf(row);
+  }
+
+  /** Returns the verified entries of a run. Blocks are still pointers. @throws AkasaError `store_damaged` */
+  entriesOf({ id, last, checksum, bytes }: Run): Buffer {
+    const entries = bytes ?? bytesOf(this.#large.get(id)?.["entries"]);
+    if (runChecksum(last, entries) === checksum) return entries;
+    const salvaged = salvageRun(last, entries);
+    this.#options.onCorrupt(last, salvaged.omitted);
+    return salvaged.entries;
+  }
+
+  read(request: ReadRequest): Page {
+    const { gte, lt, limit, bytesMax, keysOnly = false } = request;
+    const page = new EntryList(keysOnly ? 4096 : Math.min(bytesMax + 1024, runBytesMax));
+    const pageTo = (next: Buffer | null): Page => ({ bytes: page.bytes, count: page.count, next });
+    for (const row of this.#from.iterate(gte) as Iterable<Row>) {
+      const run = runOf(row);
+      const isLast = run.last.compare(lt) >= 0;
+      if (isLast && (run.bytes === null || groupOf(run.last).compare(lt) >= 0)) break;
+      if (keysOnly && run.bytes === null) page.put(run.last, noKey);
+      else {
+        const next = this.#addEntries(page, this.entriesOf(run), request);
+        if (next !== null) return pageTo(next);
+      }
+      if (isLast) break;
+      if (page.count >= limit || page.length >= bytesMax) return pageTo(keyAfter(run.last));
+    }
+    return pageTo(null);
+  }
+
+  /** Returns an entry with an empty key for each of the encoded keys. It is a deletion if the key does not exist. */
+  getMany(keys: Buffer): Buffer<ArrayBuffer> {
+    const values = new EntryList();
+    let [entries, at]: [Buffer, number] = [noKey, 0];
+    let last: Buffer | null = null;
+    for (let next = 0; next < keys.length; next = entryEnd(keys, next)) {
+      const key = keyAt(keys, next);
+      // Keys usually ascend, so the search continues in the same run.
+      if (last === null || key.compare(last) > 0 || at >= entries.length || compareKey(entries, at, key) > 0) {
+        const run = this.runFrom(key);
+        const mayHave = run !== null && (run.bytes === null ? run.last : groupOf(run.last)).compare(key) <= 0;
+        [entries, at, last] = mayHave ? [this.entriesOf(run), 0, run.last] : [noKey, 0, null];
+      }
+      while (at < entries.length && compareKey(entries, at, key) < 0) at = entryEnd(entries, at);
+      if (at < entries.length && compareKey(entries, at, key) === 0) values.put(noKey, this.#valueAt(entries, at));
+      else values.delete(noKey);
+    }
+    return values.bytes;
+  }
+
+  /** Adds a run's entries in the range to a page. Returns the key at which to continue if the page is full. */
+  #addEntries(page: EntryList, entries: Buffer, { gte, lt, limit, bytesMax, keysOnly }: ReadRequest): Buffer | null {
+    let at = 0;
+    while (at < entries.length && compareKey(entries, at, gte) < 0) at = entryEnd(entries, at);
+    const copiesRun = keysOnly !== true && at < entries.length && keyAt(entries, at)[0] !== KeySpace.block;
+    let [start, count] = [at, 0];
+    let next: Buffer | null = null;
+    for (; at < entries.length && compareKey(entries, at, lt) < 0; at = entryEnd(entries, at)) {
+      if (page.count + count >= limit || page.length + at - start >= bytesMax) {
+        next = ownCopy(keyAt(entries, at));
+        break;
+      }
+      if (copiesRun) {
+        count++;
+        continue;
+      }
+      if (keysOnly === true) page.copyKey(entries, at);
+      else page.put(keyAt(entries, at), this.#valueAt(entries, at));
+      start = entryEnd(entries, at);
+    }
+    page.copy(entries, start, at, count);
+    return next;
+  }
+
+  #valueAt(entries: Buffer, at: number): Buffer {
+    const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
+    return key[0] === KeySpace.block ? readBlock(this.#options.segmentsFolder, key, value) : value;
+  }
+}
+
+function runOf([id, last, checksum, entries]: Row): Run {
+  return { id, last: bytesOf(last), checksum, bytes: entries === null ? null : bytesOf(entries) };
+}
+
+/** A flipped bit in a row's header can change the type of a column. */
+function bytesOf(column: unknown): Buffer {
+  if (!ArrayBuffer.isView(column)) throw damaged("a row of the checkpoint database is corrupt");
+  return asBuffer(column as Uint8Array);
+}

@@ -1,0 +1,112 @@
+// Applies sorted changes to the runs of the checkpoint database, inside a transaction of its caller.
+import type { DatabaseSync, StatementSync } from "node:sqlite";
+import { assert } from "../../base/mod.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import { compareEntries, compareKey, entryEnd, entryHead, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
+import type { CheckpointHeader, Run, RunReader } from "./run-reader.ts";
+import { cutIntoRuns, groupOf, isInGroup, runChecksum } from "./runs.ts";
+import type { SegmentWriter } from "./segment-files.ts";
+
+/** Estimates of what a change of a row adds to SQLite's write-ahead log, besides the run itself. */
+const existingRowBytes = 4096;
+const newRowBytes = 128;
+
+/** Changes that one step merges, at most. */
+const stepBytesMax = 64 * 1024;
+
+const noEntries = Buffer.alloc(0);
+
+/** Merges changes into runs, one group or one run per step. The database is consistent after each step. */
+export class RunWriter {
+  /** Estimate of the bytes written. The caller resets it. */
+  writtenBytes = 0;
+  readonly #reader: RunReader;
+  readonly #segments: SegmentWriter;
+  readonly #insert: StatementSync;
+  readonly #update: StatementSync;
+  readonly #delete: StatementSync;
+  readonly #merged = new EntryList();
+  /** The first run after the last step's keys, if that is known. Most deletions find no run, and need no query. */
+  #following: Run | null | "unknown" = "unknown";
+
+  constructor(database: DatabaseSync, reader: RunReader, segments: SegmentWriter) {
+    this.#reader = reader;
+    this.#segments = segments;
+    this.#insert = database.prepare("INSERT INTO runs (last, checksum, entries) VALUES (?, ?, ?)");
+    this.#update = database.prepare("UPDATE runs SET checksum = ?, entries = ? WHERE id = ?");
+    this.#delete = database.prepare("DELETE FROM runs WHERE id = ?");
+  }
+
+  /** Applies some of the changes from `start` on, which ascend. Returns the offset of the next change. */
+  step(changes: Buffer, start: number, header: CheckpointHeader): number {
+    const key = keyAt(changes, start);
+    const group = groupOf(key);
+    const known = start === 0 ? "unknown" : this.#following;
+    const isKnown = known === null || (known !== "unknown" && known.last.compare(key) >= 0);
+    const run = isKnown ? known : this.#reader.runFrom(key);
+    // A large run takes no other keys.
+    const isTarget = run !== null && (run.bytes === null ? run.last.equals(key) : groupOf(run.last).equals(group));
+    let end = entryEnd(changes, start);
+    for (
+      let last = start;
+      end < changes.length && end - start < stepBytesMax;
+      last = end, end = entryEnd(changes, end)
+    ) {
+      assert(compareEntries(changes, last, changes, end) < 0, "the changes of a checkpoint ascend");
+      if (!isInGroup(changes, end, group)) break;
+      if (run !== null && compareKey(changes, end, run.last) >= (isTarget ? 1 : 0)) break;
+    }
+    const stored = isTarget && run.bytes !== null ? this.#reader.entriesOf(run) : noEntries;
+    const isChanged = this.#merge(stored, changes.subarray(start, end), header) || (isTarget && run.bytes === null);
+    if (isChanged) this.#replace(isTarget ? run : null, key[0] as number, header);
+    this.#following = isTarget && isChanged ? "unknown" : run;
+    this.#merged.clear(stepBytesMax * 4);
+    return end;
+  }
+
+  /** Fills `#merged`. Returns false if the changes only delete keys that do not exist. */
+  #merge(stored: Buffer, changes: Buffer, header: CheckpointHeader): boolean {
+    const merged = this.#merged;
+    const isBlock = changes[entryHead] === KeySpace.block;
+    let isChanged = false;
+    let old = 0;
+    for (let at = 0; at < changes.length; at = entryEnd(changes, at)) {
+      const kept = old;
+      while (old < stored.length && compareEntries(stored, old, changes, at) < 0) old = entryEnd(stored, old);
+      if (old > kept) merged.copy(stored, kept, old);
+      if (old < stored.length && compareEntries(stored, old, changes, at) === 0) {
+        if (isBlock) this.#segments.release(keyAt(stored, old), valueAt(stored, old));
+        old = entryEnd(stored, old);
+        isChanged = true;
+      }
+      if (valueLength(changes, at) < 0) continue;
+      isChanged = true;
+      if (!isBlock) merged.copy(changes, at, entryEnd(changes, at));
+      else merged.put(keyAt(changes, at), this.#segments.append(keyAt(changes, at), valueAt(changes, at), header));
+    }
+    merged.copy(stored, old, stored.length);
+    return isChanged;
+  }
+
+  /** Stores `#merged` in the place of a run. */
+  #replace(run: Run | null, space: number, { runs }: CheckpointHeader): void {
+    let replaced = run;
+    let added = 0;
+    cutIntoRuns(this.#merged.bytes, (last, entries) => {
+      this.writtenBytes += entries.length + newRowBytes;
+      if (replaced?.last.equals(last) === true) {
+        this.#update.run(runChecksum(last, entries), entries, replaced.id);
+        replaced = null;
+      } else {
+        this.#insert.run(last, runChecksum(last, entries), entries);
+        added++;
+      }
+    });
+    if (replaced !== null) {
+      this.#delete.run(replaced.id);
+      added--;
+    }
+    if (run !== null) this.writtenBytes += existingRowBytes;
+    runs[space] = (runs[space] ?? 0) + added;
+  }
+}

@@ -1,0 +1,83 @@
+import { readdir } from "node:fs/promises";
+import { basename, join } from "node:path";
+import { KeySpace } from "../events/store-keys.ts";
+import { damagedStore } from "../events/damaged-store.ts";
+import {
+  checkFile,
+  type DatabaseFiles,
+  findManifest,
+  hasItsLog,
+  logsOf,
+  readIfThere,
+  tableNumber,
+} from "./live-files.ts";
+import { readLog } from "./log-records.ts";
+import type { Manifest } from "./manifest.ts";
+import { ReadAhead } from "./read-ahead.ts";
+import { checkTable } from "./table-blocks.ts";
+
+/** A torn write: the file's last record is incomplete because the process or machine crashed. */
+export interface InterruptedWrite {
+  readonly file: string;
+  /** Size of the incomplete record. */
+  readonly bytes: number;
+  /** Set if valid but unsynced records follow. The file must be cut to this size, or LevelDB would apply them. */
+  readonly truncateTo?: number;
+}
+
+/**
+ * Verifies a database's files, read-only, before it is opened. LevelDB itself silently skips corrupt log records and
+ * reads tables without verifying their checksums.
+ * @returns torn writes, which are not corruption because they were never acknowledged
+ * @throws AkasaError `store_damaged` with the file name, `file_unreadable`
+ */
+export async function checkDatabase(folder: string): Promise<readonly InterruptedWrite[]> {
+  const found = await findManifest(folder);
+  // Opening the database reports the missing manifest.
+  if (found === null) return [];
+  const { path, bytes, manifest } = found;
+  const interrupted: InterruptedWrite[] = [];
+  checkLogScan(path, bytes, manifest.reading, interrupted);
+  const files = await readdir(folder);
+  for (const log of logsOf(files, manifest)) {
+    const file = join(folder, log);
+    const records = await readIfThere(file);
+    if (records !== null) checkLogScan(file, records, readLog(records), interrupted);
+  }
+  const firstSpaceOf = (table: number): number => manifest.firstSpaces.get(table) ?? 0;
+  // The messages of streams are verified when they are read, so that their size does not delay the start.
+  const isChecked = (table: number): boolean => manifest.tables.has(table) && firstSpaceOf(table) < KeySpace.piece;
+  const paths = files.filter((file) => isChecked(tableNumber(file))).map((file) => join(folder, file));
+  const tables = new ReadAhead(paths, readIfThere);
+  for (let table = await tables.next(); table !== null; table = await tables.next()) {
+    const { path: file, content } = table;
+    if (content !== null) checkFile(file, () => checkTable(content, firstSpaceOf(tableNumber(basename(file)))));
+  }
+  await checkLogExists(folder, files, { path, bytes, manifest });
+  return interrupted;
+}
+
+/** Detects a missing log, which LevelDB would silently replace with an empty one. */
+async function checkLogExists(
+  folder: string,
+  files: readonly string[],
+  { path, bytes, manifest }: DatabaseFiles,
+): Promise<void> {
+  if (hasItsLog(files, manifest)) return;
+  // A process that has the database open may have rotated the log. The lock reports that case.
+  const now = await readIfThere(path);
+  if (now?.equals(bytes) === true)
+    throw damagedStore(join(folder, `${String(manifest.log).padStart(6, "0")}.log`), "it is missing");
+}
+
+function checkLogScan(
+  path: string,
+  bytes: Buffer,
+  { damagedAt, interruptedAt, hasUnsyncedTail = false }: Manifest["reading"],
+  interrupted: InterruptedWrite[],
+): void {
+  if (damagedAt >= 0) throw damagedStore(path, `the record at byte ${damagedAt} is corrupt`);
+  if (interruptedAt < 0) return;
+  const write = { file: path, bytes: bytes.length - interruptedAt };
+  interrupted.push(hasUnsyncedTail ? { ...write, truncateTo: interruptedAt } : write);
+}

@@ -1,0 +1,70 @@
+import { EntryList } from "../engine/entries.ts";
+import type { EventTarget } from "../events/apply-events.ts";
+import { BodyCounts } from "../events/body-counts.ts";
+import { Redirects } from "../events/redirects.ts";
+import { ValueChecksummer } from "../events/value-checksum.ts";
+import type { ForwardedEntry } from "./read-forwarded.ts";
+
+/** A larger batch does not keep its memory for the next batch. */
+const keptBytesMax = 16 * 1024 * 1024;
+
+/** Collects the changes of one commit after the other. A failed write is retried with the same bytes. */
+export class BatchTarget implements EventTarget {
+  readonly batch: EntryList = new EntryList();
+  /** Reference counts of the bodies. */
+  readonly bodies: BodyCounts = new BodyCounts();
+  readonly redirects: Redirects = new Redirects();
+  lastForwarded = 0;
+  /** Sessions that ended in this commit. */
+  ended: number[] = [];
+  /** The messages that this commit forwards to other shards. Their values are views of its events. */
+  forwardedMessages: ForwardedEntry[] = [];
+  /** True if the commit has an `expired` event. */
+  hasExpired = false;
+  /** See {@link EventTarget.streamEvent}; `own` if the commit has both kinds. */
+  streamEvents: "own" | "cursor" | null = null;
+  readonly #checksummer = new ValueChecksummer();
+
+  /** Starts the next commit. */
+  clear(): void {
+    this.batch.clear(keptBytesMax);
+    this.ended = [];
+    this.forwardedMessages = [];
+    this.hasExpired = false;
+    this.streamEvents = null;
+  }
+
+  put(key: Buffer, source: Buffer, from: number, to: number): void {
+    this.batch.put(key, this.#checksummer.seal(key, source, from, to));
+  }
+
+  delete(key: Buffer): void {
+    this.batch.delete(key);
+  }
+
+  sessionEnded(session: number): void {
+    this.ended.push(session);
+  }
+
+  retainedExpired(): void {
+    this.hasExpired = true;
+  }
+
+  streamEvent(kind: "own" | "cursor"): void {
+    if (this.streamEvents !== "own") this.streamEvents = kind;
+  }
+
+  bodyHeld(body: number, references: number): void {
+    this.bodies.add(body, references);
+  }
+
+  bodyReleased(body: number): boolean {
+    return this.bodies.release(body);
+  }
+
+  forwardedNumber(shardIndex: number, value: Buffer): number {
+    const number = ++this.lastForwarded;
+    this.forwardedMessages.push({ shardIndex, number, value });
+    return number;
+  }
+}

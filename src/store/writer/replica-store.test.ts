@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { type Clock, silentLogger, systemClock } from "../../base/mod.ts";
+import { testFolder } from "../contract/journal-kind.ts";
+import { EventLog } from "../events/event-log.ts";
+import { KeySpace } from "../events/store-keys.ts";
+import { DiskStore } from "../folder/disk-store.ts";
+import { StoreWriter } from "./store-writer.ts";
+import { keysIn } from "../contract/stored-entries.ts";
+
+const hour = 3_600_000;
+
+const block = [Buffer.of(KeySpace.block, 0, 0, 0, 1), Buffer.from("block")] as const;
+
+test("a store that is interrupted while it is cleared for a snapshot starts the copy over", async (context) => {
+  using folder = testFolder();
+  const store = await DiskStore.open(folder.path);
+  await store.fill([block]);
+  await store.attachTo({ log: 7n, position: 100 });
+  const clear = context.mock.method(store.database, "read", () => Promise.reject(new Error("interrupted")));
+  await assert.rejects(store.beginCopy(7n), /interrupted/);
+  assert.equal((await store.position())?.position, 0);
+  clear.mock.restore();
+  await store.beginCopy(7n);
+  assert.deepEqual(await keysIn(store.database), [Buffer.of(KeySpace.position)]);
+  await store.close();
+});
+
+test("a replica that is closed while it applies a stream event logs no error", async (context) => {
+  using folder = testFolder();
+  const store = await DiskStore.open(folder.path);
+  const logger = { ...silentLogger, error: context.mock.fn() };
+  const writer = new StoreWriter(store, { storeBytesMax: 1e9 }, { pace: systemClock, logger });
+  await writer.restore();
+  await writer.readStreams({ kind: "extent", id: 1 });
+  const read = Promise.withResolvers<never>();
+  context.mock.method(store.database, "getMany", () => read.promise);
+  const log = new EventLog(systemClock);
+  log.streamCommand({ kind: "discard", id: 1, offsets: [0] }, "prompt");
+  writer.write([{ shardIndex: 0, events: log.seal().bytes }], "later");
+  await writer.close({ hasLog: true });
+  read.reject(new Error("the database is not open"));
+  await turn();
+  assert.equal(logger.error.mock.callCount(), 0);
+});
+
+/** Opens a store on a machine whose wall clock is off by `error.milliseconds`. */
+async function openWriter(path: string, error: { readonly milliseconds: number }): Promise<StoreWriter> {
+  const pace: Clock = {
+    now: () => systemClock.now(),
+    wallTime: () => systemClock.wallTime() + error.milliseconds,
+    after: (milliseconds, run) => systemClock.after(milliseconds, run),
+  };
+  const writer = new StoreWriter(await DiskStore.open(path), { storeBytesMax: 1e9 }, { pace, logger: silentLogger });
+  await writer.restore();
+  return writer;
+}
+
+test("a time base from a wrong clock is replaced once the clock is corrected", async () => {
+  using folder = testFolder();
+  const error = { milliseconds: hour };
+  const writer = await openWriter(folder.path, error);
+  await writer.discardTime();
+  error.milliseconds = 0;
+  await writer.resetTime();
+  await writer.close();
+  assert.ok(Math.abs(writer.time.ahead) < hour / 2);
+});
+
+test("a time base from a wrong clock is not resumed after a restart", async () => {
+  using folder = testFolder();
+  const wrong = await openWriter(folder.path, { milliseconds: hour });
+  await wrong.discardTime();
+  await wrong.close();
+  const corrected = await openWriter(folder.path, { milliseconds: 0 });
+  await corrected.close();
+  assert.ok(Math.abs(corrected.time.ahead) < hour / 2);
+});

@@ -1,0 +1,280 @@
+// Scans the whole store at startup or for a restarted shard, and finds data left over from a crash.
+import type { BodyCounts } from "../events/body-counts.ts";
+import { damaged } from "../events/damaged.ts";
+import { eventHead, EventType, numberBytes, oldKeepsAllKind } from "../events/event-type.ts";
+import { wholeEvent } from "../events/queue-entry.ts";
+import { KeySpace, numberKey, spaceRange } from "../events/store-keys.ts";
+import { readEvent } from "../events/stored-event.ts";
+import { sequenceGap, type SessionMark, type StoredQueue } from "../stored-message.ts";
+import type { ForwardedEntry } from "./read-forwarded.ts";
+import {
+  type Database,
+  type DatabaseReader,
+  entriesOf,
+  firstKey,
+  type KeyRange,
+  type Page,
+  pagesOf,
+  readEntries,
+} from "../engine/database.ts";
+import { entryEnd, entryHead, EntryList, keyAt, keyEnd, valueAt } from "../engine/entries.ts";
+import { openOfSession, openUnchecked, openValue } from "../events/value-checksum.ts";
+import { QueueSummary } from "./queue-summary.ts";
+
+/** Receives a store's contents in the order of these methods. A session precedes its data. */
+export interface EntryVisitor {
+  /** Receives a session or one of its events, from `start` to `end`. The bytes are not modified afterwards. */
+  ofSession(session: number, bytes: Buffer, start: number, end: number): void;
+  queue(queue: StoredQueue): void;
+  retained(value: Buffer): void;
+  mark(mark: SessionMark): void;
+  /** Receives a forwarded message that its shard has not processed. */
+  forwarded(entry: ForwardedEntry): void;
+  /** Receives a delayed message or a will that belongs to the given shard. */
+  delayed(shardIndex: number, value: Buffer): void;
+}
+
+/** A visitor that ignores all entries. */
+export const noEntries: EntryVisitor = {
+  ofSession: () => {},
+  queue: () => {},
+  retained: () => {},
+  mark: () => {},
+  forwarded: () => {},
+  delayed: () => {},
+};
+
+/** The largest numbers allocated. */
+export interface LastNumbers {
+  readonly lastSession: number;
+  readonly lastBody: number;
+  /** Number of the last undelivered forwarded message; in a replica, of the last forwarded message ever. */
+  readonly lastForwarded: number;
+}
+
+/** The result of a full scan. */
+export interface Restored extends LastNumbers {
+  /** The applied position in the replicated log; null if the store is not a replica. */
+  readonly position: LogPosition | null;
+  /** Numbers of ended sessions whose data has not been deleted. */
+  readonly orphans: ReadonlySet<number>;
+  /** Unreferenced bodies, left by a crash between deleting a queue and deleting its bodies. */
+  readonly unheld: readonly number[];
+  /** Number of referenced bodies that are missing. These messages are lost. */
+  readonly missingBodies: number;
+}
+
+/** A position in a replicated log. */
+export interface LogPosition {
+  /** Identifies the log. */
+  readonly log: bigint;
+  readonly position: number;
+}
+
+/** Called after each page with its number of entries. The scan waits for the result. */
+export type PageRead = (entries: number) => Promise<void> | void;
+
+/**
+ * Passes all entries except streams and work queues to the visitor in key order, and rebuilds the body reference
+ * counts. Read-only. Session queues are reported as totals,
+ * so a million messages do not need a million objects.
+ * @throws AkasaError `store_damaged`
+ */
+export async function scan(
+  database: DatabaseReader,
+  visitor: EntryVisitor,
+  counts: BodyCounts,
+  onPage: PageRead,
+): Promise<Restored> {
+  const reading = new StoreScan(visitor, counts);
+  const readPages = async (range: KeyRange & { readonly keysOnly?: boolean }): Promise<void> => {
+    for await (const page of pagesOf(database, range)) {
+      reading.take(page);
+      await onPage(page.count);
+    }
+  };
+  await readPages(spaceRange(KeySpace.session, KeySpace.queued));
+  await readPages({ ...spaceRange(KeySpace.body), keysOnly: true });
+  await readPages(spaceRange(KeySpace.retained, KeySpace.position));
+  reading.finish();
+  return reading;
+}
+
+/** Returns true if a session handoff between shards was in progress. */
+export function hasMarks(database: Database): Promise<boolean> {
+  return hasAny(database, KeySpace.mark);
+}
+
+/** Returns true if a forwarded message is undelivered, or two shards may have recorded it for the same session. */
+export async function hasForwarded(database: Database): Promise<boolean> {
+  if (await hasAny(database, KeySpace.forwarded)) return true;
+  for (const [key, stored] of await readEntries(database, spaceRange(KeySpace.mark))) {
+    const { arrivesBehind, oldKeepsAll } = markOf(key, openValue(key, stored));
+    if (arrivesBehind > 0 && oldKeepsAll) return true;
+  }
+  return false;
+}
+
+function markOf(key: Buffer, value: Buffer): SessionMark {
+  // A format 1 marker has no kind byte.
+  const kindAt = numberBytes * 2 + 4;
+  const hasValidLength = value.length === kindAt || value.length === kindAt + 1;
+  if (key.length !== 17 || !hasValidLength) throw damaged("invalid handoff marker");
+  return {
+    session: key.readUIntBE(1, numberBytes),
+    moment: key.readDoubleBE(1 + numberBytes),
+    from: key.readUInt16BE(key.length - 2),
+    number: value.readUIntBE(0, numberBytes),
+    oldShardIndex: value.readUInt16BE(numberBytes),
+    newShardIndex: value.readUInt16BE(numberBytes + 2),
+    arrivesBehind: value.readUIntBE(numberBytes + 4, numberBytes),
+    oldKeepsAll: value[kindAt] === oldKeepsAllKind,
+  };
+}
+
+async function hasAny(database: Database, space: KeySpace): Promise<boolean> {
+  return (await firstKey(database, spaceRange(space))) !== null;
+}
+
+/** Reports the index of each session's shard, or null if there was only one shard. */
+export async function readShardIndexes(
+  database: Database,
+  report: (session: number, shardIndex: number | null) => void,
+): Promise<void> {
+  for await (const page of pagesOf(database, spaceRange(KeySpace.presence))) {
+    for (const [, stored] of entriesOf(page)) {
+      const event = readEvent(stored, 0, openOfSession(stored, 0, stored.length));
+      if (event.kind === "presence") report(event.session, event.shardIndex);
+    }
+  }
+}
+
+/** Decodes the position entry. */
+export function positionOf(key: Buffer, stored: Buffer): LogPosition {
+  const event = wholeEvent(openValue(key, stored));
+  if (event.kind !== "position") throw damaged(`unexpected ${event.kind} event in the position entry`);
+  return { log: event.log, position: event.position };
+}
+
+/** Deletes unreferenced bodies. */
+export async function deleteBodies(database: Database, bodies: readonly number[]): Promise<void> {
+  const batch = new EntryList();
+  for (const body of bodies) batch.delete(numberKey(KeySpace.body, body));
+  await database.write(batch, "later");
+}
+
+type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
+
+class StoreScan implements Restored {
+  lastSession = 0;
+  lastBody = 0;
+  lastForwarded = 0;
+  position: LogPosition | null = null;
+  missingBodies = 0;
+  readonly orphans: Set<number> = new Set();
+  readonly unheld: number[] = [];
+  readonly #visitor: EntryVisitor;
+  readonly #counts: BodyCounts;
+  readonly #known = new Set<number>();
+  readonly #summary = new QueueSummary();
+  #queue: Mutable<StoredQueue> | null = null;
+  #heldBodies = 0;
+
+  constructor(visitor: EntryVisitor, counts: BodyCounts) {
+    this.#visitor = visitor;
+    this.#counts = counts;
+  }
+
+  /** Processes the next entries in key order. Values that a visitor may keep are copied, or they would pin the page. */
+  take({ bytes }: Page): void {
+    for (let at = 0, end = 0; at < bytes.length; at = end) {
+      end = entryEnd(bytes, at);
+      const space = bytes[at + entryHead] as KeySpace;
+      if (space === KeySpace.queued) this.#queued(bytes, at, end);
+      else if (space === KeySpace.body) this.#body(bytes.readUIntBE(at + entryHead + 1, numberBytes));
+      else if (space > KeySpace.body) this.#entry(keyAt(bytes, at), Buffer.from(valueAt(bytes, at)));
+      else if (space !== KeySpace.will) this.#ofSession(bytes, keyEnd(bytes, at), end);
+      else this.#ofSession(Buffer.from(valueAt(bytes, at)), 0, end - keyEnd(bytes, at));
+    }
+  }
+
+  #ofSession(bytes: Buffer, start: number, end: number): void {
+    if (start === end) throw damaged("an entry is empty");
+    const valueEnd = openOfSession(bytes, start, end);
+    // Every such event starts with the session number. The shard that restores the session decodes the rest.
+    const session = bytes.readUIntBE(start + eventHead, numberBytes);
+    if (bytes[start] === EventType.session) this.#known.add(session);
+    this.lastSession = Math.max(this.lastSession, session);
+    if (this.#known.has(session)) this.#visitor.ofSession(session, bytes, start, valueEnd);
+    else this.orphans.add(session);
+  }
+
+  #entry(key: Buffer, stored: Buffer): void {
+    const space = key[0] as KeySpace;
+    const value = openValue(key, stored);
+    if (space === KeySpace.mark) return this.#visitor.mark(markOf(key, value));
+    if (space === KeySpace.time) return undefined;
+    const event = wholeEvent(value);
+    if (event.kind === "forwarded" || event.kind === "mark") return this.#forwarded(key, value);
+    if (event.kind === "delayed" || event.kind === "lastWill") return this.#visitor.delayed(event.shardIndex, value);
+    if (event.kind === "position") {
+      // All replicas must allocate the same numbers, so a restarted replica cannot derive them from remaining data.
+      this.lastForwarded = event.lastForwarded;
+      this.lastSession = Math.max(this.lastSession, event.lastSession);
+      this.lastBody = Math.max(this.lastBody, event.lastBody);
+      this.position = { log: event.log, position: event.position };
+      return undefined;
+    }
+    if (event.kind !== "retained") throw damaged(`unexpected ${event.kind} event in a store entry`);
+    return this.#visitor.retained(value);
+  }
+
+  finish(): void {
+    this.#endQueue();
+    this.missingBodies = this.#counts.size - this.#heldBodies;
+  }
+
+  #forwarded(key: Buffer, value: Buffer): void {
+    const number = key.readUIntBE(3, numberBytes);
+    this.lastForwarded = Math.max(this.lastForwarded, number);
+    this.#visitor.forwarded({ shardIndex: key.readUInt16BE(1), number, value });
+  }
+
+  /** A corrupt message still counts, so that its loss is reported when its turn comes. */
+  #queued(bytes: Buffer, at: number, end: number): void {
+    const session = bytes.readUIntBE(at + entryHead + 1, numberBytes);
+    const sequence = bytes.readUIntBE(at + entryHead + 1 + numberBytes, numberBytes);
+    const start = keyEnd(bytes, at);
+    this.#summary.fill(bytes, start, openUnchecked(bytes, start, end));
+    const { storedBytes, body, hasSharedBody } = this.#summary;
+    if (hasSharedBody && body > 0) this.#counts.add(body, 1);
+    if (!this.#known.has(session)) {
+      this.orphans.add(session);
+      this.lastSession = Math.max(this.lastSession, session);
+      return;
+    }
+    let queue = this.#queue;
+    if (queue?.session !== session) {
+      this.#endQueue();
+      queue = { session, messages: 0, bytes: 0, lastSequence: 0, beforeGap: 0 };
+      this.#queue = queue;
+    }
+    this.lastBody = Math.max(this.lastBody, body);
+    queue.messages++;
+    queue.bytes += storedBytes;
+    if (sequence - queue.lastSequence >= sequenceGap) queue.beforeGap = queue.lastSequence;
+    queue.lastSequence = sequence;
+  }
+
+  #body(body: number): void {
+    this.#endQueue();
+    this.lastBody = Math.max(this.lastBody, body);
+    if (this.#counts.has(body)) this.#heldBodies++;
+    else this.unheld.push(body);
+  }
+
+  #endQueue(): void {
+    if (this.#queue !== null) this.#visitor.queue(this.#queue);
+    this.#queue = null;
+  }
+}
