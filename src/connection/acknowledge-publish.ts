@@ -23,11 +23,11 @@ export function publishAndAcknowledge(
 ): PublishOutcome {
   const { dispatcher, journal } = connection.context.dependencies;
   journal.begin();
-  if (origin.qos === 2 && session.durable !== null && journal.refuses) {
+  if (origin.qos === 2 && session.durable !== null && journal.refuses && !dispatcher.freesFullStore(publication)) {
     refuseUnstored(connection, origin);
     return PublishOutcome.storeRefused;
   }
-  const outcome = dispatcher.publish(publication, topic);
+  const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
   if (outcome === PublishOutcome.retainRefused) {
     refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
     return outcome;
@@ -43,6 +43,13 @@ export function publishAndAcknowledge(
   const code = outcome === PublishOutcome.unmatched ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
   acknowledgePublish(connection, session, origin, code);
   return outcome;
+}
+
+/** Returns false if {@link refusePublish} would look like success to the publisher. */
+function learnsOfRefusal(connection: Connection, { qos }: PublishOrigin): boolean {
+  if (connection.version === 5) return qos > 0;
+  const { refusedPublishV3 } = connection.context.settings;
+  return refusedPublishV3 === "disconnect" || (refusedPublishV3 === "ignore" && qos > 0);
 }
 
 /** The delay that a hook has requested for a message. */

@@ -237,7 +237,8 @@ export class ConnectionContext {
   pauseIfStoreIsBehind(connection: Connection): void {
     if (this.unstoredBytes <= this.settings.storeWaitingBytesMax || connection.isOver) return;
     // A store that fails has its own backlog limit, and its clients must still get their refusals.
-    if (this.dependencies.journal.refuses) return;
+    const { refuses, onlyDeletes = false } = this.dependencies.journal;
+    if (refuses && !onlyDeletes) return;
     connection.hold(Hold.store);
     this.#pausedForStore.add(connection);
   }

@@ -14,7 +14,7 @@ import {
   type TopicFilter,
 } from "../protocol/mod.ts";
 import { filterBytes } from "../router/mod.ts";
-import { Limit, type Session, subscribeSession } from "../session/mod.ts";
+import { hasSubscription, Limit, type Session, subscribeSession } from "../session/mod.ts";
 import type { RetainedStore } from "../store/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
@@ -79,7 +79,11 @@ export function subscribe(
   const options = connection.isBridge
     ? { ...entry, qos, noLocal: !shared, retainAsPublished: true }
     : { ...entry, qos, retainAsPublished: entry.retainAsPublished && hasRetainAsPublished(connection) };
-  if (session.durable !== null && dependencies.journal.refuses) return dependencies.journal.refusal;
+  const wanted = { target, options, identifier };
+  // Repeating a subscription stores nothing, and most clients do that before they fetch their queue.
+  if (session.durable !== null && dependencies.journal.refuses && !hasSubscription(session, wanted)) {
+    return dependencies.journal.refusal;
+  }
   const isNew = session.subscriptions.get(target) === null;
   const reached = isNew ? limitFor(connection, session, target.filter) : null;
   if (reached !== null) {
@@ -87,12 +91,12 @@ export function subscribe(
     return ReasonCode.quotaExceeded;
   }
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
-  const subscription = subscribeSession(session, dependencies.router, { target, options, identifier });
+  const subscription = subscribeSession(session, dependencies.router, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);
   if (isConsumer) streams.subscribed(connection, session, subscription, from);
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]; section 4.8.2: shared subscriptions get no retained messages.
-  const wanted = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
-  if (wanted && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter)) {
+  const wantsRetained = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
+  if (wantsRetained && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter)) {
     const { context } = connection;
     const cursor = dependencies.retained.match(target.filter);
     const sources = context.retainedSourceCheck();

@@ -735,7 +735,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "noLeader" | "nodeDown" | "messagesDropped" | "flowQueueFull" | "flowRetrying" | "flowInvalid" | "flowOrphaned" | "hookErrors" | "eventLoopLate" | "certificateExpiring" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeAlmostFull" | "noLeader" | "nodeDown" | "messagesDropped" | "flowQueueFull" | "flowRetrying" | "flowInvalid" | "flowOrphaned" | "hookErrors" | "eventLoopLate" | "certificateExpiring" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;

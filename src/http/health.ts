@@ -22,9 +22,12 @@ const delaySecondsMax = 120;
 
 /** Returns the broker's health. Any response at all shows that the event loop is not blocked. */
 export async function healthOf(broker: Broker, build: Build, uptimeSeconds: number): Promise<Health> {
-  const flows = broker.state === "running" ? await broker.call("flows", null) : [];
+  const isRunning = broker.state === "running";
+  const [flows, ofStore] = isRunning
+    ? await Promise.all([broker.call("flows", null), storeWarnings(broker)])
+    : [[], []];
   const { cluster } = broker;
-  const warnings = [...flows.flatMap(warningsOf), ...(cluster === null ? [] : clusterWarnings(cluster))];
+  const warnings = [...ofStore, ...flows.flatMap(warningsOf), ...(cluster === null ? [] : clusterWarnings(cluster))];
   return {
     ...statusOf(broker),
     ...(warnings.length === 0 ? {} : { warnings }),
@@ -32,6 +35,12 @@ export async function healthOf(broker: Broker, build: Build, uptimeSeconds: numb
     node_id: build.nodeId,
     uptime_seconds: Math.round(uptimeSeconds * 1000) / 1000,
   };
+}
+
+async function storeWarnings(broker: Broker): Promise<string[]> {
+  const { storeRefuses, storeAlmostFull } = (await broker.stats()).gauges;
+  if (storeRefuses) return ["store: full or failing; durable writes are rejected"];
+  return storeAlmostFull === true ? ["store: almost full"] : [];
 }
 
 /** Omits the error text, which may contain addresses and user names: /health is unauthenticated. */

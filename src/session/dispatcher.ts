@@ -48,9 +48,11 @@ export type PublishOutcome = (typeof PublishOutcome)[keyof typeof PublishOutcome
 /**
  * How to handle a message while a lossless queue is full or the store rejects writes.
  * * `refuse`: deliver nothing, and report the failure to the publisher.
+ * * `deliver`: like `refuse`, for a publisher that would not learn that its message was not retained. Such a message is
+ *   still delivered.
  * * `take`: for messages that cannot be resent. The queue exceeds its limits, and store writes wait in memory.
  */
-type WhenFull = "refuse" | "take";
+type WhenFull = "refuse" | "deliver" | "take";
 
 /** Appends messages to streams and queues. The other methods are valid only after {@link wants} has returned true. */
 export interface Appender {
@@ -139,13 +141,20 @@ export class Dispatcher {
     this.#statistics.messagesPublished++;
     this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
     publication.durable = this.levels.isDurable(topic);
+    const mode = publication.retain && this.freesFullStore(publication) ? "take" : whenFull;
     const { appender } = this;
-    if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, whenFull, appender);
-    return this.#route(publication, topic, whenFull);
+    if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, mode, appender);
+    return this.#route(publication, topic, mode);
+  }
+
+  /** Returns true if the store is full and the message deletes a retained message. Such a message is never refused. */
+  freesFullStore(publication: Publication): boolean {
+    if (!publication.retain || !publication.isEmpty || this.#journal.onlyDeletes !== true) return false;
+    return this.#retained.get(publication.topic.name) !== null;
   }
 
   #routeAndAppend(publication: Publication, topic: Topic, whenFull: WhenFull, appender: Appender): PublishOutcome {
-    const refusal = publication.qos > 0 && whenFull === "refuse" ? appender.refusalOf(publication, topic) : null;
+    const refusal = publication.qos > 0 && whenFull !== "take" ? appender.refusalOf(publication, topic) : null;
     if (refusal !== null) {
       const reason = refusal === PublishOutcome.storeRefused ? DropReason.storeRefused : DropReason.queueFull;
       this.#drop(reason, null, publication);
@@ -158,17 +167,22 @@ export class Dispatcher {
   }
 
   #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
-    const mayNeedStore = publication.qos > 0 || publication.retain;
-    if (mayNeedStore && this.#journal.refuses && this.#isRefused(publication, topic, whenFull)) {
+    let retains = publication.retain;
+    if ((publication.qos > 0 || retains) && this.#journal.refuses && this.#isRefused(publication, topic, whenFull)) {
       this.#drop(DropReason.storeRefused, null, publication);
-      return PublishOutcome.storeRefused;
+      // Every publisher learns that a QoS 1 or 2 message was not stored, if only by the missing acknowledgement.
+      if (publication.qos > 0 || whenFull === "refuse") return PublishOutcome.storeRefused;
+      retains = false;
     }
-    const mayRefuse = publication.qos > 0 && whenFull === "refuse";
+    const mayRefuse = publication.qos > 0 && whenFull !== "take";
     if (mayRefuse && this.#mayBeFull(publication) && this.#isFullFor(topic, publication)) {
       this.#drop(DropReason.queueFull, null, publication);
       return PublishOutcome.queueRefused;
     }
-    if (publication.retain && !this.#retain(publication, topic)) return PublishOutcome.retainRefused;
+    if (retains && !this.#retain(publication, topic)) {
+      if (whenFull === "refuse") return PublishOutcome.retainRefused;
+      retains = false;
+    }
     const route = this.#router.route(topic);
     const { only } = topic;
     if (only !== null) {
@@ -179,7 +193,7 @@ export class Dispatcher {
     for (let index = 0; index < shared.length; index++) {
       if (this.#share(shared[index] as SharedGroup, publication, null)) matched++;
     }
-    if (route.remote !== null) matched += this.#forward(publication, route.remote);
+    if (route.remote !== null) matched += this.#forward(publication, route.remote, retains ? "retained" : "live");
     return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;
   }
 
@@ -248,11 +262,11 @@ export class Dispatcher {
   }
 
   /** Returns the number of shards and groups that receive the message, as far as this shard knows. */
-  #forward(publication: Publication, remote: RemoteRoute): number {
+  #forward(publication: Publication, remote: RemoteRoute, kind: "retained" | "live"): number {
     const { shards, groups } = remote;
     let matched = shards.length;
     // A retained message has already been sent to all shards, which deliver it when they retain it.
-    if (shards.length > 0 && !publication.retain) (this.#otherShards as RemoteShards).forward(publication, remote);
+    if (shards.length > 0 && kind === "live") (this.#otherShards as RemoteShards).forward(publication, remote);
     for (let index = 0; index < groups.length; index++) {
       const group = groups[index] as CrossShardGroup;
       if ((this.#crossShard as GroupDelivery).begin(group, publication, null)) matched++;
@@ -296,7 +310,7 @@ export class Dispatcher {
 
   /** Returns true if the acknowledgement would have to wait for the store. */
   #needsStore(publication: Publication, topic: Topic): boolean {
-    if (publication.retain && publication.durable) return true;
+    if (publication.retain && publication.durable && !this.#fitsFullStore(publication)) return true;
     if (publication.qos === 0) return false;
     const route = this.#router.route(topic);
     const recorded = (entry: Subscription): boolean => {
@@ -307,6 +321,12 @@ export class Dispatcher {
     const { remote } = route;
     const otherShards = remote !== null && (remote.persistent.length > 0 || remote.groups.length > 0);
     return otherShards || route.shared.length > 0 || route.direct.some(recorded);
+  }
+
+  /** Returns true if a retained message does not make a full store larger. */
+  #fitsFullStore({ topic, keptBytes, isEmpty }: Publication): boolean {
+    if (this.#journal.onlyDeletes !== true) return false;
+    return isEmpty || keptBytes <= (this.#retained.get(topic.name)?.storedBytes ?? 0);
   }
 
   #share(group: SharedGroup, publication: Publication, except: Subscriber | null): boolean {

@@ -38,7 +38,7 @@ export {
   limitNames,
   Statistics,
 } from "./statistics.ts";
-export { subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
+export { hasSubscription, subscribeSession, type WantedSubscription } from "./subscribe-session.ts";
 export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
 export type { DueWill, WillPeers } from "./will-peers.ts";

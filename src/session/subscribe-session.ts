@@ -30,6 +30,12 @@ export function subscribeSession(session: Session, router: Router, wanted: Wante
   return subscription;
 }
 
+/** Returns true if subscribing would change nothing. */
+export function hasSubscription(session: Session, wanted: WantedSubscription): boolean {
+  const subscription = session.subscriptions.get(wanted.target);
+  return subscription !== null && hasOptions(subscription, wanted);
+}
+
 function hasOptions(subscription: Subscription, { options, identifier }: WantedSubscription): boolean {
   return (
     subscription.qos === options.qos &&

@@ -22,6 +22,8 @@ export interface BrokerGauges {
   readonly storeBytes: number;
   /** True while the store is failing or full and rejects durable writes. */
   readonly storeRefuses: boolean;
+  /** True while the store is near `max_store_bytes`, or its disk is almost full. */
+  readonly storeAlmostFull?: boolean;
 }
 
 /** Authentication counters of a running broker. */

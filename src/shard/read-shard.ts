@@ -74,6 +74,7 @@ export function gaugesOf({ shard, journal, listeners, clock }: ShardDependencies
     topicCacheEntries: shard.router.topics.size,
     storeBytes: journal.statistics.storeBytes,
     storeRefuses: journal.refuses,
+    storeAlmostFull: journal.isAlmostFull === true,
     listeners: listeners.map((listener) => readListener(listener, clock.wallTime())),
   };
 }

@@ -352,7 +352,8 @@ export class Shard {
   #onTick(now: number): void {
     this.sessions.onTick(now);
     // Without a pending commit, nothing else would resume the paused clients.
-    if (this.journal.refuses || this.journal.pending === 0) this.context.resumePausedForStore();
+    const { refuses, onlyDeletes = false } = this.journal;
+    if ((refuses && !onlyDeletes) || this.journal.pending === 0) this.context.resumePausedForStore();
     if (this.journal.isTaken) this.#disconnectDurableClients();
     this.context.denials.flush();
     this.#sweepRetained();

@@ -4,6 +4,7 @@ import type { MetricValues } from "./metric-values.ts";
 /** The kinds of alerts, most severe first. */
 export const alertKinds = [
   "storeFailing",
+  "storeAlmostFull",
   "noLeader",
   "nodeDown",
   "messagesDropped",
@@ -92,6 +93,7 @@ function conditionsIn(values: MetricValues, time: number): Finding[] {
   const retrying = Object.fromEntries(Object.entries(values).filter(([key]) => key.endsWith('state="retrying"}')));
   return [
     ...where("storeFailing", "akasa_store_refuses", "", (value) => value > 0),
+    ...where("storeAlmostFull", "akasa_store_almost_full", "", (value) => value > 0),
     ...where("noLeader", "akasa_cluster_has_leader", "", (value) => isClustered && value === 0),
     ...where("nodeDown", "akasa_cluster_node_running", "node", (value) => value === 0),
     ...where("flowQueueFull", "akasa_flow_queue_ratio", "flow", (value) => value >= flowFilled),

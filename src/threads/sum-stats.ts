@@ -48,6 +48,7 @@ const noGauges: BrokerGauges = {
   topicCacheEntries: 0,
   storeBytes: 0,
   storeRefuses: false,
+  storeAlmostFull: false,
   listeners: [],
 };
 
@@ -122,12 +123,13 @@ function sumOfSteps(left: StepStatsByName, right: StepStatsByName): StepStatsByN
 const noSteps: StepStats = { longest: 0, long: 0 };
 
 function sumOfGauges(left: BrokerGauges, right: BrokerGauges): BrokerGauges {
-  const { listeners, storeRefuses, ...numbers } = left;
-  const { listeners: more, storeRefuses: otherRefuses, ...others } = right;
+  const { listeners, storeRefuses, storeAlmostFull, ...numbers } = left;
+  const { listeners: more, storeRefuses: otherRefuses, storeAlmostFull: otherAlmostFull, ...others } = right;
   const names = new Set([...listeners, ...more].map(({ name }) => name));
   return {
     ...sum(numbers, others),
     storeRefuses: storeRefuses || otherRefuses,
+    storeAlmostFull: storeAlmostFull === true || otherAlmostFull === true,
     listeners: Array.from(names, (name) => {
       const [first, second] = [listeners, more].map((list) => list.find((listener) => listener.name === name));
       return first === undefined || second === undefined

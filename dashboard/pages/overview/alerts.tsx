@@ -75,6 +75,7 @@ function causesOf({ kind, subject, tenant }: Alert): Cause[] {
   const log: Cause = [causes.log, links.log({ level: "warn" })];
   switch (kind) {
     case "storeFailing":
+    case "storeAlmostFull":
     case "hookErrors":
       return [log];
     case "noLeader":

@@ -6,6 +6,7 @@ type AlertTexts = Readonly<Record<ApiSchemas["Alert"]["kind"], readonly [title: 
 
 const englishAlerts: AlertTexts = {
   storeFailing: ["The disk is full or failing.", "Durable writes are rejected. Free up space in data_dir."],
+  storeAlmostFull: ["The store is almost full.", "Delete messages, free up disk space or raise max_store_bytes."],
   noLeader: ["The cluster has no leader.", "Durable writes are rejected until a quorum of etcd members is running."],
   nodeDown: ["A cluster node is down:", ""],
   messagesDropped: ["Messages are being dropped.", ""],
@@ -25,6 +26,7 @@ const englishAlerts: AlertTexts = {
 
 const chineseAlerts: AlertTexts = {
   storeFailing: ["磁盘已满或出错。", "持久化写入会被拒绝，请释放 data_dir 所在磁盘的空间。"],
+  storeAlmostFull: ["存储即将写满。", "请删除消息、释放磁盘空间或调高 max_store_bytes。"],
   noLeader: ["集群没有领导者。", "在多数 etcd 成员恢复运行之前，持久化写入会被拒绝。"],
   nodeDown: ["集群节点已停止：", ""],
   messagesDropped: ["消息正在被丢弃。", ""],

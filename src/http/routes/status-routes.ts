@@ -45,6 +45,7 @@ const critical: ReadonlySet<AlertKind> = new Set([
 
 const messages: Readonly<Record<AlertKind, (subject: string) => string>> = {
   storeFailing: () => "the store is full or failing, so durable writes are rejected",
+  storeAlmostFull: () => "the store is near max_store_bytes, or its disk is almost full",
   noLeader: () => "the cluster has no leader, so durable writes are rejected",
   nodeDown: (node) => `the node ${node} is not running`,
   messagesDropped: (reason) => `messages are being dropped${reason === "" ? "" : `: ${reason}`}`,

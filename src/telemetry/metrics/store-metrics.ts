@@ -9,6 +9,12 @@ export const storeMetrics: readonly ReadMetric[] = [
     "1 while the durable store is full or failing and durable writes are rejected, otherwise 0.",
     (r) => (r.gauges.storeRefuses ? 1 : 0),
   ),
+  gauge(
+    "akasa_store_almost_full",
+    "boolean",
+    "1 while the durable store accepts writes but is near max_store_bytes or the end of its disk, otherwise 0.",
+    (r) => (r.gauges.storeAlmostFull === true ? 1 : 0),
+  ),
   counter(
     "akasa_store_commits_total",
     "commits",

@@ -1,0 +1,137 @@
+// A store that is full keeps serving live traffic, and recovers without an operator.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { join } from "node:path";
+import { startTestApi } from "../kit/api-under-test.ts";
+import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { SmallDisk } from "../kit/small-disk.ts";
+import { eventually } from "./cluster-processes.ts";
+import { persistent } from "./persistent.ts";
+import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
+import { scenario } from "./scenario.ts";
+
+const max_store_bytes = 2 ** 21;
+
+async function refuses({ broker }: Pick<RunningBroker, "broker">): Promise<boolean> {
+  return (await broker.stats()).gauges.storeRefuses;
+}
+
+async function recovers(running: RunningBroker): Promise<void> {
+  await eventually(async () => assert.equal(await refuses(running), false));
+  const client = await RawClient.connected(running, 5);
+  assert.equal((await client.publishAcked("probe", "stored", { qos: 1, retain: true })).reasonCode, 0x10);
+}
+
+/** Publishes until the store refuses. Returns the number of accepted messages. */
+async function fill(publisher: RawClient, topicOf: (number: number) => string, retain: boolean): Promise<number> {
+  const payload = randomBytes(100_000);
+  for (let accepted = 0; ; accepted += 1) {
+    const { reasonCode } = await publisher.publishAcked(topicOf(accepted), payload, { qos: 1, retain });
+    if (reasonCode === 0x97) return accepted;
+  }
+}
+
+async function goOffline(running: RunningBroker, clientId: string): Promise<void> {
+  const client = await RawClient.connected(running, 5, persistent(5, clientId));
+  await client.subscribe(clientId, { qos: 1 });
+  await client.disconnect();
+}
+
+for (const shards of [1, 2]) {
+  const start = (): Promise<RunningBroker> =>
+    startRunningBroker({ durability: "local", data_dir: temporaryFolder("full"), max_store_bytes, shards });
+
+  scenario(`retained messages can be deleted from a full store (shards: ${shards})`, async () => {
+    await using running = await start();
+    const publisher = await RawClient.connected(running, 5, persistent(5, "publisher"));
+    const bystander = await RawClient.connected(running, 5, persistent(5, "bystander"));
+    await bystander.subscribe("kept/0", { qos: 1 });
+    await bystander.disconnect();
+    const count = await fill(publisher, (number) => `kept/${number}`, true);
+    for (let number = 0; number < count; number++) {
+      const qos = number % 2 === 0 ? 1 : 2;
+      assert.ok((await publisher.publishAcked(`kept/${number}`, "", { qos, retain: true })).reasonCode < 0x80);
+    }
+    await recovers(running);
+  });
+
+  scenario(`a full store delivers a retained QoS 0 message, but not a refused one (shards: ${shards})`, async () => {
+    await using running = await start();
+    const publisher = await RawClient.connected(running, 5);
+    await fill(publisher, (number) => `kept/${number}`, true);
+    const watchers = await Promise.all([1, 2, 3, 4].map(() => RawClient.connected(running, 5)));
+    for (const watcher of watchers) await watcher.subscribe("live");
+    assert.equal((await publisher.publishAcked("live", "refused", { qos: 1, retain: true })).reasonCode, 0x97);
+    publisher.publish("live", "delivered", { retain: true });
+    for (const watcher of watchers) assert.equal(String((await watcher.receive()).payload), "delivered");
+    const late = await RawClient.connected(running, 5);
+    await late.subscribe("live");
+    await late.expectNothing();
+  });
+
+  scenario(`a full store recovers when the large one of two queues is fetched (shards: ${shards})`, async () => {
+    await using running = await start();
+    for (const clientId of ["small", "large"]) await goOffline(running, clientId);
+    const publisher = await RawClient.connected(running, 5);
+    for (let number = 0; number < 200; number++) await publisher.publishAcked("small", String(number), { qos: 1 });
+    const count = await fill(publisher, () => "large", false);
+    const large = await RawClient.connected(running, 5, persistent(5, "large"));
+    assert.deepEqual((await large.subscribe("large", { qos: 1 })).reasonCodes, [1]);
+    for (let number = 0; number < count; number++) await large.receive();
+    await recovers(running);
+    const small = await RawClient.connected(running, 5, persistent(5, "small"));
+    for (let number = 0; number < 200; number++) assert.equal(String((await small.receive()).payload), String(number));
+  });
+}
+
+scenario(
+  "a disk that an offline queue has filled is free again after the queue is fetched",
+  async () => {
+    using disk = new SmallDisk(64);
+    const settings = { durability: "local", data_dir: join(disk.path, "data") } as const;
+    {
+      await using running = await startRunningBroker(settings);
+      await goOffline(running, "away");
+      const publishers = await Promise.all(Array.from({ length: 20 }, () => RawClient.connected(running, 5)));
+      const counts = await Promise.all(publishers.map((publisher) => fill(publisher, () => "away", false)));
+      const count = counts.reduce((sum, each) => sum + each);
+      assert.ok(count > 350, `${count} messages fit`);
+      disk.fill();
+      const back = await RawClient.connected(running, 5, persistent(5, "away"));
+      for (let number = 0; number < count; number++) await back.receive();
+      await recovers(running);
+    }
+    await using running = await startRunningBroker(settings);
+    await (await RawClient.connected(running, 5, persistent(5, "away"))).expectNothing();
+  },
+  { within: 100_000 },
+);
+
+scenario("a message that exceeds the retained limit is delivered only if its publisher sees no refusal", async () => {
+  await using running = await startRunningBroker({ max_retained_messages: 0 });
+  const watcher = await RawClient.connected(running, 5);
+  await watcher.subscribe("t");
+  const [modern, older] = [await RawClient.connected(running, 5), await RawClient.connected(running, 4)];
+  assert.equal((await modern.publishAcked("t", "refused", { qos: 1, retain: true })).reasonCode, 0x97);
+  await older.publishAcked("t", "acknowledged", { qos: 1, retain: true });
+  assert.equal(String((await watcher.receive()).payload), "acknowledged");
+  modern.publish("t", "QoS 0", { retain: true });
+  assert.equal(String((await watcher.receive()).payload), "QoS 0");
+});
+
+scenario("/health warns before and while the store is full, and the API can delete retained messages", async () => {
+  await using api = await startTestApi({ durability: "local", data_dir: temporaryFolder("full"), max_store_bytes });
+  const warns = (expected: readonly string[] | undefined): Promise<void> =>
+    eventually(async () => {
+      const health = (await (await fetch(`${api.admin.url}/health`)).json()) as { warnings?: string[] };
+      assert.deepEqual(health.warnings, expected);
+    });
+  const retain = (topic: string, bytes: number): Promise<unknown> =>
+    api.admin.broker.publish({ topic, payload: randomBytes(bytes), qos: 1, retain: true });
+  await retain("first", max_store_bytes * 0.85);
+  await warns(["store: almost full"]);
+  await retain("second", max_store_bytes * 0.2);
+  await warns(["store: full or failing; durable writes are rejected"]);
+  assert.equal((await api.request("/retained/first", { method: "DELETE" })).status, 204);
+  await warns(undefined);
+});
