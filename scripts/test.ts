@@ -73,6 +73,7 @@ const fixedShardTests = [
   "full-store",
   "incomplete-backup",
   "released-data",
+  "repair",
   "store-migration",
   "system-entries",
 ];

@@ -9,3 +9,4 @@ export { importMosquitto } from "./import-mosquitto.ts";
 export { describeMissing, type MissingMessages } from "./missing-messages.ts";
 export { type FolderSummary, inspectFolder, type SessionSummary } from "./inspect-folder.ts";
 export { viewFolder } from "./open-folder.ts";
+export { describeLoss, repairFolder } from "./repair-folder.ts";

@@ -43,10 +43,14 @@ export async function viewFolder(
   reports: FolderReports = {},
   temporaryFolder?: string,
 ): Promise<StoreView> {
-  if (!(await isDataFolder(path))) {
-    throw new AkasaError("file_missing", `${path}: not an Akasa data folder (it has no FORMAT file)`);
-  }
+  await checkDataFolder(path);
   return StoreView.ofStopped(path, reports, temporaryFolder);
+}
+
+/** @throws AkasaError `file_missing` if the path is not a data directory */
+export async function checkDataFolder(path: string): Promise<void> {
+  if (await isDataFolder(path)) return;
+  throw new AkasaError("file_missing", `${path}: not an Akasa data folder (it has no FORMAT file)`);
 }
 
 /** Passes the contents of a view to the visitor. The caller must close the journal, and then the view. */

@@ -38,6 +38,11 @@ export interface SalvagedRun {
 /** Called with the last key of a corrupt run, whose intact entries are still returned. See {@link SalvagedRun}. */
 export type OnCorrupt = (key: Buffer, omitted: number) => void;
 
+/** Returns true for a key space whose readers tolerate a corrupt value. */
+export function isMessageSpace(space: number): boolean {
+  return messageSpaces.has(space);
+}
+
 /** Returns the prefix that all keys of a key's group share. */
 export function groupOf(key: Buffer): Buffer {
   const space = key[0] as number;

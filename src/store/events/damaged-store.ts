@@ -4,8 +4,8 @@ import { AkasaError } from "../../base/mod.ts";
 export function damagedStore(path: string, what: string, cause?: unknown): AkasaError {
   return new AkasaError(
     "store_damaged",
-    `${path}: the store is damaged (${what}). Nothing was changed. Restore the data folder from a backup, or move it ` +
-      "away to start with an empty store",
+    `${path}: the store is damaged (${what}). Nothing was changed. Restore the data folder from a backup, save what ` +
+      "is readable with akasa repair, or move the folder away to start with an empty store",
     { cause },
   );
 }

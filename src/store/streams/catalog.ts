@@ -1,6 +1,8 @@
 import { tenantOf } from "../../protocol/mod.ts";
-import { readEntries } from "../engine/database.ts";
+import { type Database, firstKey, readEntries } from "../engine/database.ts";
+import { EntryList } from "../engine/entries.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
+import { ValueChecksummer } from "../events/value-checksum.ts";
 import type { Destination, DestinationDefinition, DestinationStatus } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters, StoredWorkQueue } from "./stored-queue.ts";
 import { StoredStream } from "./stored-stream.ts";
@@ -190,6 +192,24 @@ export class Catalog {
       ? new StoredStream(id, counters, this.#dependencies)
       : new StoredWorkQueue(id, counters);
   }
+}
+
+/** Rebuilds a head that a repair has lost, so that no identifier of stored data is used again. */
+export async function restoreCatalogHead(database: Database): Promise<void> {
+  const key = idKey(KeySpace.destination, 0);
+  const entries = await readEntries(database, spaceRange(KeySpace.destination));
+  if (entries[0]?.[0].equals(key) === true) return;
+  const values = entries.map((entry) => readJson(...entry) as CatalogValue);
+  const version = values.reduce((last, value) => Math.max(last, "changedAt" in value ? value.changedAt : 0), 0) + 1;
+  let lastId = entries.at(-1)?.[0].readUInt32BE(1) ?? 0;
+  for (const space of Object.values(KeySpace).filter((each) => each >= KeySpace.delivery)) {
+    const nextKey = (): Promise<Buffer | null> =>
+      firstKey(database, { ...spaceRange(space), gte: idKey(space, lastId + 1) });
+    for (let next = await nextKey(); next !== null; next = await nextKey()) lastId = next.readUInt32BE(1);
+  }
+  if (lastId === 0) return;
+  const head: CatalogHead = { version, definedAt: version, lastId };
+  await database.write(new EntryList().put(key, new ValueChecksummer().seal(key, jsonValue(head))), "later");
 }
 
 function isSame(one: DestinationDefinition, other: DestinationDefinition): boolean {

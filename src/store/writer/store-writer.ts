@@ -218,7 +218,13 @@ export class StoreWriter {
     await this.resumeTime();
     const reporting = this.#withProgressLog(onPage);
     const tracking = this.#tracking(visitor);
-    const found = await this.#guarded(() => scan(this.#database, tracking, this.#target.bodies, reporting));
+    const found = await this.#guarded(() => scan(this.#database, tracking, this.#target.bodies, reporting)).catch(
+      (error: unknown) => {
+        // Closing a damaged store must not write a time record to it.
+        this.#timeMark = null;
+        throw error;
+      },
+    );
     await deleteBodies(this.#database, found.unheld).catch(() => {
       // The next commit reports the full or failing disk. The next startup finds these bodies again.
     });
@@ -382,7 +388,8 @@ export class StoreWriter {
       try {
         return await read();
       } catch (error) {
-        if (this.#isClosed || (error instanceof AkasaError && !this.failing)) throw error;
+        if (this.#isClosed) throw error;
+        if (error instanceof AkasaError && !this.failing) throw damagedStore(this.#store.path, error.message, error);
         // A failing store has already been logged.
         if (!isLogged && !this.failing) {
           this.#logger.error("store read failed; delivery paused, retrying", { error: messageOf(error) });

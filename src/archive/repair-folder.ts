@@ -1,0 +1,46 @@
+import { loadRepair, type RepairResult, spaceName, type StoreLoss } from "../store/mod.ts";
+import { checkDataFolder } from "./open-folder.ts";
+
+/** What the entries of each key space are to an operator. */
+const contents: Readonly<Record<string, string>> = {
+  session: "sessions",
+  presence: "connection states of sessions",
+  subscription: "subscriptions",
+  will: "wills",
+  lastWill: "wills",
+  received: "packet identifiers of QoS 2 messages",
+  queued: "queued messages",
+  body: "messages in several queues",
+  retained: "retained messages",
+  mark: "messages between shards",
+  forwarded: "messages between shards",
+  delayed: "delayed messages",
+  destination: "definitions of streams or queues",
+  cursor: "positions in streams",
+  delivery: "delivery counts of jobs",
+  queueMessage: "jobs",
+  deadLetter: "dead letters",
+  piece: "parts of streams",
+  blockIndex: "blocks of streams",
+  block: "blocks of streams",
+};
+
+/**
+ * Replaces the store of a stopped broker with everything that is readable in it.
+ * @throws AkasaError `file_missing`, `usage`, `store_locked`, `file_unwritable`, `store_damaged`
+ */
+export async function repairFolder(path: string, replica: "refuse" | "repair"): Promise<RepairResult> {
+  await checkDataFolder(path);
+  return (await loadRepair())(path, replica);
+}
+
+/** Returns a phrase such as `subscriptions: 2`. */
+export function describeLoss(loss: StoreLoss): string {
+  if (loss.kind === "header") return "the header of the database; other losses may be missing from this list";
+  if (loss.kind === "log") {
+    const part = loss.bytes === null ? loss.file : `${loss.bytes} bytes of ${loss.file}`;
+    return `${part}: recent changes of any kind, so delivered messages may be sent again`;
+  }
+  const what = contents[spaceName(loss.space)] ?? "internal records";
+  return loss.kind === "entries" ? `${what}: ${loss.count}` : `${what}: ${loss.count} groups of up to 16 KB`;
+}

@@ -1,0 +1,90 @@
+// Builds a new store from the readable parts of a damaged store, and keeps the damaged files.
+import { existsSync } from "node:fs";
+import { chown, mkdir, mkdtemp, readdir, rename, rm, stat } from "node:fs/promises";
+import { join } from "node:path";
+import { AkasaError, silentLogger, syncDirectory, systemClock } from "../../base/mod.ts";
+import { EntryList } from "../engine/entries.ts";
+import { salvage, type StoreLoss } from "../engine/salvage.ts";
+import { formatVersion } from "../events/event-type.ts";
+import { restoreCatalogHead } from "../streams/catalog.ts";
+import { StoreWriter } from "../writer/store-writer.ts";
+import { formatFile, prepareDataFolder, storeFolder } from "./data-folder.ts";
+import { DiskStore, openingError } from "./disk-store.ts";
+import { lockStore } from "./store-lock.ts";
+
+/** The data directory in which the new store is built. */
+const stagingFolder = "repair-unfinished";
+
+/** The result of {@link repairStore}. */
+export interface RepairResult {
+  readonly losses: readonly StoreLoss[];
+  /** Sessions that had lost their own entry. Their subscriptions and messages are deleted. */
+  readonly orphanedSessions: number;
+  /** The directory with the damaged files. */
+  readonly originals: string;
+}
+
+/**
+ * Replaces the store of a stopped broker. An interrupted repair can be repeated.
+ * @param replica what to do with the data of a cluster node, which would then differ from the other nodes
+ * @throws AkasaError `usage`, `store_locked`, `file_unwritable`; `store_damaged` if the result does not open either
+ */
+export async function repairStore(path: string, replica: "refuse" | "repair"): Promise<RepairResult> {
+  const version = await prepareDataFolder(path);
+  if (version !== formatVersion) {
+    throw new AkasaError("usage", `${path}: only data of storage format ${formatVersion} can be repaired`);
+  }
+  const [folder, staging] = [join(path, storeFolder), join(path, stagingFolder)];
+  const staged = join(staging, storeFolder);
+  try {
+    // The last repair was interrupted between its two renames.
+    if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
+    const result = await rebuild(path, replica);
+    const corrupt = join(path, "corrupt");
+    await mkdir(corrupt, { recursive: true, mode: 0o700 });
+    const originals = await mkdtemp(join(corrupt, "repair-"));
+    await keepOwner(path, [corrupt, staged, ...(await readdir(staged)).map((name) => join(staged, name))]);
+    await rename(folder, join(originals, storeFolder));
+    await rename(staged, folder);
+    for (const each of [originals, path]) await syncDirectory(each);
+    return { ...result, originals };
+  } catch (error) {
+    throw openingError(path, error);
+  } finally {
+    if (existsSync(folder)) await rm(staging, { recursive: true, force: true });
+  }
+}
+
+async function rebuild(path: string, replica: "refuse" | "repair"): Promise<Omit<RepairResult, "originals">> {
+  using _ = lockStore(join(path, storeFolder), "exclusive");
+  await rm(join(path, stagingFolder), { recursive: true, force: true });
+  const store = await DiskStore.open(join(path, stagingFolder));
+  const writer = new StoreWriter(store, { storeBytesMax: Infinity }, { pace: systemClock, logger: silentLogger });
+  try {
+    const losses: StoreLoss[] = [];
+    const batch = new EntryList();
+    for await (const entries of salvage(join(path, storeFolder), losses)) {
+      batch.copy(entries, 0, entries.length);
+      await store.database.write(batch, "later");
+      batch.clear();
+    }
+    if (replica === "refuse" && (await store.position()) !== null) {
+      const advice = "move the directory away, and the node copies the data from its peers. If it has the last copy";
+      throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
+    }
+    await restoreCatalogHead(store.database);
+    // This proves that a broker can start on the result.
+    const { orphans } = await writer.restore();
+    await store.flush();
+    return { losses, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
+  } finally {
+    await writer.close();
+  }
+}
+
+/** The broker's user could not open files that root has created. */
+async function keepOwner(path: string, files: readonly string[]): Promise<void> {
+  if (process.getuid?.() !== 0) return;
+  const { uid, gid } = await stat(join(path, formatFile));
+  for (const file of files) await chown(file, uid, gid);
+}
