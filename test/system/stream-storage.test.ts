@@ -252,3 +252,19 @@ scenario("a flipped bit in a work queue costs one job", async () => {
   for (const job of [jobs[0], jobs[2]]) assert.equal(String((await worker.receive()).payload), job);
   assert.match(await errorsOf(running), /store has corrupt entries/);
 });
+
+for (const [limit, oldest] of [
+  [{ max_messages: 3 }, "7"],
+  [{ max_bytes: 3300 }, "7"],
+] as const) {
+  scenario(`messages that ${Object.keys(limit).join()} has removed stay removed when the limit is raised`, async () => {
+    const folder = temporaryFolder("stream-storage");
+    {
+      await using running = await start(folder, { streams: { log: { filter: "log", ...limit } } });
+      await publish(running, "log", Array.from({ length: 10 }, (_, offset) => payloadOf(offset, 1000)));
+    }
+    await using running = await start(folder);
+    const first = await (await subscribe(running, "$stream/log@earliest")).receive();
+    assert.equal(userProperty(first, "akasa-offset"), oldest);
+  });
+}

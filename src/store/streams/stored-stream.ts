@@ -33,6 +33,14 @@ import {
 /** The limits of a stream. */
 export type Retention = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
 
+/** The value of `trimmedKey`. */
+export interface RetentionRecord {
+  /** See {@link StoredStream.trimmedTo}. */
+  readonly offset?: number;
+  /** The offset of the first message that retention has not removed. */
+  readonly first?: number;
+}
+
 /** A page ends with the block with which it reaches this size. */
 const pageBytes = 96 * 1024;
 
@@ -52,11 +60,13 @@ type RecordTest = (place: RecordPlace) => boolean;
 export class StoredStream {
   readonly id: number;
   readonly tail: StreamTail;
-  retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
   /** The name for log messages. */
   name = "";
   /** Retention has deleted the messages before this offset, or an import lacked them. Any later gap is a loss. */
   trimmedTo = 0;
+  #retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
+  /** Earlier limits have removed the messages before this offset and this position. */
+  #removedTo = { offset: 0, position: 0 };
   readonly #dependencies: StreamStoreDependencies;
   /** The first record that was retained at the last check. The timestamp is -Infinity if there was no such record. */
   #first: RecordPlace = { offset: 0, timestamp: -Infinity, position: 0 };
@@ -69,11 +79,28 @@ export class StoredStream {
     this.#dependencies = dependencies;
   }
 
+  get retention(): Retention {
+    return this.#retention;
+  }
+
+  /** Changes the limits. Messages beyond the old limits stay removed, although their block may still be stored. */
+  set retention(limits: Retention) {
+    const { messagesMax, bytesMax } = this.#retention;
+    const { next, position } = this.tail.counters;
+    this.#removedTo = {
+      offset: Math.max(this.#removedTo.offset, next - (messagesMax ?? Infinity)),
+      position: Math.max(this.#removedTo.position, position - (bytesMax ?? Infinity)),
+    };
+    this.#retention = limits;
+  }
+
   /** Reads the open block. */
   async load(database: Database): Promise<void> {
     const key = trimmedKey(this.id);
     const stored = await getValue(database, key);
-    if (stored !== null) this.trimmedTo = (readJson(key, stored) as { readonly offset: number }).offset;
+    const { offset = 0, first = 0 } = stored === null ? {} : (readJson(key, stored) as RetentionRecord);
+    this.trimmedTo = offset;
+    this.#first = { ...this.#first, offset: first };
     const { tailStart, next } = this.tail.counters;
     if (!(await this.tail.load(database))) this.#reportDamage(tailStart, next);
   }
@@ -188,8 +215,8 @@ export class StoredStream {
 
   #retentionTest(end: StreamEnd): RecordTest {
     const { messagesMax, bytesMax, ageSecondsMax } = this.retention;
-    const offsetMin = Math.max(this.#first.offset, end.next - (messagesMax ?? Infinity));
-    const positionMin = end.position - (bytesMax ?? Infinity);
+    const offsetMin = Math.max(this.#first.offset, this.#removedTo.offset, end.next - (messagesMax ?? Infinity));
+    const positionMin = Math.max(this.#removedTo.position, end.position - (bytesMax ?? Infinity));
     const timestampMin = this.#dependencies.time.now() - (ageSecondsMax ?? Infinity) * 1000;
     return ({ offset, position, timestamp }) =>
       offset >= offsetMin && position >= positionMin && timestamp >= timestampMin;

@@ -4,7 +4,7 @@ import { EntryList } from "../engine/entries.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { ValueChecksummer } from "../events/value-checksum.ts";
 import type { Catalog } from "./catalog.ts";
-import { StoredStream } from "./stored-stream.ts";
+import { type RetentionRecord, StoredStream } from "./stored-stream.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import { idKey, jsonValue, offsetKey, rangeOf, trimmedKey } from "./stream-values.ts";
 
@@ -37,6 +37,8 @@ const blockSpaces: readonly KeySpace[] = [KeySpace.block, KeySpace.blockIndex];
 /** The maintenance of one stream on this node. Times are monotonic milliseconds. */
 interface Progress {
   deletedTo: number;
+  /** The first offset in the stored {@link RetentionRecord}, as far as this run has written it. */
+  recordedFirst: number;
   /** A lower bound of the end of the oldest stored block. */
   oldestEnd: number;
   verifiedTo: number;
@@ -140,7 +142,7 @@ export class StreamMaintenance {
     this.#catalog.deleted.delete(id);
   }
 
-  /** Deletes the blocks before the first retained message. */
+  /** Deletes the blocks before the first retained message, and records that message's offset. */
   async #trim(stream: StoredStream): Promise<void> {
     const { database } = this.#dependencies;
     const { id, tail } = stream;
@@ -153,8 +155,7 @@ export class StreamMaintenance {
       const kept = summaries[expired.length];
       const to = expired.at(-1)?.end ?? Math.max(progress.deletedTo, Math.min(first.offset, kept?.start ?? tailStart));
       stream.trimmedTo = Math.max(stream.trimmedTo, to);
-      const trimmed = new ValueChecksummer().seal(trimmedKey(id), jsonValue({ offset: stream.trimmedTo }));
-      const batch = new EntryList().put(trimmedKey(id), trimmed);
+      const batch = retentionBatch(stream, first.offset);
       for (const { end } of expired) for (const space of blockSpaces) batch.delete(offsetKey(space, id, end));
       await database.write(batch, "later");
       const listed = expired.reduce((sum, { start, end }) => sum + end - start, 0);
@@ -165,8 +166,12 @@ export class StreamMaintenance {
       }
       progress.deletedTo = to;
       progress.oldestEnd = kept?.end ?? to + 1;
-      if (expired.length === 0) return;
+      progress.recordedFirst = first.offset;
+      if (expired.length === 0) break;
     }
+    if (progress.recordedFirst >= first.offset) return;
+    await database.write(retentionBatch(stream, first.offset), "later");
+    progress.recordedFirst = first.offset;
   }
 
   /** Reads some blocks of one stream, which logs those that are corrupt. */
@@ -185,9 +190,14 @@ export class StreamMaintenance {
     let progress = this.#progress.get(stream);
     if (progress === undefined) {
       const now = this.#dependencies.pace.now();
-      progress = { deletedTo: 0, oldestEnd: 1, verifiedTo: 0, verifyAt: now };
+      progress = { deletedTo: 0, recordedFirst: 0, oldestEnd: 1, verifiedTo: 0, verifyAt: now };
       this.#progress.set(stream, progress);
     }
     return progress;
   }
+}
+
+function retentionBatch({ id, trimmedTo }: StoredStream, first: number): EntryList {
+  const record: RetentionRecord = { offset: trimmedTo, first };
+  return new EntryList().put(trimmedKey(id), new ValueChecksummer().seal(trimmedKey(id), jsonValue(record)));
 }
