@@ -4,8 +4,7 @@ import { describe, it } from "node:test";
 import { ManualClock, silentLogger } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { noVisitor, openLocal, testFolder } from "../store/contract/journal-kind.ts";
-import { keyAt } from "../store/engine/entries.ts";
-import { KeySpace } from "../store/events/store-keys.ts";
+import { isTimeRecord } from "../store/contract/stored-entries.ts";
 import { type FlushPolicy, DiskStore, localFlushPolicy, LocalJournal, type Publication } from "../store/mod.ts";
 import { MemoryBroker } from "./fuzz/memory-broker.ts";
 import { restoreShard } from "./restore-shard.ts";
@@ -23,8 +22,7 @@ async function start(flushPolicy: FlushPolicy) {
   await restoreShard(broker.shard, journal, silentLogger);
   const write = store.database.write.bind(store.database);
   store.database.write = async (batch, flush) => {
-    // The time record is not a commit.
-    const isCommit = batch.count !== 1 || keyAt(batch.bytes, 0)[0] !== KeySpace.time;
+    const isCommit = !isTimeRecord(batch);
     await write(batch, flush);
     if (isCommit) batches.push(flush === "now" ? "fsync" : "write");
   };

@@ -36,7 +36,7 @@ export interface Journal {
   readonly committed: number;
   /** True while the store is failing or full: requests that need durable storage must be rejected. */
   readonly refuses: boolean;
-  /** True while the store rejects new data although its commits succeed, so that data can be deleted. Default: false. */
+  /** True while the store rejects new data but can commit deletions. Default: false. */
   readonly onlyDeletes?: boolean;
   /** True if the store accepts data, but is near its size limit or its disk is almost full. Default: false. */
   readonly isAlmostFull?: boolean;

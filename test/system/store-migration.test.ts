@@ -4,14 +4,16 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { convertToLevelDb } from "../../src/store/contract/leveldb-folder.ts";
-import { entriesIn } from "../../src/store/contract/stored-entries.ts";
-import type { Entry } from "../../src/store/engine/database.ts";
-import { KeySpace, queuedKey } from "../../src/store/events/store-keys.ts";
-import { ValueChecksummer } from "../../src/store/events/value-checksum.ts";
-import { openDatabase } from "../../src/store/leveldb/open-database.ts";
+import { convertToLevelDb, openLevelDb } from "../../src/store/contract/leveldb-folder.ts";
+import {
+  entriesIn,
+  type Entry,
+  KeySpace,
+  offsetKey,
+  queuedKey,
+  ValueChecksummer,
+} from "../../src/store/contract/stored-entries.ts";
 import { DiskStore } from "../../src/store/mod.ts";
-import { offsetKey } from "../../src/store/streams/stream-values.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
 import { scenario } from "./scenario.ts";
@@ -69,7 +71,7 @@ scenario(
 
 scenario("a migration does not start while the previous version has the directory open", async () => {
   const path = await oldFolder();
-  const database = await openDatabase(join(path, "db"));
+  const database = await openLevelDb(path);
   await assert.rejects(DiskStore.open(path), { code: "store_locked" });
   await database.close();
   await assertMigrates(path);

@@ -3,8 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { exportLines } from "../../src/archive/mod.ts";
-import { keysIn, setValue } from "../../src/store/contract/stored-entries.ts";
-import { KeySpace, spaceRange } from "../../src/store/events/store-keys.ts";
+import { KeySpace, keysIn, setValue, spaceRange } from "../../src/store/contract/stored-entries.ts";
 import { DiskStore } from "../../src/store/mod.ts";
 import { type ConfigOverrides, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
@@ -261,7 +260,11 @@ for (const [limit, oldest] of [
     const folder = temporaryFolder("stream-storage");
     {
       await using running = await start(folder, { streams: { log: { filter: "log", ...limit } } });
-      await publish(running, "log", Array.from({ length: 10 }, (_, offset) => payloadOf(offset, 1000)));
+      await publish(
+        running,
+        "log",
+        Array.from({ length: 10 }, (_, offset) => payloadOf(offset, 1000)),
+      );
     }
     await using running = await start(folder);
     const first = await (await subscribe(running, "$stream/log@earliest")).receive();

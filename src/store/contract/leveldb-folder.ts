@@ -2,6 +2,7 @@ import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { ClassicLevel } from "classic-level";
 import { DiskStore } from "../folder/disk-store.ts";
+import { type LevelDatabase, openDatabase } from "../leveldb/open-database.ts";
 import { entriesIn } from "./stored-entries.ts";
 
 /** Turns a data directory into a directory of format 3 with the same entries, for tests that need a large old store. */
@@ -19,4 +20,9 @@ export async function convertToLevelDb(path: string): Promise<void> {
   await database.close();
   for (const name of ["store", "RESERVE"]) rmSync(join(path, name), { recursive: true });
   writeFileSync(join(path, "FORMAT"), "akasa data folder, format 3\n");
+}
+
+/** Opens a directory of format 3, and so holds the lock of the previous version. */
+export function openLevelDb(path: string): Promise<LevelDatabase> {
+  return openDatabase(join(path, "db"));
 }

@@ -1,6 +1,17 @@
 // Direct access to the entries of a store, for tests.
 import { allKeys, type Database, type Entry, type KeyRange, readEntries } from "../engine/database.ts";
-import { EntryList } from "../engine/entries.ts";
+import { EntryList, keyAt } from "../engine/entries.ts";
+import { KeySpace } from "../events/store-keys.ts";
+
+export type { Entry } from "../engine/database.ts";
+export { KeySpace, queuedKey, spaceRange } from "../events/store-keys.ts";
+export { ValueChecksummer } from "../events/value-checksum.ts";
+export { offsetKey } from "../streams/stream-values.ts";
+
+/** Returns true for the batch of the time record, which is not a commit. */
+export function isTimeRecord(batch: EntryList): boolean {
+  return batch.count === 1 && keyAt(batch.bytes, 0)[0] === KeySpace.time;
+}
 
 /** Returns the entries of a range, by default all. */
 export function entriesIn(database: Database, range: KeyRange = allKeys): Promise<Entry[]> {

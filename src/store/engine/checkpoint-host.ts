@@ -2,9 +2,16 @@ import { Worker } from "node:worker_threads";
 import { AkasaError, nextTurn } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import { type CheckpointCall, CheckpointDatabase, type CheckpointResults } from "./checkpoint-database.ts";
-import type { Checkpoint, CheckpointReader, CheckpointSnapshot, CheckpointStatus } from "./checkpoint.ts";
-import type { Page, ReadRequest } from "./database.ts";
+import {
+  cachedBytesMax,
+  type Checkpoint,
+  type CheckpointReader,
+  type CheckpointSnapshot,
+  type CheckpointStatus,
+} from "./checkpoint.ts";
+import { allKeys, type Page, type ReadRequest } from "./database.ts";
 import { asBuffer, decodeValues, encodeKeys, ownCopy } from "./entries.ts";
+import { pageSnapshot } from "./overlay.ts";
 import type { OnCorrupt } from "./runs.ts";
 
 type Result = CheckpointResults[CheckpointCall["kind"]];
@@ -89,6 +96,10 @@ export class CheckpointHost implements Checkpoint {
   }
 
   async snapshot(): Promise<CheckpointSnapshot> {
+    // Starting the thread would take longer than copying a small checkpoint.
+    if (this.#location.kind === "inline" && this.status.bytes <= cachedBytesMax) {
+      return pageSnapshot(await this.read({ ...allKeys, limit: Infinity, bytesMax: Infinity }));
+    }
     await this.startThread();
     const snapshot = ++this.#lastSnapshot;
     await this.#call({ kind: "openSnapshot", snapshot });

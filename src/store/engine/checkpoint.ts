@@ -1,5 +1,8 @@
 import type { Page, ReadRequest } from "./database.ts";
 
+/** A checkpoint of up to this size stays in SQLite's cache, so reading it does not block. */
+export const cachedBytesMax: number = 1024 * 1024;
+
 /** The state of a checkpoint. */
 export interface CheckpointStatus {
   /** The number of the oldest log file whose changes the checkpoint may lack. */

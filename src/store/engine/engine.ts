@@ -2,7 +2,7 @@
 // the table to the checkpoint database in the background, and removes the log files that it covers.
 // docs/internals/store.md has the invariants, and what a crash does at each step.
 import { assert, memoryFraction, Semaphore } from "../../base/mod.ts";
-import type { Checkpoint } from "./checkpoint.ts";
+import { cachedBytesMax, type Checkpoint } from "./checkpoint.ts";
 import { CommitLog } from "./commit-log.ts";
 import type { Database, DatabaseProblem, Flush, Page, ReadRequest, Snapshot } from "./database.ts";
 import { type DiskSpace, isOutOfSpace } from "./disk-space.ts";
@@ -46,9 +46,6 @@ const garbageBytesMin = 512 * 1024;
 
 /** Deleted data is removed after a second without writes, or after this many seconds. */
 const garbageSecondsMax = 60;
-
-/** A checkpoint of up to this size stays in SQLite's cache, so reading it does not block. */
-const cachedBytesMax = megabyte;
 
 /** Interval at which a store without writes measures its disk. */
 const quietMeasureSeconds = 30;
@@ -161,7 +158,12 @@ export class Engine implements Database {
     this.#writesSinceMaintenance = 0;
     if (this.#checkpoint.status.bytes > cachedBytesMax) void this.#checkpoint.startThread();
     // Other programs change the free space too, but that is less urgent for a store that does not write.
-    if (!isQuiet || this.#space.isAlmostFull || this.#space.isFull || ++this.#quietSeconds % quietMeasureSeconds === 0) {
+    if (
+      !isQuiet ||
+      this.#space.isAlmostFull ||
+      this.#space.isFull ||
+      ++this.#quietSeconds % quietMeasureSeconds === 0
+    ) {
       await this.#writes.run(() => this.#space.measure(this.bytes));
     }
     if (this.#background.phase !== "idle") return;

@@ -1,8 +1,8 @@
 // Reads of the checkpoint with the recent changes on top.
-import type { CheckpointReader } from "./checkpoint.ts";
+import type { CheckpointReader, CheckpointSnapshot } from "./checkpoint.ts";
 import type { DatabaseReader, Page, ReadRequest } from "./database.ts";
 import { compareEntries, compareKey, entryEnd, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
-import { noNode, type RecentChanges } from "./recent-changes.ts";
+import { noNode, RecentChanges } from "./recent-changes.ts";
 
 /** The changes that lie on top of a checkpoint. */
 export interface Layers {
@@ -53,6 +53,22 @@ export class Overlay implements DatabaseReader {
     }
     return undefined;
   }
+}
+
+/** Returns a snapshot that has only the entries of a page. */
+export function pageSnapshot({ bytes }: Page): CheckpointSnapshot {
+  const table = new RecentChanges();
+  table.apply(bytes);
+  const empty: CheckpointReader = {
+    read: () => Promise.resolve({ bytes: Buffer.alloc(0), count: 0, next: null }),
+    getMany: (keys) => Promise.resolve(keys.map(() => null)),
+  };
+  const overlay = new Overlay(empty, { tables: [table], generation: 0 });
+  return {
+    read: (request) => overlay.read(request),
+    getMany: (keys) => overlay.getMany(keys),
+    close: () => Promise.resolve(),
+  };
 }
 
 /** Applies the tables to the part of the range that the stored page covers. */

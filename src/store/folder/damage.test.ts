@@ -30,7 +30,7 @@ function message(name: string, qos: 0 | 1): Publication {
   });
 }
 
-/** Writes a session, and one retained message per QoS value, each as its own batch. Copies the open store to `killed`. */
+/** Writes a session, and a batch with one retained message per QoS value. Copies the open store to `killed`. */
 async function write(path: string, levels: readonly (0 | 1)[], killed: string): Promise<void> {
   const journal = await openLocal(path);
   journal.log.session(1, "a client", 100);

@@ -143,7 +143,7 @@ async function shareLock(original: string, copy: string): Promise<void> {
   if (isLockable && process.platform !== "win32") await symlink(resolve(original, lock), join(copy, lock));
 }
 
-/** @param keep keeps the segments. Called before the log is read, which then has the deletion of any segment that is gone */
+/** @param keep keeps the segments. The log is read afterwards, so it has the deletion of any segment that is gone */
 async function readContents(
   path: string,
   options: DiskStoreOptions & { readonly segmentsFolder: string; readonly isStopped: boolean },

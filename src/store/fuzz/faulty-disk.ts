@@ -1,5 +1,5 @@
-// A deterministic disk for the engine. It loses, reorders and tears unsynced writes, fails calls, runs out of space, and
-// can crash at any call. The checkpoint is a map whose transactions are atomic.
+// A deterministic disk for the engine. It loses, reorders and tears unsynced writes, fails calls, runs out of space,
+// and can crash at any call. The checkpoint is a map whose transactions are atomic.
 import type { Random } from "../../base/mod.ts";
 import type { Checkpoint, CheckpointReader, CheckpointStatus } from "../engine/checkpoint.ts";
 import type { LogFile, LogFiles, Volume } from "../engine/disk.ts";
@@ -24,11 +24,11 @@ export class FaultyDisk {
   /** Number of calls that change something. */
   calls = 0;
   /** The number of the call before which the process stops. */
-  crashAt = Infinity;
+  crashAt: number = Infinity;
   /** One in this many calls fails; Infinity for none. */
-  failureOdds = Infinity;
+  failureOdds: number = Infinity;
   /** Bytes that the log, the checkpoint and the reserve may use together. */
-  capacity = Infinity;
+  capacity: number = Infinity;
   /** True if a call has failed since the last crash. */
   hasFailed = false;
   readonly #random: Random;

@@ -1,6 +1,6 @@
-// Migrates a data directory of format 1, 2 or 3, whose engine is LevelDB, to the current format. Keys and values stay as
-// they are, except that values of format 1 get their checksum. The FORMAT file is the commit point: until it changes,
-// the old version can open the directory, and the next start begins the migration again.
+// Migrates a data directory of format 1, 2 or 3, whose engine is LevelDB, to the current format. Keys and values stay
+// as they are, except that values of format 1 get their checksum. The FORMAT file is the commit point: until it
+// changes, the old version can open the directory, and the next start begins the migration again.
 import { rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
