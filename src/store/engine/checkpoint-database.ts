@@ -220,7 +220,8 @@ export class CheckpointDatabase {
   }
 
   #shrink(bytes: number): CheckpointStatus {
-    assert(this.#update === null, "a checkpoint shrinks only between updates");
+    // The engine has abandoned an update that is still open.
+    if (this.#update !== null) this.#rollBack();
     this.#database.exec("BEGIN IMMEDIATE");
     const header = this.#reader.header();
     this.#segments.removeUncommitted(header);
@@ -258,6 +259,7 @@ export class CheckpointDatabase {
     try {
       if (this.#database.isTransaction) this.#database.exec("ROLLBACK");
       this.#segments.abandon();
+      this.#emptyWriteAheadLog();
     } catch {
       // The next update reports the failing disk.
     }
@@ -265,11 +267,10 @@ export class CheckpointDatabase {
 
   #status(): CheckpointStatus {
     const { firstLog, segmentBytes } = this.#reader.header();
-    const sizeOf = (suffix: string): number =>
-      statSync(join(this.#folder, checkpointFile + suffix), { throwIfNoEntry: false })?.size ?? 0;
-    const [database, writeAheadLog] = [sizeOf(""), sizeOf("-wal")];
+    const path = join(this.#folder, `${checkpointFile}-wal`);
+    const writeAheadLog = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
     const unusedBytes = this.#pragma("freelist_count") * pageBytes + writeAheadLog + this.#segments.unusedBytes();
-    return { firstLog, bytes: database + writeAheadLog + segmentBytes, unusedBytes };
+    return { firstLog, bytes: this.#pragma("page_count") * pageBytes + segmentBytes, unusedBytes };
   }
 
   #pragma(name: string): number {

@@ -7,9 +7,9 @@ export const cachedBytesMax: number = 1024 * 1024;
 export interface CheckpointStatus {
   /** The number of the oldest log file whose changes the checkpoint may lack. */
   readonly firstLog: number;
-  /** Size of the database and of the segments. */
+  /** Size of the database and of the segments, without SQLite's write-ahead log, which grows during a backup. */
   readonly bytes: number;
-  /** The part of `bytes` that {@link Checkpoint.shrink} can return to the file system. */
+  /** Disk space that {@link Checkpoint.shrink} can return to the file system. */
   readonly unusedBytes: number;
 }
 

@@ -37,7 +37,7 @@ export class CommitLog {
     this.#files = files;
     this.#handle = handle;
     this.#lastBatches = lastBatches;
-    this.file = Math.max(...sizes.keys());
+    this.file = [...sizes.keys()].at(-1) as number;
     this.#size = sizes.get(this.file) as number;
     this.#syncedSize = this.#size;
     for (const [file, size] of sizes) if (file < this.file) this.#older.set(file, size);

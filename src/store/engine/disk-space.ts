@@ -25,6 +25,8 @@ export class DiskSpace {
   isFull = false;
   /** True if little space is left beyond the margins: less than the headroom, or than a quarter of the store. */
   isAlmostFull = false;
+  /** The result of the last measurement. */
+  freeBytes: number = Infinity;
   /** The size of the headroom. */
   headroomBytes: number = headroom.most;
   readonly #volume: Volume;
@@ -48,6 +50,7 @@ export class DiskSpace {
   /** Updates the state, and restores the reserve if there is space for it. @param storeBytes the size of the store */
   async measure(storeBytes: number): Promise<void> {
     const free = await this.#volume.free();
+    this.freeBytes = free;
     const reserved = (this.#reserved ??= await this.#volume.reserved());
     const available = free + reserved + storeBytes;
     this.headroomBytes = partOf(available, headroom);
@@ -66,6 +69,7 @@ export class DiskSpace {
     const reserved = await this.#volume.reserved();
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved);
     if (reserved > 0) await this.#resize(0);
+    this.freeBytes = await this.#volume.free();
     return reserved > 0;
   }
 

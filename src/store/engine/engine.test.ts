@@ -13,6 +13,7 @@ import { CheckpointHost } from "./checkpoint-host.ts";
 import { allKeys, type DatabaseReader, entriesOf, readEntries } from "./database.ts";
 import { deleteRange } from "./delete-range.ts";
 import { DiskSpace } from "./disk-space.ts";
+import type { Volume } from "./disk.ts";
 import { Engine } from "./engine.ts";
 import { EntryList } from "./entries.ts";
 import { FolderLogFiles, FolderVolume } from "./folder-disk.ts";
@@ -23,9 +24,9 @@ for (const [first, faults] of ["no other fault", "failing writes and fsyncs", "a
   });
 }
 
-function open(folder: string, tableBytesMax = 200_000): Promise<Engine> {
+function open(folder: string, tableBytesMax = 200_000, volume: Volume = new FolderVolume(folder)): Promise<Engine> {
   const checkpoint = new CheckpointHost(folder, () => assert.fail("a run is corrupt"));
-  const space = new DiskSpace(new FolderVolume(folder));
+  const space = new DiskSpace(volume);
   return Engine.open({ files: new FolderLogFiles(folder), checkpoint, space, onInterrupted: () => {}, tableBytesMax });
 }
 
@@ -93,6 +94,10 @@ function filesIn(folder: string): Map<string, number> {
   return new Map(names.map((name) => [name, statSync(join(folder, name)).size]));
 }
 
+function bytesIn(folder: string): number {
+  return [...filesIn(folder).values()].reduce((sum, size) => sum + size);
+}
+
 async function fill(engine: Engine, keyOf: (number: number) => Buffer): Promise<void> {
   for (let number = 0; number < 100; number++) {
     await engine.write(new EntryList().put(keyOf(number), Buffer.alloc(32_000, number)), "later");
@@ -116,11 +121,53 @@ for (const [name, keyOf] of [
     assert.ok(engine.bytes > 3_000_000);
     await deleteRange(engine, allKeys);
     await idle(engine);
-    const bytes = [...filesIn(folder.path).values()].reduce((sum, size) => sum + size);
+    const bytes = bytesIn(folder.path);
     assert.ok(bytes < 100_000 && engine.bytes <= bytes, `${bytes} bytes, reported as ${engine.bytes}`);
     await engine.close();
   });
 }
+
+for (const [name, keyOf] of [
+  ["queued messages", (number: number) => queuedKey(1, number)],
+  ["stream blocks", (number: number) => offsetKey(KeySpace.block, 1, number)],
+] as const) {
+  test(`a full disk gets the space of deleted ${name} back, although the recent changes do not fit`, async () => {
+    using folder = testFolder();
+    await createStore(folder.path);
+    const first = await open(folder.path);
+    await fill(first, keyOf);
+    await first.close();
+    let capacity = Infinity;
+    const free = (): Promise<number> => Promise.resolve(capacity - bytesIn(folder.path));
+    const volume = { free, reserved: () => Promise.resolve(0), reserve: () => Promise.resolve() };
+    const engine = await open(folder.path, 4_000_000, volume);
+    await engine.write(new EntryList().put(queuedKey(2, 1), Buffer.alloc(1_000_000)), "now");
+    capacity = bytesIn(folder.path) + 500_000;
+    await idle(engine);
+    assert.deepEqual([engine.problem, bytesIn(folder.path) + 400_000 < capacity], [{ kind: "disk_full" }, true]);
+    await deleteRange(engine, { gte: keyOf(0), lt: keyOf(100) });
+    await idle(engine);
+    assert.ok(bytesIn(folder.path) < 1_300_000, `${bytesIn(folder.path)} bytes`);
+    assert.equal((await engine.getMany([queuedKey(2, 1)]))[0]?.length, 1_000_000);
+    await engine.close();
+  });
+}
+
+test("failing checkpoints do not add a log file each", async (context) => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const engine = await open(folder.path, 10);
+  const begin = context.mock.method(CheckpointHost.prototype, "begin", () => Promise.reject(new Error("I/O error")));
+  for (let number = 0; number < 5; number++) {
+    await engine.write(new EntryList().delete(Buffer.of(KeySpace.session, number)), "now");
+    await idle(engine);
+  }
+  assert.deepEqual([engine.problem?.kind, await new FolderLogFiles(folder.path).list()], ["failing", [1, 2]]);
+  begin.mock.restore();
+  await idle(engine);
+  assert.equal(engine.problem, null);
+  await engine.close();
+});
 
 test("a snapshot can still read the blocks that retention has deleted", async () => {
   using folder = testFolder();

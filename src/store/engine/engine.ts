@@ -11,7 +11,7 @@ import type { EntryList } from "./entries.ts";
 import { type InterruptedWrite, readLog } from "./log-records.ts";
 import { Overlay } from "./overlay.ts";
 import { RecentChanges } from "./recent-changes.ts";
-import { writeCheckpoint } from "./write-checkpoint.ts";
+import { type CheckpointOptions, valueBytesOf, writeCheckpoint } from "./write-checkpoint.ts";
 
 /** What an {@link Engine} is made of. */
 export interface EngineParts {
@@ -40,6 +40,9 @@ const waitFactor = 1.5;
 
 /** While checkpoints fail, writes fail once the table has this multiple of its usual size. */
 const backlogFactor = 8;
+
+/** A checkpoint may need this multiple of its entries, because the pages of SQLite are not full. */
+const pageFactor = 1.4;
 
 /** Less garbage is not worth the disk wear of removing it. */
 const garbageBytesMin = 512 * 1024;
@@ -168,13 +171,13 @@ export class Engine implements Database {
     }
     if (this.#background.phase !== "idle") return;
     const { bytes, unusedBytes } = this.#checkpoint.status;
-    const { length, cancelledBytes, deletesOlder } = this.#table;
+    const { cancelledBytes, deletesOlder } = this.#table;
     const hasGarbage = cancelledBytes >= garbageBytesMin || (deletesOlder && bytes >= garbageBytesMin);
     const isSparse = unusedBytes >= Math.max(garbageBytesMin / 2, bytes / 4);
     this.#secondsWithGarbage = hasGarbage || isSparse ? this.#secondsWithGarbage + 1 : 0;
     const isDue = isQuiet || this.#secondsWithGarbage >= garbageSecondsMax;
     const isTight = this.#space.isFull || this.bytes > this.#bytesMax * nearLimit;
-    if (this.#failure !== null || (isTight && length > 0) || (isDue && hasGarbage)) {
+    if (this.#failure !== null || (isTight && this.#log.bytes > 0) || (isDue && hasGarbage)) {
       await this.#writes.run(() => this.#beginCheckpoint("shrink"));
     } else if ((isTight && unusedBytes > 0) || (isDue && isSparse)) {
       await this.#writes.run(async () => this.#beginShrinking());
@@ -190,7 +193,7 @@ export class Engine implements Database {
   close(): Promise<void> {
     this.#closing ??= this.#writes.run(async () => {
       await this.settled();
-      if (this.#table.length > 0) await this.#startCheckpoint("keep");
+      if (this.#log.bytes > 0) await this.#startCheckpoint("keep");
       await this.settled();
       this.#spareTable.clear(0);
       await Promise.allSettled([this.#log.close(), this.#checkpoint.close()]);
@@ -214,10 +217,10 @@ export class Engine implements Database {
   /** Begins a checkpoint for a full table. Writes wait if they are faster than the checkpoints. */
   async #makeRoom(): Promise<void> {
     if (this.#table.length >= this.#tableBytes * waitFactor) await this.settled();
+    // On a full disk, `maintain` begins the checkpoints.
+    if (this.#space.isFull) return;
     if (this.#failure === null) await this.#beginCheckpoint("keep");
-    // Deletions must continue, because they may be what lets the next checkpoint succeed.
-    else if (this.#table.length >= this.#tableBytesMax * backlogFactor && !this.#space.isFull)
-      throw this.#failure.error;
+    else if (this.#table.length >= this.#tableBytesMax * backlogFactor) throw this.#failure.error;
   }
 
   async #beginCheckpoint(unused: "keep" | "shrink"): Promise<void> {
@@ -227,31 +230,48 @@ export class Engine implements Database {
   /** Freezes the table. Call only between two writes. Never rejects. */
   async #startCheckpoint(unused: "keep" | "shrink"): Promise<void> {
     assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
+    const { isFull, freeBytes } = this.#space;
+    // Values that do not fit would use up the space that the log needs for further deletions.
+    const fits = !isFull || valueBytesOf(this.#table) * pageFactor + this.#tableBytes * 2 <= freeBytes;
+    const changes = fits ? "all" : "deletions";
     try {
-      // A checkpoint may become durable in parts, so the log must have all of its changes first.
-      await this.#log.rotate();
+      // A checkpoint may become durable in parts, so the log must have all of its changes first. Only an attempt that
+      // is likely to succeed starts a new file. Replaying the current file after the checkpoint is harmless.
+      if (fits && this.#failure === null) await this.#log.rotate();
+      else await this.#log.append(Buffer.alloc(0), "now");
     } catch (error) {
       return this.#noteFailure(error);
     }
     const frozen = this.#table;
     this.#layers.tables = [this.#spareTable, frozen];
-    this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, this.#log.file, unused) };
+    const check = (): void => {
+      if (this.#space.isFull && !isFull) throw new Error("no space left on device");
+    };
+    const firstLog = fits ? this.#log.file : this.#checkpoint.status.firstLog;
+    const options = { firstLog, changes, check, transactionBytes: this.#tableBytes } as const;
+    this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, options, unused) };
   }
 
-  async #runCheckpoint(frozen: RecentChanges, firstLog: number, unused: "keep" | "shrink"): Promise<void> {
+  async #runCheckpoint(frozen: RecentChanges, options: CheckpointOptions, unused: "keep" | "shrink"): Promise<void> {
+    let isComplete = false;
     try {
       // An older snapshot lacks this table, and must not see parts of it.
       await this.#snapshotsOpen;
       // A closing store has no clients left, so it may block its thread.
       if (this.#closing === null) await this.#checkpoint.startThread();
-      const options = { firstLog, transactionBytes: this.#tableBytes, deletesFirst: this.#space.isFull };
       await writeCheckpoint(this.#checkpoint, frozen, options);
+      isComplete = options.changes === "all";
     } catch (error) {
-      this.#thaw(frozen);
       await this.#noteFailure(error);
-      this.#background = { phase: "idle" };
-      return;
     }
+    if (isComplete) await this.#dropTable(frozen, options.firstLog);
+    else this.#thaw(frozen);
+    this.#background = { phase: "idle" };
+    if (unused === "shrink") this.#beginShrinking();
+  }
+
+  /** Removes the table and the log files that the checkpoint now has. */
+  async #dropTable(frozen: RecentChanges, firstLog: number): Promise<void> {
     this.#failure = null;
     this.#secondsWithGarbage = 0;
     this.#layers.tables = [this.#table];
@@ -261,11 +281,9 @@ export class Engine implements Database {
     await this.#log.removeBefore(firstLog).catch(() => {
       // The next checkpoint or the next start removes the files.
     });
-    this.#background = { phase: "idle" };
-    if (unused === "shrink") this.#beginShrinking();
   }
 
-  /** Joins the tables after a failed checkpoint, so that the next attempt skips what has been deleted since. */
+  /** Joins the tables after an incomplete checkpoint, so that the next attempt skips what has been deleted since. */
   #thaw(frozen: RecentChanges): void {
     const newer = this.#table;
     frozen.apply(newer.bytes.subarray(0, newer.length));
@@ -291,7 +309,8 @@ export class Engine implements Database {
       for (let before = Infinity; this.#closing === null;) {
         await this.#checkpoint.shrink(this.#tableBytes / 2);
         const { unusedBytes } = this.#checkpoint.status;
-        if (unusedBytes === 0 || unusedBytes >= before || this.#table.length >= this.#tableBytes) break;
+        const isCheckpointDue = this.#table.length >= this.#tableBytes && !this.#space.isFull;
+        if (unusedBytes === 0 || unusedBytes >= before || isCheckpointDue) break;
         before = unusedBytes;
       }
     } catch (error) {

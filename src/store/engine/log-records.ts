@@ -51,7 +51,7 @@ export function recordHeader(batch: Buffer, position: RecordPosition, syncedSize
  * @throws AkasaError `store_damaged` if a file is missing, or a synced record is invalid
  */
 export async function readLog(files: LogFiles, firstLog: number, apply: (batch: Buffer) => void): Promise<LogContents> {
-  const last = Math.max(firstLog, ...(await files.list()));
+  const last = Math.max(firstLog, (await files.list()).at(-1) ?? 0);
   const sizes = new Map<number, number>();
   let interrupted: InterruptedWrite | null = null;
   let tail: LogContents["tail"] = null;

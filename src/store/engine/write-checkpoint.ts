@@ -8,8 +8,10 @@ export interface CheckpointOptions {
   readonly firstLog: number;
   /** The temporary disk space that the update may use. */
   readonly transactionBytes: number;
-  /** True to apply all deletions first, so that the other changes can reuse their space. */
-  readonly deletesFirst: boolean;
+  /** With `deletions`, the other changes are left out. `firstLog` must then be the checkpoint's current value. */
+  readonly changes: "all" | "deletions";
+  /** Called before each slice. It throws to end the update. */
+  readonly check: () => void;
 }
 
 /** Reads wait for the current slice, so a slice is limited to a few milliseconds of work. */
@@ -20,32 +22,35 @@ const sliceEntriesMax = 4096;
 export async function writeCheckpoint(
   checkpoint: Checkpoint,
   table: RecentChanges,
-  { firstLog, transactionBytes, deletesFirst }: CheckpointOptions,
+  { firstLog, transactionBytes, changes, check }: CheckpointOptions,
 ): Promise<void> {
   await checkpoint.begin(transactionBytes);
-  for (const part of deletesFirst ? (["deletions", "values"] as const) : (["all"] as const)) {
-    for (let node = table.next(noNode); node !== noNode;) {
-      const slice = new EntryList(Math.min(table.length, sliceBytesMax + 4096));
-      node = fillSlice(slice, table, node, part);
-      if (slice.count > 0) await checkpoint.apply(slice.bytes);
-    }
+  for (let node = table.next(noNode); node !== noNode;) {
+    check();
+    const slice = new EntryList(Math.min(table.length, sliceBytesMax + 4096));
+    node = fillSlice(slice, table, node, changes);
+    if (slice.count > 0) await checkpoint.apply(slice.bytes);
   }
   await checkpoint.finish(firstLog);
 }
 
+/** Returns the size of a table's entries, without its deletions. */
+export function valueBytesOf(table: RecentChanges): number {
+  let size = 0;
+  for (let node = table.next(noNode); node !== noNode; node = table.next(node)) {
+    const at = table.entryOf(node);
+    if (valueLength(table.bytes, at) >= 0) size += entryEnd(table.bytes, at) - at;
+  }
+  return size;
+}
+
 /** Returns the node at which the next slice begins. */
-function fillSlice(
-  slice: EntryList,
-  table: RecentChanges,
-  first: number,
-  part: "deletions" | "values" | "all",
-): number {
+function fillSlice(slice: EntryList, table: RecentChanges, first: number, changes: "all" | "deletions"): number {
   const { bytes } = table;
   let node = first;
   for (; node !== noNode && slice.length < sliceBytesMax && slice.count < sliceEntriesMax; node = table.next(node)) {
     const at = table.entryOf(node);
-    const isWanted = part === "all" || part === (valueLength(bytes, at) < 0 ? "deletions" : "values");
-    if (isWanted) slice.copy(bytes, at, entryEnd(bytes, at));
+    if (changes === "all" || valueLength(bytes, at) < 0) slice.copy(bytes, at, entryEnd(bytes, at));
   }
   return node;
 }

@@ -87,7 +87,8 @@ export class FaultyDisk {
     };
     return {
       pathOf: (file) => `log-${file}`,
-      list: async () => [...this.#files].flatMap(([number, file]) => (file.isRemoved ? [] : [number])),
+      list: async () =>
+        [...this.#files].flatMap(([number, file]) => (file.isRemoved ? [] : [number])).toSorted((a, b) => a - b),
       read: async (file) => Buffer.from(fileOf(file).cached),
       open: async (file) => this.#logFile(fileOf(file), step),
       create: async (number) => {
