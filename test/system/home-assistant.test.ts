@@ -103,6 +103,8 @@ scenario("a backup stops the add-on, and restores the messages that were not yet
     using supervisor = await startSupervisor();
     const port = await freePort();
     await using broker = run("/usr/bin/env", [
+      // The test runner sets the level `memory`, which would override the level of the add-on.
+      "--unset=AKASA_DURABILITY",
       ...env,
       `SUPERVISOR_URL=${supervisor.url}`,
       "SUPERVISOR_TOKEN=token",
