@@ -140,7 +140,9 @@ export function checkWillSize({ context }: Connection, clientId: string, will: A
 export function checkStore({ context }: Connection, { clientId, cleanStart, expirySeconds }: ConnectParameters): void {
   const { journal, sessions } = context.dependencies;
   if (expirySeconds === 0 || !journal.refuses) return;
-  const isStored = journal.log === null || (!cleanStart && sessions.get(clientId) !== null);
+  // Replacing a stored session frees space.
+  const isStored =
+    journal.log === null || (sessions.get(clientId) !== null && (!cleanStart || journal.onlyDeletes === true));
   if (isStored && !journal.isCutOff) return;
   throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session cannot be stored now");
 }

@@ -105,12 +105,15 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   checkFlapping(connection, keyed.clientId);
   checkWillSize(connection, keyed.clientId, keyed.will);
   applyLimits(connection, identity);
-  checkStore(connection, keyed);
+  // A full store can still hand a session off, so the check then waits until the session is here.
+  const { onlyDeletes = false } = connection.context.dependencies.journal;
+  if (!onlyDeletes) checkStore(connection, keyed);
   const connack = makeConnack(connection, packet, keyed, data);
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
   const { isOnOtherShard, claimedAt } =
     claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
+  if (onlyDeletes) checkStore(connection, keyed);
   checkSessionCount(connection, keyed.clientId);
   checkTenantQuotas(connection, keyed.clientId);
 
@@ -244,7 +247,8 @@ function openSession(
   else loop.wheel.schedule(connection, connection.context.turn.now + connection.keepAliveTimeoutMilliseconds);
   const accepted = { ...connack, sessionPresent: present || connack.sessionPresent };
   // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.
-  if (promises && (!present || !journal.refuses)) sendConnackWhenStored(connection, accepted);
+  if (promises && (!present || !journal.refuses || journal.onlyDeletes === true))
+    sendConnackWhenStored(connection, accepted);
   else sendConnack(connection, accepted);
   connection.context.events?.connected(connection, session, {
     cleanStart: terms.cleanStart,

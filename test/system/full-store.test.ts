@@ -71,10 +71,15 @@ for (const shards of [1, 2]) {
 
   scenario(`a full store recovers when the large one of two queues is fetched (shards: ${shards})`, async () => {
     await using running = await start();
-    for (const clientId of ["small", "large"]) await goOffline(running, clientId);
+    for (const clientId of ["small", "large", "idle"]) await goOffline(running, clientId);
     const publisher = await RawClient.connected(running, 5);
     for (let number = 0; number < 200; number++) await publisher.publishAcked("small", String(number), { qos: 1 });
     const count = await fill(publisher, () => "large", false);
+    // With two shards, some of these connections need a handoff.
+    for (let times = 0; times < 8; times++) {
+      await (await RawClient.connected(running, 5, persistent(5, "idle"))).disconnect();
+    }
+    assert.equal((await (await RawClient.open(running, 5)).connect(persistent(5, "new"))).reasonCode, 0x88);
     const large = await RawClient.connected(running, 5, persistent(5, "large"));
     assert.deepEqual((await large.subscribe("large", { qos: 1 })).reasonCodes, [1]);
     for (let number = 0; number < count; number++) await large.receive();

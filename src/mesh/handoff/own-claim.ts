@@ -307,6 +307,7 @@ export function grant(client: ClaimRequest, timestamp: number, dependencies: Cla
   // [MQTT-3.1.2-4] Unless the end of a stored session is committed, a failover would bring the session back.
   const cannotDiscard =
     journal.refuses &&
+    journal.onlyDeletes !== true &&
     isDistributed() &&
     (sessions.isEnding(clientId) || (cleanStart && sessions.get(clientId)?.persistent === true));
   if (cannotDiscard) return client.done(ClaimOutcome.unavailable);
