@@ -74,12 +74,15 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   const left = Promise.withResolvers<string>();
   const onLeft = (): void => left.resolve("left its cluster");
   const hasListeners = hasExplicitListeners(options);
+  const running: Broker[] = [];
+  const onBroker = (broker: Broker): void => void running.push(broker);
   const started = await Promise.race([
-    orNoFolder(config.data_dir, () => startAll(loaded, { logger, hasListeners, reloadOf, onLeft })),
+    orNoFolder(config.data_dir, () => startAll(loaded, { logger, hasListeners, reloadOf, onLeft, onBroker })),
     stop,
   ]);
   if (typeof started === "string") {
-    // The store is crash-safe and no client is connected yet, so no cleanup is needed.
+    // The store is crash-safe, but the level `interval` may already hold the messages of the first clients.
+    await running[0]?.stop();
     logger.info("stopped before it was ready", { signal: started });
     await log.close();
     process.exit(ExitCode.success);
@@ -121,11 +124,13 @@ interface StartDependencies {
   readonly hasListeners: boolean;
   readonly reloadOf: (broker: Broker, onReload: () => Promise<void>) => ConfigReload;
   readonly onLeft: () => void;
+  /** Called when the broker accepts clients, before the HTTP listener starts. */
+  readonly onBroker: (broker: Broker) => void;
 }
 
 async function startAll(
   loaded: LoadedConfig,
-  { logger, hasListeners, reloadOf, onLeft }: StartDependencies,
+  { logger, hasListeners, reloadOf, onLeft, onBroker }: StartDependencies,
 ): Promise<Started> {
   const { config } = loaded;
   // A node that is evicted during startup joins again, and then reports through another function.
@@ -141,6 +146,7 @@ async function startAll(
       onLeft,
       ...(config.listeners.http === null ? {} : { onJoining }),
     });
+    onBroker(broker);
     let admin: Admin | null = null;
     const reload = reloadOf(broker, async () => admin?.reload());
     const services = { broker, logger, log: logger, control: reload, replaces: joining.admin };
