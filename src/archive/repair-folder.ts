@@ -15,7 +15,7 @@ const contents: Readonly<Record<string, string>> = {
   mark: "messages between shards",
   forwarded: "messages between shards",
   delayed: "delayed messages",
-  destination: "definitions of streams or queues",
+  destination: "definitions of streams or queues, and with a definition all of its messages",
   cursor: "positions in streams",
   delivery: "delivery counts of jobs",
   queueMessage: "jobs",
@@ -29,13 +29,14 @@ const contents: Readonly<Record<string, string>> = {
  * Replaces the store of a stopped broker with everything that is readable in it.
  * @throws AkasaError `file_missing`, `usage`, `store_locked`, `file_unwritable`, `store_damaged`
  */
-export async function repairFolder(path: string, replica: "refuse" | "repair"): Promise<RepairResult> {
+export async function repairFolder(path: string, options: { readonly force: boolean }): Promise<RepairResult> {
   await checkDataFolder(path);
-  return (await loadRepair())(path, replica);
+  return (await loadRepair())(path, options);
 }
 
 /** Returns a phrase such as `subscriptions: 2`. */
 export function describeLoss(loss: StoreLoss): string {
+  if (loss.kind === "checkpoint") return "the whole database: everything but the most recent changes";
   if (loss.kind === "header") return "the header of the database; other losses may be missing from this list";
   if (loss.kind === "log") {
     const part = loss.bytes === null ? loss.file : `${loss.bytes} bytes of ${loss.file}`;

@@ -73,17 +73,20 @@ scenario("repair skips a corrupt log record, and keeps the records after it", as
   await assertOthersAreServed(folder);
 });
 
-scenario("repair saves the log if the checkpoint is gone", async () => {
+scenario("repair gives up a whole checkpoint only if it is forced, and then saves the log", async () => {
   const folder = await filled("killed");
   for (const suffix of ["", "-wal", "-shm"]) rmSync(join(folder, "store", `checkpoint.sqlite${suffix}`));
-  assert.match(await repair(folder), /the header of the database/);
+  const refused = await akasa("repair", folder).finished;
+  assert.notEqual(refused.exitCode, 0);
+  assert.match(refused.errors, /no row of the database is readable, so nothing was changed/);
+  assert.match((await akasa("repair", folder, "--force").finished).output, /the whole database/);
   await assertOthersAreServed(folder);
 });
 
 scenario("after the loss of the stream counters, a new stream does not get the messages of an old stream", async () => {
   const folder = await filled("stopped");
   overwrite(join(folder, "store", "checkpoint.sqlite"), '"lastId"');
-  assert.match(await repair(folder), /definitions of streams or queues: 1/);
+  assert.match(await repair(folder), /definitions of streams or queues.*: 1/);
   const streams = { history: { filter: "news" }, fresh: { filter: "fresh" } };
   await using running = await startRunningBroker({ durability: "local", data_dir: folder, streams });
   const client = await RawClient.connected(running, 5);

@@ -16,10 +16,10 @@ export function addRepair(program: Command): void {
     .command("repair")
     .description("Repair the damaged data directory of a stopped broker.")
     .argument("<data-dir>", "the data directory (data_dir in the configuration)")
-    .option("--force", "also repair the data of a cluster node, if no other node has a copy")
+    .option("--force", "also repair if the whole database is unreadable, or if it belongs to a cluster node")
     .addHelpText("after", help)
     .action(async (folder: string, { force }: { readonly force?: true }) => {
-      const { losses, orphanedSessions, originals } = await repairFolder(folder, force === true ? "repair" : "refuse");
+      const { losses, orphanedSessions, originals } = await repairFolder(folder, { force: force === true });
       const lines = losses.map((loss) =>
         describeLoss(loss.kind === "log" ? { ...loss, file: basename(loss.file) } : loss),
       );

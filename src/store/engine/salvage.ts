@@ -21,6 +21,8 @@ export type StoreLoss =
   | { readonly kind: "rows"; readonly space: number; readonly count: number }
   /** Without its header, the checkpoint cannot say which rows are missing. */
   | { readonly kind: "header" }
+  /** No row of the checkpoint is readable. */
+  | { readonly kind: "checkpoint" }
   /** A part of a log file, or with null all of it. */
   | { readonly kind: "log"; readonly file: string; readonly bytes: number | null };
 
@@ -49,7 +51,6 @@ function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buff
   using database = existsSync(path) ? orNull(() => openSqlite(path, { readOnly: true })) : null;
   const options = { segmentsFolder: folder, onCorrupt: () => {} };
   const header = database && orNull(() => new RunReader(database, options).header());
-  if (header === null) losses.push({ kind: "header" });
   const rows = new Map<number, number>();
   const corrupt = new Map<number, number>();
   for (const id of database === null ? [] : rowIds(database)) {
@@ -67,6 +68,9 @@ function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buff
     if (lost > 0) corrupt.set(space, (corrupt.get(space) ?? 0) + lost);
     yield batch;
   }
+  const wasEmpty = header !== null && Object.values(header.runs).every((count) => count === 0);
+  if (rows.size === 0 && !wasEmpty) losses.push({ kind: "checkpoint" });
+  else if (header === null) losses.push({ kind: "header" });
   for (const [space, count] of corrupt) losses.push({ kind: "entries", space, count });
   for (const [name, expected] of Object.entries(header?.runs ?? {})) {
     const count = expected - (rows.get(Number(name)) ?? 0);

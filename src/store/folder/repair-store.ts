@@ -26,10 +26,11 @@ export interface RepairResult {
 
 /**
  * Replaces the store of a stopped broker. An interrupted repair can be repeated.
- * @param replica what to do with the data of a cluster node, which would then differ from the other nodes
+ * @param force also repairs a store whose checkpoint is unreadable, and the store of a cluster node, which then differs
+ *   from the other nodes
  * @throws AkasaError `usage`, `store_locked`, `file_unwritable`; `store_damaged` if the result does not open either
  */
-export async function repairStore(path: string, replica: "refuse" | "repair"): Promise<RepairResult> {
+export async function repairStore(path: string, { force }: { readonly force: boolean }): Promise<RepairResult> {
   const version = await prepareDataFolder(path);
   if (version !== formatVersion) {
     throw new AkasaError("usage", `${path}: only data of storage format ${formatVersion} can be repaired`);
@@ -39,7 +40,7 @@ export async function repairStore(path: string, replica: "refuse" | "repair"): P
   try {
     // The last repair was interrupted between its two renames.
     if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
-    const result = await rebuild(path, replica);
+    const result = await rebuild(path, { force });
     const corrupt = join(path, "corrupt");
     await mkdir(corrupt, { recursive: true, mode: 0o700 });
     const originals = await mkdtemp(join(corrupt, "repair-"));
@@ -55,7 +56,7 @@ export async function repairStore(path: string, replica: "refuse" | "repair"): P
   }
 }
 
-async function rebuild(path: string, replica: "refuse" | "repair"): Promise<Omit<RepairResult, "originals">> {
+async function rebuild(path: string, { force }: { readonly force: boolean }): Promise<Omit<RepairResult, "originals">> {
   using _ = lockStore(join(path, storeFolder), "exclusive");
   await rm(join(path, stagingFolder), { recursive: true, force: true });
   const store = await DiskStore.open(join(path, stagingFolder));
@@ -68,7 +69,11 @@ async function rebuild(path: string, replica: "refuse" | "repair"): Promise<Omit
       await store.database.write(batch, "later");
       batch.clear();
     }
-    if (replica === "refuse" && (await store.position()) !== null) {
+    if (!force && losses.some(({ kind }) => kind === "checkpoint")) {
+      const advice = "Restore a backup, or use --force to keep only the most recent changes";
+      throw new AkasaError("usage", `${path}: no row of the database is readable, so nothing was changed. ${advice}`);
+    }
+    if (!force && (await store.position()) !== null) {
       const advice = "move the directory away, and the node copies the data from its peers. If it has the last copy";
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }

@@ -11,7 +11,7 @@ import { marginBytes } from "../engine/disk-space.ts";
 import { entryHead, EntryList } from "../engine/entries.ts";
 import { freeBytes, FolderVolume } from "../engine/folder-disk.ts";
 import type { InterruptedWrite } from "../engine/log-records.ts";
-import { damagedStore } from "../events/damaged-store.ts";
+import { damagedStore } from "./damaged-store.ts";
 import { formatVersion } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { hasChecksum, openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
