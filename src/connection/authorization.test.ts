@@ -141,6 +141,11 @@ test("a client that may not connect, or not publish its will, is refused with 0x
   assert.deepEqual([broker.shard.sessions.size, denied("connect"), denied("will")], [0, 1, 1]);
 });
 
+test("with drop_denied_wills, a client connects without a will on a reserved topic", async (t) => {
+  const { connect } = sceneOf(t, { drop_denied_wills: true });
+  assert.deepEqual((await connect("w", { will: will("$SYS/w") })).words(), ["connack"]);
+});
+
 test("with drop_denied_wills, a client connects without a denied will, but still needs the right to connect", async (t) => {
   const { authorizer, broker, connect, denied } = sceneOf(t, { drop_denied_wills: true }, "c connect", "w publish a");
   const watcher = await connect("watcher");

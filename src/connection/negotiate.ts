@@ -171,6 +171,7 @@ function armWill(connection: Connection, clientId: string, will: Will): ArmedWil
   const refusal = refusalOf(connection, topic);
   // A bridge with `/` in its client identifier has such a will, and must still connect.
   if (refusal === strictDollarRefusal) return null;
+  if (refusal !== null && context.settings.dropsDeniedWills && will.topic.startsWith("$")) return null;
   if (refusal !== null) refuse(ReasonCode.topicNameInvalid, "4.7.2", refusal.reason);
   const publication = new Publication({
     topic,
