@@ -61,6 +61,19 @@ function summaryOf(errors: readonly Error[]): string {
   return errorSummary(errors.at(-1));
 }
 
+const unreachableCodes: ReadonlySet<unknown> = new Set([
+  "ECONNREFUSED",
+  "ENOTFOUND",
+  "EAI_AGAIN",
+  "EHOSTUNREACH",
+  "ENETUNREACH",
+]);
+
+/** Returns true if the server was never reached, so that no message can be the cause of the error. */
+export function isUnreachable(error: unknown): boolean {
+  return errorsIn(error).some((each) => unreachableCodes.has(each.code) || tlsProblem(each) !== null);
+}
+
 /** The error and its nested causes, outermost first. */
 function errorsIn(error: unknown): readonly SystemError[] {
   const found = new Set<SystemError>();

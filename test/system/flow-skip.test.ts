@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
-import { RawClient, run, temporaryFolder } from "../kit/mod.ts";
+import { freePort, RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { until } from "./bridge-site.ts";
 
 /** Starts the flow `orders` with one batch of payloads. Its server responds with `status` to the word "bad". */
-async function start(payloads: readonly string[], { status = 500, to = {}, more = {} } = {}) {
+async function start(payloads: readonly string[], { status = 500, to = {}, more = {}, url = "" } = {}) {
   await using stack = new AsyncDisposableStack();
   const sink = { stored: [] as string[], isFixed: false };
   const server = stack.use(
@@ -21,7 +21,7 @@ async function start(payloads: readonly string[], { status = 500, to = {}, more 
   );
   const flows_dir = temporaryFolder("flow-skip");
   mkdirSync(join(flows_dir, "connections"));
-  writeFileSync(join(flows_dir, "connections/web.yaml"), JSON.stringify({ http: { url: server.url } }));
+  writeFileSync(join(flows_dir, "connections/web.yaml"), JSON.stringify({ http: { url: url || server.url } }));
   const batch = { messages: payloads.length, milliseconds: 10_000 };
   const flow = { from: ["orders"], to: { connection: "web", body: "text", ...to }, batch, ...more };
   writeFileSync(join(flows_dir, "orders.yaml"), JSON.stringify(flow));
@@ -96,6 +96,12 @@ describe("skipping a message", () => {
     await flow.skip();
     await flow.send(["bad b"]);
     assert.match(String(await flow.skip()), /^409,the dead-letter queue is full/);
+  });
+
+  it("is refused while the server is down", async () => {
+    await using flow = await start(["1"], { url: `http://127.0.0.1:${await freePort()}` });
+    assert.match(String(await flow.skip()), /^409,the flow cannot connect/);
+    assert.deepEqual(await flow.letters(), []);
   });
 
   it("is refused if the sink cannot be opened", async () => {

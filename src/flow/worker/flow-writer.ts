@@ -15,7 +15,7 @@ import {
   type WriteOverlap,
 } from "../driver.ts";
 import type { FlowSteps, StepsResult } from "../steps/flow-steps.ts";
-import { problemOf } from "../problem.ts";
+import { isUnreachable, problemOf } from "../problem.ts";
 import { unwrap } from "../retry-envelope.ts";
 import { StepRow } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "../steps/unparsable.ts";
@@ -423,7 +423,9 @@ export class FlowWriter {
       // Halve the write size, or the same rows would time out forever.
       if (this.#consecutiveTimeouts > 1) this.#rowsMax = Math.max(1, rows.length >> 1);
       this.#closeDriver();
-      if (attempt.writing !== null) return this.#afterFailedWrite(error, rows, progress);
+      // An HTTP sink connects during its write.
+      if (attempt.writing !== null && !(isStuck && isUnreachable(error)))
+        return this.#afterFailedWrite(error, rows, progress);
       await this.#backOff(error, "opening");
       return progress;
     }
