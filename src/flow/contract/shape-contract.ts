@@ -658,6 +658,17 @@ function testTypeConflicts(test: DeclareShapeTest): void {
     await flow.expect([{ device: "other", on_level: 1 }], [0]);
   });
 
+  test("type_conflicts: split ignores a retried older value of the other type", async (open) => {
+    await using flow = await open({ ...split, upsert: ["device"] });
+    await flow.write([{ device: 1, v: 3 }, { device: 2, v: "previous" }, { device: 3 }], 10);
+    await flow.retry([{ device: 1, v: "previous" }, 5], [{ device: 2, v: 3 }, 6], [{ device: 3, v: "previous" }, 7]);
+    assert.deepEqual(await flow.read("device", "v", "v__text"), [
+      ["1", "3", null],
+      ["2", null, "previous"],
+      ["3", null, "previous"],
+    ]);
+  });
+
   test("type_conflicts: split without create needs the text column", async (open) => {
     await using flow = await open({ ...split, create: false }, "n int, a int, b int, b__text text");
     const reasons = await flow.write([

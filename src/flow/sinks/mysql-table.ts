@@ -17,6 +17,7 @@ import {
   type TableLayout,
 } from "./table-layout.ts";
 import { foldedName, type TableTarget } from "./table.ts";
+import { columnsOfKey } from "./type-conflicts.ts";
 
 /** The clauses override the server's `completion_type`. */
 const commit = "COMMIT AND NO CHAIN NO RELEASE";
@@ -294,11 +295,13 @@ function updateClause({ columns, upsert }: RowGroup, { hasOtherKeys }: { readonl
   const proposed = (name: string): string => `VALUES(${name})`;
   const isNewer = `(${version.join(", ")}) > (${version.map(proposed).join(", ")})`;
   // Each assignment sees the results of the earlier ones, so the version columns come last.
-  const others = columns.map(({ name }) => quoted(name)).filter((name) => !version.includes(name));
-  const assignments = [...others, ...version.toReversed()]
-    .filter((name) => !keys.includes(name))
-    .map((name) => {
-      const isKept = upsert.ifNewer === "keep" ? isNewer : `${isNewer} AND ${name} IS NOT NULL`;
+  const others = columns.filter(({ name }) => !version.includes(quoted(name)));
+  const assignments = [...others, ...upsert.version.toReversed()]
+    .filter((column) => !keys.includes(quoted(column.name)))
+    .map((column) => {
+      const name = quoted(column.name);
+      const hasValue = columnsOfKey(column.name, columns).map((each) => `${quoted(each)} IS NOT NULL`);
+      const isKept = upsert.ifNewer === "keep" ? isNewer : `${isNewer} AND (${hasValue.join(" OR ")})`;
       const value = version.length === 0 ? proposed(name) : `IF(${isKept}, ${name}, ${proposed(name)})`;
       return `${name} = ${value}`;
     });

@@ -20,6 +20,7 @@ import {
   type TableLayout,
 } from "./table-layout.ts";
 import type { TableTarget } from "./table.ts";
+import { columnsOfKey } from "./type-conflicts.ts";
 
 interface Column {
   readonly name: string;
@@ -248,7 +249,9 @@ function conflictClause({ columns, upsert }: RowGroup): string {
     .map((column) => {
       const name = quoted(column.name);
       if (version.length === 0 || ifNewer === "keep") return `${name} = excluded.${name}`;
-      return `${name} = COALESCE(CASE WHEN ${isNewer} THEN stored.${name} END, excluded.${name})`;
+      const hasValue = columnsOfKey(column.name, columns).map((each) => `stored.${quoted(each)} IS NOT NULL`);
+      const isKept = `${isNewer} AND (${hasValue.join(" OR ")})`;
+      return `${name} = CASE WHEN ${isKept} THEN stored.${name} ELSE excluded.${name} END`;
     });
   const condition = version.length > 0 && ifNewer === "keep" ? ` WHERE (${isNewer}) IS NOT TRUE` : "";
   const action = assignments.length === 0 ? "NOTHING" : `UPDATE SET ${assignments.join(", ")}${condition}`;

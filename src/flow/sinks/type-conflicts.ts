@@ -21,3 +21,9 @@ export function splitText(value: unknown): string {
   const plain = plainValue(value);
   return typeof plain === "string" ? plain : stringifyJson(plain);
 }
+
+/** Returns the columns that can hold the value of a column's key: the column, and the other half of its pair. */
+export function columnsOfKey(name: string, columns: readonly { readonly name: string }[]): string[] {
+  const other = name.endsWith(splitSuffix) ? name.slice(0, -splitSuffix.length) : name + splitSuffix;
+  return columns.some((column) => column.name === other) ? [name, other] : [name];
+}
