@@ -49,6 +49,8 @@ for (const [startName, start] of waysToStart) {
       await using reader = await subscribed(broker, version, "-t", "greetings/#", "-q", "2", "-C", "3");
       for (const qos of ["0", "1", "2"]) {
         await publish(broker, version, "-t", `greetings/${qos}`, "-q", qos, "-m", `hello ${qos}`);
+        // Each publisher is a new client, and messages of different clients have no order across shards.
+        await reader.line(new RegExp(`^got greetings/${qos} `));
       }
       assert.deepEqual(await messagesOf(reader), [
         "greetings/0 0 0 hello 0",
