@@ -158,6 +158,7 @@ export class SessionRegistry {
     session.stopWaiting(this.#dependencies.loop.wheel);
     session.will = request.will;
     session.claimedAt = Math.max(session.claimedAt, request.claimedAt ?? 0);
+    session.hasPublished = false;
     session.expirySeconds = Math.min(request.expirySeconds, this.#dependencies.settings.sessionExpirySecondsMax);
     session.writer = request.writer;
     session.lastConnection = "";

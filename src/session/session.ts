@@ -46,7 +46,7 @@ export class Session implements Receiver {
   readonly subscriptions: SubscriptionSet = new SubscriptionSet();
   /** Claim clock timestamp at which this shard claimed the session; 0 with a single shard. */
   claimedAt = 0;
-  /** True once the client has sent a PUBLISH while the session was on this shard. */
+  /** True once the session's latest connection to this shard has sent a PUBLISH. */
   hasPublished = false;
   #timer: SessionTimer | null = null;
   routeMark = 0;
