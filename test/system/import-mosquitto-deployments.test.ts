@@ -41,7 +41,7 @@ const allAuthorities = `cafile ${joined(root.caFile, issuing.caFile, second.caFi
 /** Clients trust only the root, so they need the server's intermediate certificate. */
 const secure: Entrance = { only: ["anonymous", "ann"], tls: { ca: root.caPem } };
 
-/** A device that sends its certificate, followed by those of `chain`. */
+/** A device that sends its certificate, followed by the CA certificates in `chain`. */
 function device({ certFile, keyFile }: TestCertificate, ...chain: readonly TestAuthority[]): Entrance {
   const cert = textOf(certFile, ...chain.map(({ caFile }) => caFile));
   return { port: 0, only: ["anonymous"], tls: { ca: root.caPem, cert, key: textOf(keyFile) } };

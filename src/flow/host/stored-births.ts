@@ -12,7 +12,7 @@ const excessMax = { messages: 10_000, bytes: 64_000_000 } as const;
 /** The log is rewritten when it is this much larger than twice the table. */
 const slack = { records: 64, characters: 1_000_000 } as const;
 
-/** The log is rewritten at this length: twice the records of a full table, including those of its sequences. */
+/** The log is rewritten at this length: twice the records of a full table, including its sequence records. */
 const logRecordsMax = 42_112;
 
 /** The client identifier of the session that stores the births of a flow. */

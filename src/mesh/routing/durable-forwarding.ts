@@ -232,7 +232,7 @@ export class DurableForwarding {
     return this.#barriers;
   }
 
-  /** Returns those of the shards to which a message may be in flight through the store. */
+  /** Returns the shards to which a message may be in flight through the store. */
   withForwarded(shards: Iterable<number>): number[] {
     return [...shards].filter((shard) => this.#needsBarrier.has(this.shardIndexOf(shard)));
   }
