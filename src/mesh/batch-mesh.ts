@@ -140,7 +140,7 @@ export class BatchMesh implements Mesh {
       interest: this.#interest,
       source: this.#source,
       onControl,
-      whole: () => this.whole(),
+      pendingShards: () => this.pendingShards(),
       onBarrier,
       onReceiptRequest: (shard: number, timestamp: number) =>
         this.#links.get(shard)?.begin(Record.echo).number(timestamp),
@@ -185,7 +185,7 @@ export class BatchMesh implements Mesh {
       unswitched: this.#unswitched,
       pauses: this.#pauses,
       wills: this.#wills,
-      whole: () => this.whole(),
+      pendingShards: () => this.pendingShards(),
       isDistributed: () => carrier.isDistributed,
       sessions: dependencies.sessions,
       dispatcher,
@@ -247,7 +247,7 @@ export class BatchMesh implements Mesh {
     return this.#backPressure.drained();
   }
 
-  whole(): Promise<void> | null {
+  pendingShards(): Promise<void> | null {
     this.#checkAllReady();
     return this.#allReady === null ? null : this.#allReady.promise;
   }
@@ -363,7 +363,7 @@ export class BatchMesh implements Mesh {
       const own = link.message(publication, now);
       if (shards.length === 1) {
         own.byte(Record.forward);
-        writeMessage(own, publication, now, "refers");
+        writeMessage(own, publication, now, "compact");
       } else if (!fanOut.repeat(link)) {
         const writer = fanOut.begin(link);
         writer.byte(Record.forward);

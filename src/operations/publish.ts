@@ -85,7 +85,7 @@ async function whenShardsReady<Result>(
   run: () => Promise<Result>,
 ): Promise<Result> {
   const { claims, loop } = context.dependencies;
-  const ready = claims?.whole() ?? claims?.caughtUp() ?? null;
+  const ready = claims?.pendingShards() ?? claims?.caughtUp() ?? null;
   return ready === null || (await isInTime(ready, loop)) ? run() : otherwise;
 }
 

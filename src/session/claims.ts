@@ -48,5 +48,5 @@ export interface SessionClaims {
    * Resolves when a shard has joined for every slot, so that this shard knows all subscriptions. Returns null if that
    * is already the case. Until then, clients cannot connect and published messages wait.
    */
-  whole(): Promise<void> | null;
+  pendingShards(): Promise<void> | null;
 }

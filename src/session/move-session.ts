@@ -25,13 +25,13 @@ export function saveSession(session: Session, now: number): SessionState {
   const subscriptions: Subscription[] = [];
   for (const subscription of session.subscriptions) subscriptions.push(subscription);
   const known = new Map<DeliveryOptions, number>();
-  const terms: SavedDeliveryOptions[] = [];
+  const options: SavedDeliveryOptions[] = [];
   const deliveryOptionsOf = (delivery: DeliveryOptions): number => {
     let index = known.get(delivery);
     if (index === undefined) {
-      index = terms.length;
+      index = options.length;
       const subscription = subscriptions.findIndex((each) => each === delivery);
-      terms.push({ subscription, identifiers: delivery.identifiers });
+      options.push({ subscription, identifiers: delivery.identifiers });
       known.set(delivery, index);
     }
     return index;
@@ -46,7 +46,7 @@ export function saveSession(session: Session, now: number): SessionState {
       qos: outbox.qos(position),
       retain: outbox.retain(position),
       publication: outbox.publication(position),
-      terms: deliveryOptionsOf(outbox.subscription(position)),
+      options: deliveryOptionsOf(outbox.subscription(position)),
       sequence: outbox.sequence(position),
       body: outbox.body(position),
       isStored: outbox.handle(position) !== 0,
@@ -61,7 +61,7 @@ export function saveSession(session: Session, now: number): SessionState {
     lastConnection: session.lastConnection,
     received: session.unreleasedIds(),
     subscriptions: subscriptions.map(saveSubscription),
-    terms,
+    options,
     messages,
     nextPacketId: outbox?.nextPacketId ?? 1,
     stored: session.durable?.save() ?? null,
@@ -79,7 +79,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     session.subscriptions.add(subscription);
     return subscription;
   });
-  const terms = state.terms.map((saved) => subscriptions[saved.subscription] ?? detached(saved));
+  const options = state.options.map((saved) => subscriptions[saved.subscription] ?? detached(saved));
   const isNew = state.messages.length === 0 && state.nextPacketId === 1;
   if (isNew || (state.stored !== null && state.messages.length === 0)) {
     session.takeOn(null, state.received);
@@ -90,7 +90,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
     outbox.name.sequence = message.sequence;
     outbox.name.handle = message.isStored ? durableHandle : 0;
     outbox.name.body = message.body;
-    outbox.restore(message, terms[message.terms] as DeliveryOptions);
+    outbox.restore(message, options[message.options] as DeliveryOptions);
   }
   outbox.endRestore(state.nextPacketId);
   session.takeOn(outbox, state.received);

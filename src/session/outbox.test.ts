@@ -38,7 +38,7 @@ test("of messages that come over from another outbox each is found by its identi
     const outbox = new Outbox();
     for (let packetId = 100; packetId < 100 + count; packetId++) {
       const state = { state: OutState.awaitsPubrec, packetId, qos: 2, retain: false, publication: message } as const;
-      outbox.restore({ ...state, terms: 0, sequence: 0, body: 0, isStored: false }, subscription);
+      outbox.restore({ ...state, options: 0, sequence: 0, body: 0, isStored: false }, subscription);
     }
     outbox.endRestore(100 + count);
     for (let position = 0; position < count; position++) assert.equal(outbox.find(100 + position), position);

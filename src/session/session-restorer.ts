@@ -168,7 +168,7 @@ export class SessionRestorer implements StoreVisitor {
       // A marker carries the number with which it was sent to the new shard.
       const isUntaken = (mark: SessionMark): boolean => mark.oldShardIndex === shardIndex && untaken.has(mark.number);
       const evidence = marks.filter((mark) => !this.#isAborted(mark) && (mark.arrivesBehind > 0 || isUntaken(mark)));
-      const counted = marks.filter((mark) => evidence.some(({ moment }) => moment === mark.moment));
+      const counted = marks.filter((mark) => evidence.some(({ timestamp }) => timestamp === mark.timestamp));
       if (counted.length > 0) this.#moves.set(session, counted);
     }
   }
@@ -180,8 +180,8 @@ export class SessionRestorer implements StoreVisitor {
   takeFor(shardIndex: OldOrNewShard): void {
     for (const [session, marks] of this.#moves) {
       const durable = this.#sessions.get(session)?.session.durable;
-      const moment = marks.at(-1)?.moment;
-      const arrival = marks.find((mark) => mark.moment === moment && mark.arrivesBehind > 0);
+      const timestamp = marks.at(-1)?.timestamp;
+      const arrival = marks.find((mark) => mark.timestamp === timestamp && mark.arrivesBehind > 0);
       if (durable === null || durable === undefined || arrival === undefined) continue;
       const { arrivesBehind } = arrival;
       const { lastSequence, beforeGap } = this.#queues.get(session) ?? { lastSequence: 0, beforeGap: 0 };
@@ -207,7 +207,7 @@ export class SessionRestorer implements StoreVisitor {
     if (own === undefined) return last.oldShardIndex === shardIndex ? "old" : null;
     if (own.newShardIndex !== shardIndex) return own.oldShardIndex === shardIndex && number < own.number ? "old" : null;
     if (number < own.number) return null;
-    return own.moment === last.moment ? "new" : "old";
+    return own.timestamp === last.timestamp ? "new" : "old";
   };
 
   /** Returns the restored session with this number, or null if this shard does not own it. */
@@ -225,7 +225,7 @@ export class SessionRestorer implements StoreVisitor {
   /** Deletes the handoff markers that were read. */
   removeMarks(log: EventLog, shardIndexes: number): void {
     for (const [session, marks] of this.#marks) {
-      for (const { moment, from } of marks) log.unmarked(session, moment, Math.max(shardIndexes, from + 1));
+      for (const { timestamp, from } of marks) log.unmarked(session, timestamp, Math.max(shardIndexes, from + 1));
     }
   }
 

@@ -28,8 +28,8 @@ export interface SavedMessage {
   readonly retain: boolean;
   /** Null if the client has already received the message. */
   readonly publication: Publication | null;
-  /** Index into {@link SessionState.terms}. */
-  readonly terms: number;
+  /** Index into {@link SessionState.options}. */
+  readonly options: number;
   /** The sequence number, if the session is stored. */
   readonly sequence: number;
   /** The store's number for the message body. */
@@ -68,7 +68,7 @@ export interface SessionState {
   /** Packet identifiers of QoS 2 messages from the client that wait for their PUBREL. */
   readonly received: readonly number[];
   readonly subscriptions: readonly SavedSubscription[];
-  readonly terms: readonly SavedDeliveryOptions[];
+  readonly options: readonly SavedDeliveryOptions[];
   /** In sending order. */
   readonly messages: readonly SavedMessage[];
   /** The identifier that the next message gets. */

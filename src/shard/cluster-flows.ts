@@ -24,7 +24,7 @@ export async function coordinateFlows(
     ...placementOf(shard, dependencies, node),
     // After a failover to a node without the files, the flows only seem to be deleted, and return with their node.
     keepsPositions: () => node?.isHome === false && flowFilesIn(dependencies.directory).length === 0,
-    slots: () => (mesh?.whole() !== null ? null : node === null ? 1 : mesh.indexCount),
+    slots: () => (mesh?.pendingShards() !== null ? null : node === null ? 1 : mesh.indexCount),
     assign: (assignment) => actions.call("assignFlows", assignment),
     committed: async () => !journal.refuses && (await journal.attempted()),
   });

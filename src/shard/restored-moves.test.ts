@@ -11,13 +11,13 @@ const lastAtOldShard = 7;
 const arrivesBehind = lastAtOldShard + 2 * 0x10_0000 + 1024;
 
 function queued(log: EventLog, sequence: number, payload: string): void {
-  const terms = { session, sequence, qos: 1, identifiers: null, shared: "", live: false, awaited: true } as const;
-  Object.assign(log.entry, terms);
+  const entry = { session, sequence, qos: 1, identifiers: null, shared: "", live: false, awaited: true } as const;
+  Object.assign(log.entry, entry);
   log.queued(publicationOf("a", payload, 1));
 }
 
 function forwarded(log: EventLog, shardIndex: number, payload: string): void {
-  log.forwarded([shardIndex], { what: 1, terms: Buffer.alloc(0), publication: publicationOf("a", payload, 1) });
+  log.forwarded([shardIndex], { what: 1, header: Buffer.alloc(0), publication: publicationOf("a", payload, 1) });
 }
 
 /** What shard 0, to which the session moves from shard 1, has recorded when everything ends. */

@@ -168,7 +168,7 @@ export class Shard {
       settings: settings.session,
       onUnreadable: ({ clientId }, error) => logUnreadable(logger, clientId, error),
       onSurrender: (session) => this.context.offlinePendingRetained.finish(session),
-      allShardsReady: () => this.mesh === null || this.mesh.whole() === null,
+      allShardsReady: () => this.mesh === null || this.mesh.pendingShards() === null,
     });
 
     // Limits before authentication. Events that count towards bans are shared with the other shards.

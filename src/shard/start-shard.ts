@@ -266,9 +266,9 @@ export async function startShard(config: Config, services: OneShardDependencies 
       });
     }
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
-    const whole = shard.mesh?.whole() ?? null;
-    if (whole === null) shard.delayed.start();
-    else void whole.then(() => shard.delayed.start());
+    const pending = shard.mesh?.pendingShards() ?? null;
+    if (pending === null) shard.delayed.start();
+    else void pending.then(() => shard.delayed.start());
     if (opened !== null) await listenerSet.start(opened);
     warnOfMemory(shard, settings.admission.overload.memoryBytesMax, logger);
   } catch (error) {

@@ -157,7 +157,7 @@ test("a second copy that an earlier version stored is deleted and not delivered"
     await using cluster = await DurableCluster.start({ shards: 3, seed: 7, folder: folder.path });
     (await cluster.persistent(0, "reader")).subscribe("t", { qos: 1 });
     await cluster.settled();
-    const copy = { what: 5, terms: Buffer.alloc(12), publication: publicationOf("t", "copy", 1) };
+    const copy = { what: 5, header: Buffer.alloc(12), publication: publicationOf("t", "copy", 1) };
     cluster.journals[1]?.log.forwarded([0], copy);
   }
   {

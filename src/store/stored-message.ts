@@ -50,15 +50,15 @@ export interface ForwardedMessage {
   readonly shardIndex: number;
   /** Increases with each message to the shard. */
   readonly number: number;
-  /** True for a handoff marker. `terms` then contains the session (6 bytes) and the claim's timestamp (8 bytes). */
+  /** True for a handoff marker. `header` then contains the session (6 bytes) and the claim's timestamp (8 bytes). */
   readonly isMark: boolean;
   /** True if the sender did not address the message to this slot, which gets it through a redirect. */
   readonly isRedirected: boolean;
   /** Index of the sending shard. */
   readonly from: number;
-  /** The kind of content. Like the header in `terms`, it is opaque to the store. */
+  /** The kind of content. Like `header`, it is opaque to the store. */
   readonly what: number;
-  readonly terms: Buffer;
+  readonly header: Buffer;
   readonly publication: Publication | null;
 }
 
@@ -66,7 +66,7 @@ export interface ForwardedMessage {
 export interface SessionMark {
   readonly session: number;
   /** Timestamp of the claim. Later claims have larger timestamps. */
-  readonly moment: number;
+  readonly timestamp: number;
   /** Index of the sending shard. */
   readonly from: number;
   /** Number of the first message to which the marker applies. */

@@ -22,9 +22,9 @@ describe("the clock of claims", () => {
     assert.ok(other.tick() > before);
   });
 
-  it("makes moments that differ from shard to shard", () => {
-    const moments = Array.from({ length: 64 }, (_, shard) => new ClaimClock(shard, () => start).tick());
-    assert.equal(new Set(moments).size, 64);
+  it("makes timestamps that differ from shard to shard", () => {
+    const timestamps = Array.from({ length: 64 }, (_, shard) => new ClaimClock(shard, () => start).tick());
+    assert.equal(new Set(timestamps).size, 64);
   });
 
   it("lets a claim that no other shard has seen lose against every later claim", () => {

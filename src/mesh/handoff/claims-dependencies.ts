@@ -32,8 +32,8 @@ export interface ClaimsDependencies extends DropReports {
   readonly pauses: PauseGuard;
   readonly wills: WillOrder;
   readonly loop: Loop;
-  /** See `SessionClaims.whole`. */
-  readonly whole: () => Promise<void> | null;
+  /** See `SessionClaims.pendingShards`. */
+  readonly pendingShards: () => Promise<void> | null;
   /** True if any shard is on another machine. */
   readonly isDistributed: () => boolean;
   /** Writes pending changes of this shard's shared groups, so that they come before whatever is written next. */

@@ -42,8 +42,8 @@ export class Claims {
     // A claim is timestamped when the client connects, no matter how long it has to wait.
     const request: ClaimRequest = { ...client, timestamp: clock.tick(), quiet, done };
     // A client could publish messages that this shard would not route to all subscribers yet.
-    const whole = this.#dependencies.whole();
-    const mustWait = whole !== null || this.#active.has(clientId);
+    const pending = this.#dependencies.pendingShards();
+    const mustWait = pending !== null || this.#active.has(clientId);
     if (!mustWait && (client.isAssigned || sessions.get(clientId) !== null)) {
       grant(request, quiet, this.#dependencies);
       return;
@@ -56,8 +56,8 @@ export class Claims {
       own.search();
     };
     if (mustWait) own.queue();
-    if (whole === null) this.#whenIdle(clientId, start);
-    else void whole.then(() => this.#whenIdle(clientId, start));
+    if (pending === null) this.#whenIdle(clientId, start);
+    else void pending.then(() => this.#whenIdle(clientId, start));
   }
 
   /** Continues a handoff that this shard's predecessor has requested. */
@@ -252,7 +252,7 @@ export class Claims {
     const { forwarding, messages, loop, peers, confirmations } = this.#dependencies;
     if (entry.what === ForwardedKind.redirect) return confirmations.committed(entry);
     if (entry.what === ForwardedKind.held) {
-      const own = this.#requested.get(readHeld(entry.terms).timestamp);
+      const own = this.#requested.get(readHeld(entry.header).timestamp);
       return own?.keep(entry) === true ? undefined : forwarding?.remove(entry);
     }
     const { reader, ...claim } = openEntry(entry);

@@ -60,13 +60,13 @@ export function deliverLeft(
 }
 
 function mustWait(
-  { what, shardIndex, from, terms }: ForwardedMessage,
+  { what, shardIndex, from, header }: ForwardedMessage,
   { mesh, log, slots }: LeftDependencies,
 ): boolean {
   if (mesh === null) return false;
   // With fewer shards than before the restart, the other slot may no longer exist.
   if (what === ForwardedKind.request) return from !== shardIndex && from < slots;
-  if (what === ForwardedKind.redirect) return shardIndex === log.shardIndex && terms.readUInt16LE(0) < slots;
+  if (what === ForwardedKind.redirect) return shardIndex === log.shardIndex && header.readUInt16LE(0) < slots;
   return what === ForwardedKind.handOn;
 }
 
@@ -104,11 +104,11 @@ function deliverHeld(
 ): ForwardedMessage {
   const { what, publication, number } = entry;
   if (what !== ForwardedKind.held || publication === null) return entry;
-  const { timestamp, handOn } = readHeld(entry.terms);
+  const { timestamp, handOn } = readHeld(entry.header);
   const handoff = handoffs.get(timestamp);
   // The copy is obsolete if its handoff had already ended.
   if (handoff === undefined || number < handoff.request.number) return entry;
-  if (handOn !== null) return { ...entry, what: ForwardedKind.handOn, terms: handOn };
+  if (handOn !== null) return { ...entry, what: ForwardedKind.handOn, header: handOn };
   const topic = router.topics.findName(publication.topic.name);
   dispatcher.deliverLate(publication, topic, (subscriber) => subscriber === handoff.receiver);
   return entry;
@@ -120,7 +120,7 @@ function deliver(
   handoffs: ReadonlyMap<Subscriber | null, Interrupted>,
   { router, dispatcher, restorer }: LeftDependencies,
 ): void {
-  const { publication, what, terms } = entry;
+  const { publication, what, header } = entry;
   if (publication === null) return;
   if (what === ForwardedKind.forward) {
     dispatcher.deliverLate(publication, router.topics.findName(publication.topic.name), (subscriber) => {
@@ -129,7 +129,7 @@ function deliver(
       return side === "old" && isForNewSlot(entry, handoff);
     });
   } else if (what === ForwardedKind.handOn && side === "old") {
-    const { group } = readHandOn(terms);
+    const { group } = readHandOn(header);
     publication.durable = true;
     dispatcher.deliverLateShared(publication, router.sharedGroup(group.filter as TopicFilter, group.shareName));
   }

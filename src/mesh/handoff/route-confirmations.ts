@@ -68,7 +68,7 @@ export class RouteConfirmations {
 
   /** Handles the inbox entry of a redirect, which this shard or its predecessor has written. */
   committed(entry: ForwardedMessage): void {
-    const slot = entry.terms.readUInt16LE(0);
+    const slot = entry.header.readUInt16LE(0);
     const known = this.#redirects.get(slot);
     if (known !== undefined && known.entry !== null) this.#dependencies.forwarding?.remove(known.entry);
     this.#redirects.set(slot, { round: known?.round ?? this.request(), entry });

@@ -68,8 +68,8 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
   writer.word(state.received.length);
   for (const packetId of state.received) writer.short(packetId);
   writeSubscriptions(writer, state.subscriptions);
-  writer.word(state.terms.length);
-  for (const terms of state.terms) writeDeliveryOptions(writer, terms);
+  writer.word(state.options.length);
+  for (const options of state.options) writeDeliveryOptions(writer, options);
   writer.short(state.nextPacketId);
   writer.byte(state.stored === null ? 0 : 1);
   if (state.stored !== null) writeStored(writer, state.stored);
@@ -78,7 +78,7 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
     writer.byte(message.state | (message.publication === null ? 0 : 8));
     writer.short(message.packetId);
     writer.byte(message.qos | (message.retain ? 4 : 0));
-    writer.word(message.terms);
+    writer.word(message.options);
     if (state.stored !== null) writeName(writer, message);
     if (message.publication !== null) writeMessage(writer, message.publication, now);
   }
@@ -93,12 +93,12 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const will = reader.byte() === 0 ? null : readWill(reader, messages, now);
   const received = list(reader, () => reader.short());
   const subscriptions = readSubscriptions(reader);
-  const terms = list(reader, () => readDeliveryOptions(reader));
+  const options = list(reader, () => readDeliveryOptions(reader));
   const nextPacketId = reader.short();
   const stored = reader.byte() === 0 ? null : readStored(reader);
   const saved = list(reader, () => readSaved(reader, messages, { now, isNamed: stored !== null }));
   const head = { clientId, expirySeconds, endsIn, willIn, lastConnection };
-  return { ...head, will, received, subscriptions, terms, nextPacketId, stored, messages: saved };
+  return { ...head, will, received, subscriptions, options, nextPacketId, stored, messages: saved };
 }
 
 function readWill(reader: BatchReader, messages: MessageReader, now: number): ArmedWill {
@@ -133,7 +133,7 @@ function readSaved(
   const first = reader.byte();
   const packetId = reader.short();
   const bits = reader.byte();
-  const terms = reader.word();
+  const options = reader.word();
   const sequence = isNamed ? reader.number() : 0;
   const body = isNamed ? reader.number() : 0;
   const isStored = isNamed && reader.byte() === 1;
@@ -142,7 +142,7 @@ function readSaved(
   const publication = hasMessage ? messages.publication.keep() : null;
   const qos = (bits & 3) as Qos;
   const name = { sequence, body, isStored };
-  return { state: (first & 7) as OutState, packetId, qos, retain: bits >= 4, publication, terms, ...name };
+  return { state: (first & 7) as OutState, packetId, qos, retain: bits >= 4, publication, options, ...name };
 }
 
 function writeDeliveryOptions(writer: BatchWriter, { subscription, identifiers }: SavedDeliveryOptions): void {

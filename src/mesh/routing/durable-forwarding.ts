@@ -53,8 +53,8 @@ export interface DurableForwardingDependencies {
   readonly source: MessageSource;
   /** Called for `redirect` and all later kinds. The entry stays in the inbox until it is removed. */
   readonly onControl: (entry: ForwardedMessage) => void;
-  /** See `SessionClaims.whole`. */
-  readonly whole: () => Promise<void> | null;
+  /** See `SessionClaims.pendingShards`. */
+  readonly pendingShards: () => Promise<void> | null;
   /** See {@link ForwardedKind.barrier}. */
   readonly onBarrier: (shard: number, number: number) => void;
   /** Called for a barrier that asks for a receipt. */
@@ -80,16 +80,16 @@ interface HandOn {
 }
 
 /** Reads the header of {@link ForwardedKind.handOn}. */
-export function readHandOn(terms: Buffer): HandOn {
-  const reader = new BatchReader(terms);
+export function readHandOn(header: Buffer): HandOn {
+  const reader = new BatchReader(header);
   const tries = reader.byte();
   const group = { filter: reader.text(), shareName: reader.text() };
   return { group, tries, progress: readGroupProgress(reader) };
 }
 
 /** Reads the header of {@link ForwardedKind.held}. */
-export function readHeld(terms: Buffer): { readonly timestamp: number; readonly handOn: Buffer | null } {
-  return { timestamp: terms.readDoubleLE(0), handOn: terms.length > 8 ? terms.subarray(8) : null };
+export function readHeld(header: Buffer): { readonly timestamp: number; readonly handOn: Buffer | null } {
+  return { timestamp: header.readDoubleLE(0), handOn: header.length > 8 ? header.subarray(8) : null };
 }
 
 /** A redirect is for sessions that have moved to this slot. Other subscribers may get the message over the mesh. */
@@ -258,45 +258,45 @@ export class DurableForwarding {
 
   #write(slots: readonly number[], what: number, publication: Publication | null): void {
     // A view is enough, because the log copies it. A separate buffer would cost a page per message.
-    this.#dependencies.journal.log.forwarded(slots, { what, terms: this.#writer.view(), publication });
+    this.#dependencies.journal.log.forwarded(slots, { what, header: this.#writer.view(), publication });
   }
 
   #take(entry: ForwardedMessage): void {
-    const { from, what, terms, publication } = entry;
+    const { from, what, header, publication } = entry;
     const { source, onControl } = this.#dependencies;
     if (what >= ForwardedKind.redirect) return onControl(entry);
-    const whole = what === ForwardedKind.handOn ? this.#dependencies.whole() : null;
+    const pending = what === ForwardedKind.handOn ? this.#dependencies.pendingShards() : null;
     // The member may have moved to a slot that has no shard yet, in which case this shard does not know the group.
-    if (whole !== null && !this.#hasMember(entry)) return void whole.then(() => this.#take(entry));
+    if (pending !== null && !this.#hasMember(entry)) return void pending.then(() => this.#take(entry));
     if (publication !== null && (what === ForwardedKind.forward || what === ForwardedKind.handOn)) {
       const own = source.shard;
       source.shard = storeSource(from);
       this.#deliver(entry, publication);
       source.shard = own;
     }
-    if (what === ForwardedKind.barrier) this.#passBarrier(terms);
+    if (what === ForwardedKind.barrier) this.#passBarrier(header);
     return this.remove(entry);
   }
 
-  #passBarrier(terms: Buffer): void {
-    const reader = new BatchReader(terms);
+  #passBarrier(header: Buffer): void {
+    const reader = new BatchReader(header);
     const shard = reader.word();
     this.#dependencies.onBarrier(shard, reader.word());
     if (!reader.done) this.#dependencies.onReceiptRequest(shard, reader.number());
   }
 
-  #hasMember({ terms }: ForwardedMessage): boolean {
-    const { filter, shareName } = readHandOn(terms).group;
+  #hasMember({ header }: ForwardedMessage): boolean {
+    const { filter, shareName } = readHandOn(header).group;
     return this.#dependencies.router.sharedGroup(filter as TopicFilter, shareName) !== null;
   }
 
-  #deliver({ what, terms, isRedirected }: ForwardedMessage, publication: Publication): void {
+  #deliver({ what, header, isRedirected }: ForwardedMessage, publication: Publication): void {
     const { dispatcher, router, interest } = this.#dependencies;
     const topic = router.topics.findName(publication.topic.name);
     if (publication.retain) topic.wasRetained = true;
     publication.durable = true;
     if (what === ForwardedKind.handOn) {
-      const { group: name, tries, progress } = readHandOn(terms);
+      const { group: name, tries, progress } = readHandOn(header);
       const group = interest.named(name.filter as TopicFilter, name.shareName);
       this.#tries = tries;
       // The members may be in the middle of a handoff. If so, retry after the next commit.

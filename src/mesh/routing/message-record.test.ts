@@ -51,7 +51,7 @@ test("of several messages of one publisher only the first names it and the topic
   for (const each of sent) each.topic = topic;
   const sizes = sent.map((each) => {
     const before = writer.at;
-    writeMessage(writer, each, 0, "refers");
+    writeMessage(writer, each, 0, "compact");
     return writer.at - before;
   });
   assert.deepEqual(sizes, [18, 10, 18, 10]);
@@ -65,7 +65,7 @@ test("of several messages of one publisher only the first names it and the topic
     got,
     sent.map(({ publisherId }, index) => ["t", publisherId, index]),
   );
-  writeMessage(writer, sent[3] as Publication, 0, "refers");
+  writeMessage(writer, sent[3] as Publication, 0, "compact");
   assert.equal(writer.take().length, 18);
 });
 
@@ -102,7 +102,7 @@ test("each message keeps its own user name, also if the previous message has the
   const writer = new BatchWriter();
   const publication = message({});
   const userNames = ["ada", "ada", "bob", "", "", null, "€".repeat(30_000), null];
-  for (const userName of userNames) writeMessage(writer, Object.assign(publication, { userName }), 1000, "refers");
+  for (const userName of userNames) writeMessage(writer, Object.assign(publication, { userName }), 1000, "compact");
   const reader = new BatchReader(writer.take());
   const messages = new MessageReader(router.topics);
   for (const expected of userNames) {

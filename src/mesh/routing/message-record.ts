@@ -34,14 +34,14 @@ const wordMax = 0xffff_ffff;
 /**
  * Appends a message to the batch.
  * @param now monotonic milliseconds of this shard
- * @param refers `refers` omits the topic and publisher if they repeat those in the previous message. Do not use it for
+ * @param form `compact` omits the topic and publisher if they repeat those in the previous message. Do not use it for
  * bytes that are copied to other batches.
  */
 export function writeMessage(
   writer: BatchWriter,
   publication: Publication,
   now: number,
-  refers: "refers" | "whole" = "whole",
+  form: "compact" | "complete" = "complete",
 ): void {
   const {
     messageExpiryInterval: expiry,
@@ -54,7 +54,7 @@ export function writeMessage(
   } = publication;
   const topic = publication.topic.bytes;
   const isSame =
-    refers === "refers" && writer.topic === topic && writer.publisherId === publisherId && writer.userName === userName;
+    form === "compact" && writer.topic === topic && writer.publisherId === publisherId && writer.userName === userName;
   const nameFlags = userName === null ? 0 : userName === "" ? anonymousFlag : namedFlag;
   writer.byte(
     publication.qos |

@@ -129,9 +129,9 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       return applyMark(bytes, at, end, { target, keys });
     case EventType.unmarked: {
       const session = bytes.readUIntBE(rest, numberBytes);
-      const moment = bytes.subarray(rest + numberBytes, rest + numberBytes + 8);
+      const timestamp = bytes.subarray(rest + numberBytes, rest + numberBytes + 8);
       for (let from = bytes.readUInt16BE(rest + numberBytes + 8) - 1; from >= 0; from--) {
-        target.delete(markKey(session, moment, from));
+        target.delete(markKey(session, timestamp, from));
       }
       return undefined;
     }
@@ -178,18 +178,18 @@ function applyRedirects(bytes: Buffer, at: number, end: number, { target, keys }
 /** Forwards a handoff marker to its shards and stores it until the handoff completes, in case of a crash. */
 function applyMark(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
   const receiversEnd = forwardedContent(bytes, at, end);
-  const terms = receiversEnd + 3;
-  if (receiversEnd < at + forwardedLayout.shardIndexes + 4 || terms + markHeaderBytes > end) {
+  const header = receiversEnd + 3;
+  if (receiversEnd < at + forwardedLayout.shardIndexes + 4 || header + markHeaderBytes > end) {
     throw damaged("truncated handoff marker");
   }
   const kept = Buffer.alloc(numberBytes * 2 + 5);
   kept[numberBytes * 2 + 4] = bytes[receiversEnd] as number;
   bytes.copy(kept, numberBytes, receiversEnd - 4, receiversEnd);
   kept.writeUIntBE(Math.max(0, applyForwarded(bytes, at, end, { target, keys })), 0, numberBytes);
-  const session = bytes.readUIntBE(terms, numberBytes);
-  const moment = bytes.subarray(terms + numberBytes, terms + numberBytes + 8);
-  bytes.copy(kept, numberBytes + 4, terms + numberBytes + 8, terms + markHeaderBytes);
-  target.put(markKey(session, moment, bytes.readUInt16BE(at + forwardedLayout.from)), kept, 0, kept.length);
+  const session = bytes.readUIntBE(header, numberBytes);
+  const timestamp = bytes.subarray(header + numberBytes, header + numberBytes + 8);
+  bytes.copy(kept, numberBytes + 4, header + numberBytes + 8, header + markHeaderBytes);
+  target.put(markKey(session, timestamp, bytes.readUInt16BE(at + forwardedLayout.from)), kept, 0, kept.length);
 }
 
 function release(bytes: Buffer, rest: number, { target, keys }: Application): void {

@@ -72,7 +72,7 @@ export interface ForwardedContent {
   /** The kind of content. Opaque to the store. */
   readonly what: number;
   /** Routing header. Opaque to the store. */
-  readonly terms: Buffer;
+  readonly header: Buffer;
   /** Null for a control record. */
   readonly publication: Publication | null;
 }
@@ -366,9 +366,9 @@ export class EventLog {
   }
 
   /** Records a message or control record for the given shards, which receive it once it is durable. */
-  forwarded(shardIndexes: readonly number[], { what, terms, publication }: ForwardedContent): void {
+  forwarded(shardIndexes: readonly number[], { what, header, publication }: ForwardedContent): void {
     const contentAt = forwardedLayout.shardIndexes + shardIndexes.length * 2;
-    const messageAt = contentAt + 3 + terms.length;
+    const messageAt = contentAt + 3 + header.length;
     let at: number;
     if (publication !== null) {
       at = this.#message(EventType.forwarded, publication, messageAt, 0);
@@ -383,17 +383,17 @@ export class EventLog {
     let next = at + forwardedLayout.shardIndexes;
     for (const shardIndex of shardIndexes) next = bytes.writeUInt16BE(shardIndex, next);
     bytes[next] = what;
-    next = bytes.writeUInt16BE(terms.length, next + 1);
-    terms.copy(bytes, next);
+    next = bytes.writeUInt16BE(header.length, next + 1);
+    header.copy(bytes, next);
     this.#wait();
   }
 
   /**
    * Records a handoff marker as storage formats 1 and 2 did: after it, this shard sends the session's messages to the
    * session's new shard. Only tests of these formats call this method.
-   * @param moment timestamp of the claim
+   * @param timestamp the time of the claim
    */
-  mark(session: number, moment: number, move: SessionMove): void {
+  mark(session: number, timestamp: number, move: SessionMove): void {
     const at = this.#buffer.used;
     const { bytes } = this.#begin(EventType.mark, 64);
     bytes.writeUInt16BE(move.from ?? this.shardIndex ?? 0, at + forwardedLayout.from);
@@ -405,16 +405,16 @@ export class EventLog {
     bytes[next] = move.oldKeepsAll === true ? oldKeepsAllKind : 0;
     next = bytes.writeUInt16BE(markHeaderBytes, next + 1);
     next = this.#buffer.number(session, next);
-    next = bytes.writeDoubleBE(moment, next);
+    next = bytes.writeDoubleBE(timestamp, next);
     this.#buffer.end(this.#buffer.number(move.arrivesBehind, next));
     this.#wait();
   }
 
   /** Deletes the markers of a completed handoff, identified by its timestamp. */
-  unmarked(session: number, moment: number, shardIndexes: number): void {
+  unmarked(session: number, timestamp: number, shardIndexes: number): void {
     const { bytes, at } = this.#begin(EventType.unmarked, 16);
     let next = this.#buffer.number(session, at);
-    next = bytes.writeDoubleBE(moment, next);
+    next = bytes.writeDoubleBE(timestamp, next);
     this.#buffer.end(bytes.writeUInt16BE(shardIndexes, next));
     this.lazy++;
   }

@@ -111,7 +111,7 @@ export const ForwardedContentKind = {
   redirect: 6,
 } as const;
 
-/** Size of a handoff marker's header (`terms`). */
+/** Size of a handoff marker's header. */
 export const markHeaderBytes = 20;
 
 /** Marker kind: the old shard records all of the session's messages until the handoff. */

@@ -45,7 +45,7 @@ export function lostEntry(key: Buffer): Buffer {
 }
 
 /** Reads a value that must contain exactly one event. */
-export function wholeEvent(value: Buffer): StoredEvent {
+export function readSingleEvent(value: Buffer): StoredEvent {
   const end = eventEnd(value, 0, value.length);
   if (end !== value.length) throw damaged("trailing bytes after an event");
   return readEvent(value, 0, end);

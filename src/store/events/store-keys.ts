@@ -97,11 +97,11 @@ export function forwardedKey(shardIndex: number, number: number): Buffer {
 }
 
 /** The key of a handoff marker, after which one shard sends a session's messages to the session's new shard. */
-export function markKey(session: number, moment: Buffer, from: number): Buffer {
-  const key = Buffer.alloc(1 + numberBytes + moment.length + 2);
+export function markKey(session: number, timestamp: Buffer, from: number): Buffer {
+  const key = Buffer.alloc(1 + numberBytes + timestamp.length + 2);
   key[0] = KeySpace.mark;
   key.writeUIntBE(session, 1, numberBytes);
-  moment.copy(key, 1 + numberBytes);
+  timestamp.copy(key, 1 + numberBytes);
   key.writeUInt16BE(from, key.length - 2);
   return key;
 }

@@ -75,11 +75,11 @@ export type StoredEvent =
       readonly from: number;
       readonly shardIndexes: readonly number[];
       readonly what: number;
-      readonly terms: Buffer;
+      readonly header: Buffer;
       /** Empty for a control record. */
       readonly message: Buffer;
     }
-  | { readonly kind: "unmarked"; readonly session: number; readonly moment: number }
+  | { readonly kind: "unmarked"; readonly session: number; readonly timestamp: number }
   | { readonly kind: "delivered" | "undelayed" | "lastWillGone"; readonly shardIndex: number; readonly number: number }
   | {
       readonly kind: "delayed" | "lastWill";
@@ -199,7 +199,7 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
       return { kind, session: numberAt(bytes, rest), packetId: bytes.readUInt16BE(rest + 6) };
     }
     case EventType.unmarked:
-      return { kind: "unmarked", session: numberAt(bytes, rest), moment: bytes.readDoubleBE(rest + 6) };
+      return { kind: "unmarked", session: numberAt(bytes, rest), timestamp: bytes.readDoubleBE(rest + 6) };
     case EventType.mark:
     case EventType.forwarded:
       return readForwarded(bytes, at, end);
@@ -232,10 +232,10 @@ function readForwarded(bytes: Buffer, at: number, end: number): StoredEvent {
   for (let next = at + forwardedLayout.shardIndexes; next < contentAt; next += 2)
     shardIndexes.push(bytes.readUInt16BE(next));
   const from = bytes.readUInt16BE(at + forwardedLayout.from);
-  const terms = bytes.subarray(contentAt + 3, messageAt);
+  const header = bytes.subarray(contentAt + 3, messageAt);
   const message = bytes.subarray(messageAt, end);
   const kind = bytes[at] === EventType.mark ? "mark" : "forwarded";
-  return { kind, from, shardIndexes, what: bytes[contentAt] as number, terms, message };
+  return { kind, from, shardIndexes, what: bytes[contentAt] as number, header, message };
 }
 
 function readPresence(bytes: Buffer, rest: number, end: number): StoredEvent {

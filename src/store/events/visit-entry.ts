@@ -4,7 +4,7 @@ import type { StoreVisitor } from "../stored-message.ts";
 import { damaged } from "./damaged.ts";
 import { ForwardedContentKind } from "./event-type.ts";
 import { type LastTopic, readMessage } from "./message-bytes.ts";
-import { wholeEvent } from "./queue-entry.ts";
+import { readSingleEvent } from "./queue-entry.ts";
 
 /**
  * Passes a stored event to a visitor. Queue entries and bodies are not accepted.
@@ -59,12 +59,12 @@ export function visitForwarded(
   monotonicOf: (wall: number) => number,
   topics: LastTopic | null = null,
 ): void {
-  const event = wholeEvent(value);
+  const event = readSingleEvent(value);
   if (event.kind !== "forwarded" && event.kind !== "mark")
     throw damaged(`unexpected ${event.kind} event in a store entry`);
-  const { from, what, terms, message } = event;
+  const { from, what, header, message } = event;
   const reading = { monotonicOf, topics: what === ForwardedContentKind.message ? topics : null, isLive: true };
   const publication = message.length === 0 ? null : readMessage(message, 0, message.length, reading);
   const [isMark, isRedirected] = [event.kind === "mark", !event.shardIndexes.includes(shardIndex)];
-  visitor.forwarded?.({ shardIndex, number, isMark, isRedirected, from, what, terms, publication });
+  visitor.forwarded?.({ shardIndex, number, isMark, isRedirected, from, what, header, publication });
 }

@@ -38,23 +38,23 @@ const arbitraryRecord: fc.Arbitrary<Recorded> = fc.oneof(
   fc
     .tuple(fc.array(uint16, { maxLength: 5 }), fc.nat(255), fc.uint8Array({ maxLength: 30 }), arbitraryPublication)
     .map(([shardIndexes, what, bytes, message]): Recorded => (log) => {
-      const terms = Buffer.from(bytes);
-      log.forwarded(shardIndexes, { what, terms, publication: publicationOf(message) });
-      return { kind: "forwarded", from: 0, shardIndexes, what, terms, message };
+      const header = Buffer.from(bytes);
+      log.forwarded(shardIndexes, { what, header, publication: publicationOf(message) });
+      return { kind: "forwarded", from: 0, shardIndexes, what, header, message };
     }),
   fc
     .tuple(number, number, uint16, uint16, number)
-    .map(([session, moment, old, next, arrivesBehind]): Recorded => (log) => {
-      log.mark(session, moment, { old, new: next, arrivesBehind });
-      const terms = Buffer.alloc(20);
-      terms.writeUIntBE(session, 0, 6);
-      terms.writeDoubleBE(moment, 6);
-      terms.writeUIntBE(arrivesBehind, 14, 6);
-      return { kind: "mark", from: 0, shardIndexes: [old, next], what: 0, terms, message: null };
+    .map(([session, timestamp, old, next, arrivesBehind]): Recorded => (log) => {
+      log.mark(session, timestamp, { old, new: next, arrivesBehind });
+      const header = Buffer.alloc(20);
+      header.writeUIntBE(session, 0, 6);
+      header.writeDoubleBE(timestamp, 6);
+      header.writeUIntBE(arrivesBehind, 14, 6);
+      return { kind: "mark", from: 0, shardIndexes: [old, next], what: 0, header, message: null };
     }),
-  fc.tuple(number, number).map(([session, moment]): Recorded => (log) => {
-    log.unmarked(session, moment, 3);
-    return { kind: "unmarked", session, moment };
+  fc.tuple(number, number).map(([session, timestamp]): Recorded => (log) => {
+    log.unmarked(session, timestamp, 3);
+    return { kind: "unmarked", session, timestamp };
   }),
   fc.tuple(uint16, number, number, arbitraryPublication).map(([shardIndex, own, due, message]): Recorded => (log) => {
     log.delayed({ shardIndex, number: own }, due, publicationOf(message));
@@ -84,10 +84,10 @@ const arbitraryRecord: fc.Arbitrary<Recorded> = fc.oneof(
     log.unsubscribed(session, filter);
     return { kind: "unsubscribed", session, filter };
   }),
-  fc.tuple(number, number, number, fc.boolean()).map(([session, sequence, body, whole]): Recorded => (log) => {
-    if (whole) log.finished(session, sequence, body);
+  fc.tuple(number, number, number, fc.boolean()).map(([session, sequence, body, isFinished]): Recorded => (log) => {
+    if (isFinished) log.finished(session, sequence, body);
     else log.acknowledged(session, sequence, body);
-    return { kind: whole ? "finished" : "acknowledged", session, sequence, body };
+    return { kind: isFinished ? "finished" : "acknowledged", session, sequence, body };
   }),
   fc.tuple(number, uint16, fc.boolean()).map(([session, packetId, taken]): Recorded => (log) => {
     if (taken) log.taken(session, packetId);

@@ -111,7 +111,7 @@ export class Owners {
   #noteMark(event: StoredEvent): void {
     if (event.kind !== "mark") return;
     const [oldShardIndex, newShardIndex] = event.shardIndexes.slice(-2);
-    const session = event.terms.readUIntBE(0, numberBytes);
+    const session = event.header.readUIntBE(0, numberBytes);
     if (oldShardIndex === newShardIndex && this.#bySession.has(session))
       this.#bySession.set(session, newShardIndex as number);
   }

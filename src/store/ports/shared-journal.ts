@@ -2,7 +2,7 @@ import type { Lease } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import { EventJournal, type JournalClocks } from "../event-journal.ts";
 import { LastTopic } from "../events/message-bytes.ts";
-import { wholeEvent } from "../events/queue-entry.ts";
+import { readSingleEvent } from "../events/queue-entry.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import type { FlushPolicy } from "../flush-policy.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
@@ -164,7 +164,7 @@ export class SharedJournal extends EventJournal {
     const visitor = this.#visitor as StoreVisitor;
     const monotonicOf = (wall: number): number => this.monotonicOf(wall);
     try {
-      for (const value of unpackValues(values)) visitEntry(wholeEvent(value), visitor, monotonicOf);
+      for (const value of unpackValues(values)) visitEntry(readSingleEvent(value), visitor, monotonicOf);
       for (const queue of queues) visitor.queue(queue);
       for (const mark of marks) visitor.mark?.(mark);
       if (forwardedMessages !== null) this.#visitForwardedPage(forwardedMessages, visitor, null);

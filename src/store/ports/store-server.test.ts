@@ -239,7 +239,7 @@ describe("one store for several shards", () => {
       to.takeForwarded();
       const from = shared.at(0);
       for (const payload of ["one", "two", "three"]) {
-        from.log.forwarded([1], { what: 1, terms: Buffer.alloc(0), publication: message(payload) });
+        from.log.forwarded([1], { what: 1, header: Buffer.alloc(0), publication: message(payload) });
         await from.settled();
       }
       await promise;
@@ -256,7 +256,7 @@ describe("one store for several shards", () => {
     await using shared = await Shared.open(folder.path, 3);
     const [from, to] = [shared.at(0), shared.at(1)];
     for (const shardIndex of [2, 2, 2, 1, 2, 1]) {
-      from.log.forwarded([shardIndex], { what: 1, terms: Buffer.alloc(0), publication: message("m") });
+      from.log.forwarded([shardIndex], { what: 1, header: Buffer.alloc(0), publication: message("m") });
     }
     await from.settled();
     while (to.arriving === 0) await new Promise(setImmediate);
@@ -278,7 +278,7 @@ describe("one store for several shards", () => {
       await using shared = await Shared.open(folder.path, 2);
       shared.server.detach(1);
       const from = shared.at(0);
-      from.log.forwarded([1], { what: 1, terms: Buffer.alloc(0), publication: message("m") });
+      from.log.forwarded([1], { what: 1, header: Buffer.alloc(0), publication: message("m") });
       await from.settled();
       await shared.add(1, listing(seen));
       assert.deepEqual(seen, ["0>1 m"]);

@@ -3,7 +3,7 @@ import { EventJournal } from "../event-journal.ts";
 import type { EventSink } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
-import { wholeEvent } from "../events/queue-entry.ts";
+import { readSingleEvent } from "../events/queue-entry.ts";
 import { readEvent } from "../events/stored-event.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, StoreVisitor } from "../stored-message.ts";
@@ -54,10 +54,10 @@ export class LocalJournal extends EventJournal {
     const entries: EntryVisitor = {
       ofSession: (_, bytes, start, end) => visitEntry(readEvent(bytes, start, end), visitor, monotonicOf),
       queue: (queue) => visitor.queue(queue),
-      retained: (value) => visitEntry(wholeEvent(value), visitor, monotonicOf),
+      retained: (value) => visitEntry(readSingleEvent(value), visitor, monotonicOf),
       mark: (mark) => visitor.mark?.(mark),
       forwarded: (entry) => visitForwarded(entry, visitor, monotonicOf),
-      delayed: (_shardIndex, value) => visitEntry(wholeEvent(value), visitor, monotonicOf),
+      delayed: (_shardIndex, value) => visitEntry(readSingleEvent(value), visitor, monotonicOf),
     };
     const found = await this.#writer.restore(entries, onRead);
     this.log.lastSession = found.lastSession;

@@ -2,7 +2,7 @@
 import type { BodyCounts } from "../events/body-counts.ts";
 import { damaged } from "../events/damaged.ts";
 import { eventHead, EventType, numberBytes, oldKeepsAllKind } from "../events/event-type.ts";
-import { wholeEvent } from "../events/queue-entry.ts";
+import { readSingleEvent } from "../events/queue-entry.ts";
 import { KeySpace, numberKey, spaceRange } from "../events/store-keys.ts";
 import { readEvent } from "../events/stored-event.ts";
 import { sequenceGap, type SessionMark, type StoredQueue } from "../stored-message.ts";
@@ -122,7 +122,7 @@ function markOf(key: Buffer, value: Buffer): SessionMark {
   if (key.length !== 17 || !hasValidLength) throw damaged("invalid handoff marker");
   return {
     session: key.readUIntBE(1, numberBytes),
-    moment: key.readDoubleBE(1 + numberBytes),
+    timestamp: key.readDoubleBE(1 + numberBytes),
     from: key.readUInt16BE(key.length - 2),
     number: value.readUIntBE(0, numberBytes),
     oldShardIndex: value.readUInt16BE(numberBytes),
@@ -151,7 +151,7 @@ export async function readShardIndexes(
 
 /** Decodes the position entry. */
 export function positionOf(key: Buffer, stored: Buffer): LogPosition {
-  const event = wholeEvent(openValue(key, stored));
+  const event = readSingleEvent(openValue(key, stored));
   if (event.kind !== "position") throw damaged(`unexpected ${event.kind} event in the position entry`);
   return { log: event.log, position: event.position };
 }
@@ -214,7 +214,7 @@ class StoreScan implements Restored {
     const value = openValue(key, stored);
     if (space === KeySpace.mark) return this.#visitor.mark(markOf(key, value));
     if (space === KeySpace.time) return undefined;
-    const event = wholeEvent(value);
+    const event = readSingleEvent(value);
     if (event.kind === "forwarded" || event.kind === "mark") return this.#forwarded(key, value);
     if (event.kind === "delayed" || event.kind === "lastWill") return this.#visitor.delayed(event.shardIndex, value);
     if (event.kind === "position") {
