@@ -180,9 +180,9 @@ export class RuleAuthorizer implements Authorizer {
     for (const authorizer of this.#byOptions.values()) authorizer.close();
   }
 
-  #subjectOf({ clientId, identity, peer, listener }: Principal): Subject {
+  #subjectOf({ clientId, identity, peer, listener, tenant }: Principal): Subject {
     const { userName, groups = [] } = identity;
-    return { clientId, userName, groups, address: peer.address, listener, allowsSlash: this.#allowsSlash };
+    return { clientId, userName, groups, address: peer.address, listener, tenant, allowsSlash: this.#allowsSlash };
   }
 }
 

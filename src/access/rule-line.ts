@@ -1,5 +1,6 @@
 // Parser for one line of an access file in Akasa's format.
 
+import { isTenantName, tenantNameRule } from "../base/mod.ts";
 import { parseTemplate, type PatternTemplate } from "./pattern-template.ts";
 import { Action, type Rule } from "./rule.ts";
 import { AddressSet, conditions, type Conditions } from "./subject.ts";
@@ -69,6 +70,7 @@ function parseActions(list: string): number | string {
 
 function parseConditions(tokens: readonly string[]): Conditions | string {
   const values = { user: [] as string[], group: [] as string[], client: [] as string[], listener: [] as string[] };
+  const tenants: string[] = [];
   // Created lazily: it uses native memory, which adds up in a file with one rule per device.
   let addresses: AddressSet | null = null;
   let anonymous = false;
@@ -84,6 +86,9 @@ function parseConditions(tokens: readonly string[]): Conditions | string {
       addresses ??= new AddressSet();
       if (!addresses.add(value))
         return `condition ${index + 1}: expected an IP address, a network such as 192.0.2.0/24, or unix`;
+    } else if (name === "tenant") {
+      if (!isTenantName(value)) return `condition ${index + 1}: a tenant name has ${tenantNameRule}`;
+      tenants.push(value);
     } else if (isNamed(name)) values[name].push(value);
     else return `condition ${index + 1}: expected ${conditionNames}`;
   }
@@ -94,13 +99,14 @@ function parseConditions(tokens: readonly string[]): Conditions | string {
     groups: orNull(values.group),
     clients: orNull(values.client),
     listeners: values.listener.length === 0 ? null : new Set(values.listener),
+    tenants: tenants.length === 0 ? null : new Set(tenants),
     addresses,
     anonymous,
     wildcardInName,
   });
 }
 
-const conditionNames = "user=NAME, group=NAME, client=ID, address=NETWORK, listener=NAME or anonymous";
+const conditionNames = "user=NAME, group=NAME, client=ID, address=NETWORK, listener=NAME, tenant=NAME or anonymous";
 
 function isNamed(name: string): name is "user" | "group" | "client" | "listener" {
   return name === "user" || name === "group" || name === "client" || name === "listener";

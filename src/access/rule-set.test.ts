@@ -41,6 +41,9 @@ const cases: readonly [string, string, Partial<Subject>, string, string][] = [
   ["by user, none", "allow publish a user=ann", {}, "publish a", "denied 0"],
   ["anonymous", "allow publish a anonymous", {}, "publish a", "allowed 1"],
   ["anonymous, with a name", "allow publish a anonymous", { userName: "ann" }, "publish a", "denied 0"],
+  ["by tenant", "allow publish a tenant=acme tenant=zeta", { tenant: "zeta" }, "publish a", "allowed 1"],
+  ["by tenant, another", "allow publish a tenant=acme", { tenant: "Acme" }, "publish a", "denied 0"],
+  ["by tenant, none", "allow publish a tenant=acme", {}, "publish a", "denied 0"],
   ["by group", "allow publish a group=ops", { groups: ["dev", "ops"] }, "publish a", "allowed 1"],
   ["by client identifier", "allow publish a client=c", {}, "publish a", "allowed 1"],
   [

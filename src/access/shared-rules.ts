@@ -77,7 +77,7 @@ export class SharedRules {
 }
 
 function isForAll({ who }: Rule): boolean {
-  const { users, groups, clients, addresses, listeners, anonymous, wildcardInName } = who;
-  const names = [users, groups, clients, addresses, listeners];
+  const { users, groups, clients, addresses, listeners, tenants, anonymous, wildcardInName } = who;
+  const names = [users, groups, clients, addresses, listeners, tenants];
   return !anonymous && !wildcardInName && names.every((some) => some === null);
 }

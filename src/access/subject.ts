@@ -9,6 +9,8 @@ export interface Subject extends ClientNames {
   readonly address: string;
   /** Name of the listener. */
   readonly listener: string;
+  /** Undefined for a client without a tenant. */
+  readonly tenant?: string | undefined;
 }
 
 /** The clients that a rule applies to. Every non-null field must match, with any one of its values. */
@@ -19,6 +21,8 @@ export interface Conditions {
   readonly clients: readonly string[] | null;
   readonly addresses: AddressSet | null;
   readonly listeners: ReadonlySet<string> | null;
+  /** A client without a tenant matches no entry. */
+  readonly tenants: ReadonlySet<string> | null;
   /** True: only clients without an authenticated user name. */
   readonly anonymous: boolean;
   /** True: only clients whose identifier or user name contains `+` or `#`. */
@@ -27,19 +31,20 @@ export interface Conditions {
 
 /** Creates conditions in which the omitted fields match every client. */
 export function conditions(parts: Partial<Conditions>): Conditions {
-  const none = { users: null, groups: null, clients: null, addresses: null, listeners: null };
+  const none = { users: null, groups: null, clients: null, addresses: null, listeners: null, tenants: null };
   return { ...none, anonymous: false, wildcardInName: false, ...parts };
 }
 
 /** True if the conditions match the client. */
 export function concerns(who: Conditions, subject: Subject): boolean {
-  const { users, groups, clients, addresses, listeners } = who;
+  const { users, groups, clients, addresses, listeners, tenants } = who;
   if (who.anonymous && subject.userName !== null) return false;
   if (who.wildcardInName && !/[+#]/.test(`${subject.clientId}${subject.userName ?? ""}`)) return false;
   if (users !== null && (subject.userName === null || !users.has(subject.userName))) return false;
   if (groups !== null && !groups.some((group) => subject.groups.includes(group))) return false;
   if (clients !== null && !clients.some((client) => isClient(client, subject.clientId))) return false;
   if (listeners !== null && !listeners.has(subject.listener)) return false;
+  if (tenants !== null && (subject.tenant === undefined || !tenants.has(subject.tenant))) return false;
   return addresses === null || addresses.has(subject.address);
 }
 

@@ -90,7 +90,7 @@ export class AuthenticatorChain implements Authenticator {
 
 /** Copies the request for use after the call: the transport reuses the password's buffer. */
 function copyOf(request: AuthenticationRequest): AuthenticationRequest {
-  const { clientId, userName, password, peer, listener, isWaiting } = request;
-  const copy = { clientId, userName, password: password && Buffer.from(password), peer, listener };
+  const { clientId, userName, password, peer, listener, tenant, isWaiting } = request;
+  const copy = { clientId, userName, password: password && Buffer.from(password), peer, listener, tenant };
   return isWaiting === undefined ? copy : { ...copy, isWaiting };
 }

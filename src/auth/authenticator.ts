@@ -15,6 +15,8 @@ export interface AuthenticationRequest {
   readonly peer: Peer;
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
+  /** The tenant that the listener or the client's certificate specifies, if any. */
+  readonly tenant?: string | undefined;
   /** Returns false once the result is no longer needed, such as after a disconnect, so queued work can be skipped. */
   readonly isWaiting?: () => boolean;
 }

@@ -14,6 +14,8 @@ export interface Principal {
   readonly peer: Peer;
   /** Name of the listener that accepted the connection. */
   readonly listener: string;
+  /** The client's tenant, whether it comes from the listener, the certificate or the credentials. */
+  readonly tenant?: string | undefined;
 }
 
 /** An authorization decision. */

@@ -43,6 +43,7 @@ export {
   type ListedUser,
   listUsers,
   type NewUser,
+  putUser,
   removeUser,
   type WantedUser,
   wantedUsersProblem,
@@ -63,4 +64,5 @@ export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticat
 export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
-export { type PasswordFormat, userOfLine } from "./password-text.ts";
+export { type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
+export { userKey } from "./password-users.ts";

@@ -18,6 +18,7 @@ import type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
 import { passwordFileOptions } from "./password-file.ts";
 import { PasswordSet } from "./password-set.ts";
 import { parsePasswords, type PasswordFormat } from "./password-text.ts";
+import { splitUserKey, userKey } from "./password-users.ts";
 
 /** Dependencies of a {@link PasswordFileAuthenticator}. */
 export interface PasswordFileDependencies {
@@ -29,6 +30,8 @@ export interface PasswordFileDependencies {
   readonly limits: WorkLimits;
   /** Default: no metrics are recorded. */
   readonly counters?: AuthenticationCounters;
+  /** True: a name may occur only once, even in different tenants. */
+  readonly hasUniqueNames?: boolean;
   /** Called with the user names after each load. Names can repeat. */
   readonly onRead?: (names: Iterable<string>) => void;
 }
@@ -38,6 +41,22 @@ const skippedWarning = "password file: users whose names are not UTF-8 cannot lo
 const refusedUser = refusal("there is no such user");
 const refusedClosed = refusal("the broker is stopping");
 const unknown: Verdict = { kind: "unknown" };
+
+/** A login that specifies no tenant costs one hash for each user of its name, up to this number. */
+const namesakesMax = 16;
+const refusedNamesakes = refusal(
+  `more than ${namesakesMax} tenants have this user name; the listener or the certificate must specify the tenant`,
+);
+const refusedAmbiguous = refusal("the user name and password are valid in several tenants");
+
+/** Accepts a client only if its password matches exactly one user of its name, and every check has run. */
+function soleMatch(verdicts: readonly Verdict[]): Verdict {
+  const unchecked = verdicts.find(
+    (verdict) => verdict.kind === "refused" && verdict.reasonCode !== ReasonCode.badUserNameOrPassword,
+  );
+  const matches = verdicts.filter(({ kind }) => kind === "accepted");
+  return unchecked ?? (matches.length > 1 ? refusedAmbiguous : (matches[0] ?? verdicts[0] ?? refusedUser));
+}
 
 function refusal(reason: string): Refused {
   return { kind: "refused", reasonCode: ReasonCode.badUserNameOrPassword, reason };
@@ -72,9 +91,9 @@ export class PasswordFileAuthenticator implements Authenticator {
       name: "password file",
       read: async () => {
         const text = await loadTextBytes(path, passwordFileOptions);
-        const users = await finishInSlices(parsePasswords(text, path, services.format));
+        const users = await finishInSlices(parsePasswords(text, path, services.format, services));
         warnOfInvalidLines(services.logger, skippedWarning, path, users.skippedLines);
-        await finishInSlices(checks.keepUsers((userName) => users.get(userName) !== null));
+        await finishInSlices(checks.keepUsers((key) => users.get(...splitUserKey(key)) !== null));
         services.onRead?.(users.names());
         return new PasswordSet(users);
       },
@@ -91,26 +110,28 @@ export class PasswordFileAuthenticator implements Authenticator {
     const { userName, password } = request;
     if (this.#closed) return refusedClosed;
     if (userName === null || password === null) return unknown;
-    const { entry, real } = this.#file.content.candidate(userName);
-    const accepted: Verdict = {
-      kind: "accepted",
-      userName,
-      ...(entry.tenant === undefined ? {} : { tenant: entry.tenant }),
-    };
-    if (real) return this.#checks.check({ request, userName, password, stored: entry }, accepted);
+    const entries = this.#file.content.candidates(userName, request.tenant, namesakesMax + 1);
+    if (entries.length > namesakesMax) return refusedNamesakes;
+    const verdicts = entries.map((stored) => {
+      const { tenant } = stored;
+      const accepted: Verdict = { kind: "accepted", userName, ...(tenant === undefined ? {} : { tenant }) };
+      return this.#checks.check({ request, userName: userKey(userName, tenant), password, stored }, accepted);
+    });
+    if (verdicts.length > 1) return Promise.all(verdicts.map(async (verdict) => verdict)).then(soleMatch);
+    if (verdicts[0] !== undefined) return verdicts[0];
     // The transport may reuse the buffer before the decoy runs.
-    const attempt = { request, userName, password: Buffer.from(password), stored: entry };
+    const attempt = { request, userName, password: Buffer.from(password), stored: this.#file.content.decoy(userName) };
     return { kind: "unknown", decoy: () => this.#checks.check(attempt, refusedUser, refusedUser) };
   }
 
   mayKnowUser(userName: string): boolean {
-    return this.#file.content.users.get(userName) !== null;
+    return this.#file.content.users.has(userName);
   }
 
   /** Returns a fingerprint that changes with the user's password or tenant; null for an unknown user. */
-  markOf(userName: string): string | null {
-    const entry = this.#file.content.users.get(userName);
-    if (entry === null) return null;
+  markOf(userName: string, tenant?: string): string | null {
+    const [entry] = this.#file.content.candidates(userName, tenant, 1);
+    if (entry === undefined) return null;
     return createHash("sha256")
       .update(entry.salt)
       .update(entry.hash)

@@ -9,7 +9,8 @@ import {
 import type { PasswordEntry } from "./password-entry.ts";
 import { generateSecret } from "./password-hash.ts";
 import { userNameProblem } from "./password-line.ts";
-import { parsePasswords, type PasswordFormat, withoutUser, withUser, withUsers } from "./password-text.ts";
+import { parsePasswords, type PasswordFormat, withoutUser, withUsers, type WrittenUser } from "./password-text.ts";
+import { type PasswordUser, type PasswordUsers, splitUserKey, userKey } from "./password-users.ts";
 import { changeUserFile, type FileMode, userFileOptions } from "./user-file.ts";
 
 /** A user to add to a password file. */
@@ -41,10 +42,64 @@ export function insertUser(path: string, { userName, entry, mode }: NewUser): nu
   let others = 0;
   changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
     const users = finishNow(parsePasswords(text, path));
-    others = users.size - (users.get(userName) === null ? 0 : 1);
-    return withUser(text, userName, entry);
+    const old = userToReplace(users, userName, entry.tenant);
+    others = users.size - (old === null ? 0 : 1);
+    return withUsers(text, [replacing(old, { userName, entry })]);
   });
   return others;
+}
+
+/**
+ * Returns the user that a command means, or null. Without a tenant, that is the user who has no tenant, or else the
+ * only user of the name.
+ *
+ * @throws AkasaError `usage` if several tenants have the name
+ */
+function findUser(users: PasswordUsers, userName: string, tenant: string | undefined): PasswordEntry | null {
+  const exact = users.get(userName, tenant);
+  if (exact !== null || tenant !== undefined) return exact;
+  const [only = null, other] = users.named(userName, 2);
+  if (other === undefined) return only;
+  throw new AkasaError("usage", `several tenants have the user ${JSON.stringify(userName)}; specify the tenant`);
+}
+
+/** Like {@link findUser}, but the only user of the name joins the tenant if it has none. */
+function userToReplace(users: PasswordUsers, userName: string, tenant: string | undefined): PasswordEntry | null {
+  const found = findUser(users, userName, tenant);
+  return found ?? (users.named(userName, 2).length === 1 ? users.get(userName) : null);
+}
+
+/** A user keeps its tenant unless its new entry has a tenant. */
+function replacing(old: PasswordEntry | null, { userName, entry }: PasswordUser): WrittenUser {
+  const tenant = entry.tenant ?? old?.tenant;
+  const replaces = userKey(userName, (old ?? entry).tenant);
+  return { userName, entry: tenant === undefined ? entry : { ...entry, tenant }, replaces };
+}
+
+/** Arguments of {@link putUser}. */
+export interface UserUpdate extends NewUser {
+  /** True: only change a user; the only user of the name moves to the entry's tenant. False: only add a user. */
+  readonly mustExist?: boolean | undefined;
+}
+
+/**
+ * Adds a user or changes its password. Returns false if `mustExist` is not met.
+ *
+ * @throws AkasaError as {@link insertUser}.
+ */
+export function putUser(path: string, { userName, entry, mode, mustExist }: UserUpdate): boolean {
+  const problem = wantedUsersProblem([toWantedUser([userName, entry])]);
+  if (problem !== null) throw new AkasaError("usage", problem);
+  let isWritten = false;
+  changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
+    const users = finishNow(parsePasswords(text, path));
+    let old = userToReplace(users, userName, entry.tenant);
+    const [only = null, other] = users.named(userName, 2);
+    if (mustExist === true && other === undefined) old = only;
+    isWritten = mustExist === undefined || mustExist === (old !== null);
+    return isWritten ? withUsers(text, [replacing(old, { userName, entry })]) : null;
+  });
+  return isWritten;
 }
 
 /**
@@ -52,11 +107,11 @@ export function insertUser(path: string, { userName, entry, mode }: NewUser): nu
  *
  * @throws AkasaError as {@link insertUser}.
  */
-export function removeUser(path: string, userName: string): boolean {
+export function removeUser(path: string, userName: string, tenant?: string): boolean {
   let isRemoved = false;
   changeUserFile({ path, mode: "change", missing, keepsInvalidBytes: true }, (text) => {
-    finishNow(parsePasswords(text, path));
-    const after = withoutUser(text, userName);
+    const old = findUser(finishNow(parsePasswords(text, path)), userName, tenant);
+    const after = old === null ? null : withoutUser(text, userName, old.tenant);
     isRemoved = after !== null;
     return after;
   });
@@ -70,7 +125,7 @@ export interface UserChanges {
 }
 
 /**
- * Makes one atomic change that depends on the existing users.
+ * Makes one atomic change that depends on the existing users, in a file whose names are unique.
  *
  * @param decide returns null to leave the file as it is
  * @throws AkasaError as {@link insertUser}.
@@ -82,12 +137,16 @@ export function changeUsers(
 ): void {
   changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
     const users = finishNow(parsePasswords(text, path));
-    const changes = decide((userName) => users.get(userName));
+    const changes = decide((userName) => findUser(users, userName, undefined));
     if (changes === null) return null;
     const problem = changes.put.size === 0 ? null : wantedUsersProblem(Array.from(changes.put, toWantedUser));
     if (problem !== null) throw new AkasaError("usage", problem);
-    const rest = changes.remove.reduce((kept, userName) => withoutUser(kept, userName) ?? kept, text);
-    return withUsers(rest, changes.put);
+    const oldOf = (userName: string): PasswordEntry | null => findUser(users, userName, undefined);
+    const rest = changes.remove.reduce((kept, name) => withoutUser(kept, name, oldOf(name)?.tenant) ?? kept, text);
+    const written = Array.from(changes.put, ([userName, entry]) =>
+      replacing(changes.remove.includes(userName) ? null : oldOf(userName), { userName, entry }),
+    );
+    return withUsers(rest, written);
   });
 }
 
@@ -124,11 +183,12 @@ export function wantedUsersProblem(users: readonly WantedUser[]): string | null 
   if (users.length === 0) return "expected at least one user name";
   const seen = new Set<string>();
   for (const { userName, tenant } of users) {
-    let problem = seen.has(userName) ? "the name occurs twice" : userNameProblem(userName);
+    const key = userKey(userName, tenant);
+    let problem = seen.has(key) ? "the name occurs twice" : userNameProblem(userName);
     if (Buffer.byteLength(userName) > 65_535) problem = "a user name has at most 65535 bytes";
     if (tenant !== undefined && !isTenantName(tenant)) problem = `a tenant name has ${tenantNameRule}`;
     if (problem !== null) return `user ${JSON.stringify(userName.slice(0, 100))}: ${problem}`;
-    seen.add(userName);
+    seen.add(key);
   }
   return null;
 }
@@ -145,16 +205,22 @@ export function generateUsers(path: string, { users, overwrite, mode }: UserGene
   let existing: string | undefined;
   changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
     const known = finishNow(parsePasswords(text, path));
-    existing = overwrite ? undefined : users.find(({ userName }) => known.get(userName) !== null)?.userName;
-    if (existing !== undefined) return null;
-    const entries = new Map<string, PasswordEntry>();
-    for (const { userName, tenant = known.get(userName)?.tenant } of users) {
+    const written = new Map<string, WrittenUser>();
+    for (const { userName, tenant: wanted } of users) {
+      const old = userToReplace(known, userName, wanted);
+      if (old !== null && !overwrite) {
+        existing = userName;
+        return null;
+      }
       const { secret, entry } = generateSecret();
+      const tenant = wanted ?? old?.tenant;
       const attributes = tenant === undefined ? {} : { tenant };
-      entries.set(userName, { ...entry, ...attributes });
+      const key = userKey(userName, tenant);
+      if (written.has(key)) throw new AkasaError("usage", `user ${JSON.stringify(userName)}: the name occurs twice`);
+      written.set(key, replacing(old, { userName, entry: { ...entry, ...attributes } }));
       generated.push({ userName, secret, ...attributes });
     }
-    return withUsers(text, entries);
+    return withUsers(text, [...written.values()]);
   });
   return existing === undefined ? { ok: true, users: generated } : { ok: false, existing };
 }
@@ -166,26 +232,37 @@ export interface ListedUser extends WantedUser {
 }
 
 /**
- * The users in a password file, sorted by name.
+ * The users in a password file, sorted by name and tenant.
  *
- * @param page `after` skips the names up to and including this name; `search` is a part of the name, in any case
+ * @param page `after` skips the names up to and including this name, or the users up to this `userKey`; `search` is a
+ * part of the name, in any case; `tenant` selects one tenant
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`.
  */
 export function listUsers(
   path: string,
-  page: { after?: string | null; limit?: number; search?: string } = {},
+  page: { after?: string | null; limit?: number; search?: string; tenant?: string | undefined } = {},
 ): ListedUser[] {
   const search = page.search?.toLowerCase() ?? "";
   const { after = null, limit = Infinity } = page;
   const users = finishNow(parsePasswords(readTextFile(path, passwordFileOptions), path));
+  const [afterName, afterTenant] = splitUserKey(after ?? "");
   const names = [...new Set(users.names())]
-    .filter((name) => (after === null || name > after) && name.toLowerCase().includes(search))
+    .filter((name) => name >= afterName && name.toLowerCase().includes(search))
     .toSorted();
-  return names.slice(0, limit).map((userName) => {
-    const entry = users.get(userName);
-    const credential = entry?.hashing.kind === "generated" ? ({ generated: true } as const) : {};
-    return { userName, ...credential, ...(entry?.tenant === undefined ? {} : { tenant: entry.tenant }) };
-  });
+  const listed: ListedUser[] = [];
+  for (const userName of names) {
+    const entries = users
+      .named(userName)
+      .toSorted((one, other) => ((one.tenant ?? "") < (other.tenant ?? "") ? -1 : 1));
+    for (const { hashing, tenant } of entries) {
+      if (listed.length >= limit) return listed;
+      if (userName === afterName && (afterTenant === undefined || (tenant ?? "") <= afterTenant)) continue;
+      if (page.tenant !== undefined && (tenant ?? "") !== page.tenant) continue;
+      const credential = hashing.kind === "generated" ? ({ generated: true } as const) : {};
+      listed.push({ userName, ...credential, ...(tenant === undefined ? {} : { tenant }) });
+    }
+  }
+  return listed;
 }
 
 /**

@@ -4,13 +4,6 @@ import { hashBytes, type PasswordEntry, saltBytes } from "./password-entry.ts";
 import { defaultHashing } from "./password-hash.ts";
 import type { PasswordUsers } from "./password-users.ts";
 
-/** The result of a user lookup. */
-export interface Candidate {
-  readonly entry: PasswordEntry;
-  /** False: the user does not exist, and the entry is a decoy. */
-  readonly real: boolean;
-}
-
 /** The users of one password file, and decoys for the names that are not in it. */
 export class PasswordSet {
   readonly users: PasswordUsers;
@@ -21,18 +14,26 @@ export class PasswordSet {
   }
 
   /**
-   * Returns the user's entry. For an unknown name, returns a deterministic decoy with the hash parameters of a real
-   * user, so timing does not reveal which names exist, even in a file with mixed algorithms.
+   * Returns up to `limit` entries that a client may mean. The tenant of its listener or certificate selects one entry.
+   * If only other tenants have the name, one of their entries is returned, and the client is refused for the conflict.
    */
-  candidate(userName: string): Candidate {
-    const entry = this.users.get(userName);
-    if (entry !== null) return { entry, real: true };
+  candidates(userName: string, tenant: string | undefined, limit: number): PasswordEntry[] {
+    if (tenant === undefined) return this.users.named(userName, limit);
+    const own = this.users.get(userName, tenant);
+    return own === null ? this.users.named(userName, 1) : [own];
+  }
+
+  /**
+   * Returns a deterministic decoy for an unknown name, with the hash parameters of a real user, so timing does not
+   * reveal which names exist, even in a file with mixed algorithms.
+   */
+  decoy(userName: string): PasswordEntry {
     const pick = createHmac("sha256", this.#key).update(userName).digest().readUInt32LE();
     const model = this.users.pick(pick)?.entry;
     const hashing = model?.hashing ?? defaultHashing;
     // A bcrypt salt is text with a fixed syntax, and the cost of PBKDF2 depends on the length of the hash.
     const salt = model?.salt ?? Buffer.alloc(saltBytes);
     const hash = Buffer.alloc(model?.hash.length ?? hashBytes(defaultHashing), ".");
-    return { entry: { hashing, salt, hash }, real: false };
+    return { hashing, salt, hash };
   }
 }

@@ -2,7 +2,7 @@ import { type LinedText, lenientLinesOf, malformedLine, type Steps, type AkasaEr
 import type { PasswordEntry } from "./password-entry.ts";
 import { isMosquittoLine, parseMosquittoLine } from "./mosquitto-line.ts";
 import { formatLine, parseLine, type PasswordLine } from "./password-line.ts";
-import { PasswordUsers } from "./password-users.ts";
+import { type PasswordUser, PasswordUsers, userKey } from "./password-users.ts";
 
 /** The format of a password file. `auto` detects it per line, so users can be added to a file from mosquitto. */
 export type PasswordFormat = "auto" | "akasa" | "mosquitto";
@@ -10,10 +10,15 @@ export type PasswordFormat = "auto" | "akasa" | "mosquitto";
 /**
  * Parses a password file. A user whose name is not UTF-8 is skipped: MQTT user names are always UTF-8.
  *
- * @throws AkasaError `file_malformed` with the number of the first bad line. A duplicate user name is an error, except
- * in mosquitto's files, where the last line wins.
+ * @throws AkasaError `file_malformed` with the number of the first bad line. A duplicate user name within a tenant is
+ * an error, except in mosquitto's files, where the last line wins.
  */
-export function* parsePasswords(text: LinedText, file: string, format: PasswordFormat = "auto"): Steps<PasswordUsers> {
+export function* parsePasswords(
+  text: LinedText,
+  file: string,
+  format: PasswordFormat = "auto",
+  { hasUniqueNames = false }: { readonly hasUniqueNames?: boolean } = {},
+): Steps<PasswordUsers> {
   const isMosquitto = format === "mosquitto" || (format === "auto" && comesFromMosquitto(text, file));
   const read = isMosquitto ? parseMixed : parseOwn;
   const users = new PasswordUsers(text, read);
@@ -27,50 +32,48 @@ export function* parsePasswords(text: LinedText, file: string, format: PasswordF
       users.skippedLines.push(line.number);
       continue;
     }
-    if (!isMosquitto && users.get(parsed.userName) !== null) {
-      throw malformed("duplicate user name");
-    }
+    const isKnown = hasUniqueNames
+      ? users.has(parsed.userName)
+      : users.get(parsed.userName, parsed.entry.tenant) !== null;
+    if (isKnown && !isMosquitto) throw malformed("duplicate user name");
     users.add(parsed, line);
   }
   return users;
 }
 
-/** Returns the text with the user's line replaced or appended; see {@link withUsers}. */
-export function withUser(text: string, userName: string, entry: PasswordEntry): string {
-  return withUsers(text, new Map([[userName, entry]]));
+/** A line to write, in the place of the user with the key `replaces` (see `userKey`) or else at the end. */
+export interface WrittenUser extends PasswordUser {
+  readonly replaces: string;
 }
 
-/**
- * Returns the text with each user's line replaced or appended. Preserves comments and line order.
- * A user keeps its tenant unless its new entry has a tenant.
- */
-export function withUsers(text: string, entries: ReadonlyMap<string, PasswordEntry>): string {
+/** Returns the text with each user's line replaced or appended. Preserves comments and line order. */
+export function withUsers(text: string, users: readonly WrittenUser[]): string {
+  const replaced = new Set(users.map(({ replaces }) => replaces));
   const lines: string[] = [];
   const positions = new Map<string, number>();
-  const tenants = new Map<string, string | undefined>();
   // The first user decides the format of a file, so in a file of mosquitto new lines must come last.
   const appendsAll = comesFromMosquitto(text, "");
   for (const line of rawLines(text)) {
-    const parsed = parseMixed(line);
-    if (parsed.kind !== "user" || !entries.has(parsed.userName)) {
-      lines.push(line);
-      continue;
-    }
-    tenants.set(parsed.userName, parsed.entry.tenant);
-    if (!appendsAll && !positions.has(parsed.userName)) positions.set(parsed.userName, lines.push("") - 1);
+    const key = userKeyOfLine(line);
+    if (key === null || !replaced.has(key)) lines.push(line);
+    else if (!appendsAll && !positions.has(key)) positions.set(key, lines.push("") - 1);
   }
-  for (const [userName, entry] of entries) {
-    const tenant = entry.tenant ?? tenants.get(userName);
-    const line = formatLine(userName, tenant === undefined ? entry : { ...entry, tenant });
-    lines[positions.get(userName) ?? lines.length] = line;
+  for (const { userName, entry, replaces } of users) {
+    lines[positions.get(replaces) ?? lines.length] = formatLine(userName, entry);
+    positions.delete(replaces);
   }
   return joined(lines);
 }
 
-/** The text without the user's lines, or null if there is no such user. */
-export function withoutUser(text: string, userName: string): string | null {
+/** Returns the text with the line of the user in the entry's tenant replaced or appended. */
+export function withUser(text: string, userName: string, entry: PasswordEntry): string {
+  return withUsers(text, [{ userName, entry, replaces: userKey(userName, entry.tenant) }]);
+}
+
+/** The text without the lines of the user in exactly this tenant, or null if there is no such user. */
+export function withoutUser(text: string, userName: string, tenant?: string): string | null {
   const lines = rawLines(text);
-  const others = lines.filter((line) => !belongsTo(line, userName));
+  const others = lines.filter((line) => userKeyOfLine(line) !== userKey(userName, tenant));
   return others.length === lines.length ? null : joined(others);
 }
 
@@ -97,14 +100,16 @@ function rawLines(text: string): string[] {
   return lines;
 }
 
-/** The user that a line of a password file defines, or null. */
+/** The name of the user that a line of a password file defines, or null. */
 export function userOfLine(line: string): string | null {
   const parsed = parseMixed(line);
   return parsed.kind === "user" ? parsed.userName : null;
 }
 
-function belongsTo(line: string, userName: string): boolean {
-  return userOfLine(line) === userName;
+/** The key (see `userKey`) of the user that a line of a password file defines, or null. */
+export function userKeyOfLine(line: string): string | null {
+  const parsed = parseMixed(line);
+  return parsed.kind === "user" ? userKey(parsed.userName, parsed.entry.tenant) : null;
 }
 
 function joined(lines: readonly string[]): string {

@@ -36,7 +36,13 @@ export function clientStatusOf(context: ConnectionContext, clientId: string): Cl
   const { identity, channel, listener, limits, rateLimiter, outRates } = connection;
   return {
     client: new ConnectedClient(clientId, connection),
-    principal: { clientId: localName(clientId), identity, peer: channel.peer, listener: listener.name },
+    principal: {
+      clientId: localName(clientId),
+      identity,
+      peer: channel.peer,
+      listener: listener.name,
+      tenant: connection.namespace?.tenant,
+    },
     limits,
     isResting: rateLimiter?.isThrottled === true,
     isHeldBack: outRates?.isThrottled === true,

@@ -141,6 +141,7 @@ function* authenticate(
       return connection.channel.peer;
     },
     listener,
+    tenant: connection.listener.tenant ?? connection.listener.certificateTenant?.(connection.channel.peer) ?? undefined,
     // Concurrent login attempts must not get more password checks than sequential ones.
     isWaiting: () => connection.phase === "connecting" && !isBanned(connection),
   };

@@ -36,13 +36,14 @@ export function authenticateByHooks(
   const attempt = attemptOf(connection, packet);
   const { hooks } = connection.context.dependencies;
   const { authenticator } = connection.listener;
-  const { clientId, userName, listener, isWaiting = (): boolean => true } = request;
+  const { clientId, userName, listener, tenant, isWaiting = (): boolean => true } = request;
   const own = {
     isWaiting,
     clientId,
     userName,
     password: attempt.password,
     listener,
+    tenant,
     get peer(): Peer {
       return connection.channel.peer;
     },

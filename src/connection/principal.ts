@@ -18,6 +18,7 @@ export function permissionsOf(
       return connection.channel.peer;
     },
     listener: connection.listener.name,
+    tenant: namespace?.tenant,
   });
   if (permissions === null || namespace?.tenant === undefined) return permissions;
   return new TenantPermissions(permissions, context.namespaces);

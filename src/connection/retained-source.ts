@@ -1,6 +1,6 @@
 // `acl.check_retained_source`: a retained message is replayed only while its publisher may publish to its topic.
 import type { AuthenticationResult, Authorizer, Permissions } from "../auth/mod.ts";
-import { localName } from "../protocol/mod.ts";
+import { localName, tenantOf } from "../protocol/mod.ts";
 import { decodeAuthor, encodeAuthor, type Publication } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 
@@ -45,7 +45,14 @@ export class RetainedSourceCheck {
       const { listener, userName, address, groups } = decoded;
       const peer = { address, port: 0, proxy: null, tls: null, certificate: null, identity: null };
       const clientId = localName(publisherId);
-      permissions = this.#authorizer.permissionsOf({ clientId, identity: { userName, groups }, peer, listener });
+      const tenant = tenantOf(publisherId);
+      permissions = this.#authorizer.permissionsOf({
+        clientId,
+        identity: { userName, groups },
+        peer,
+        listener,
+        tenant,
+      });
       if (this.#permissions.size >= cachedPublishersMax) this.#permissions.clear();
       this.#permissions.set(key, permissions);
     }

@@ -647,6 +647,7 @@ export interface ApiSchemas {
     readonly clients?: readonly string[];
     readonly addresses?: readonly string[];
     readonly listeners?: readonly string[];
+    readonly tenants?: readonly string[];
     readonly anonymous?: boolean;
     readonly wildcardName?: boolean;
     readonly comment?: string;

@@ -147,10 +147,11 @@ function peerOf({ address = "127.0.0.1" }: RequestArgs): Peer {
 }
 
 /** Builds the state of a hypothetical client. */
-function assumed(args: RequestArgs, { name, limits }: ListenerContext, identity: AuthenticationResult): ClientStatus {
+function assumed(args: RequestArgs, listener: ListenerContext, identity: AuthenticationResult): ClientStatus {
+  const { name, limits } = listener;
   const { clientId } = args;
   const peer = peerOf(args);
-  const { userName, groups = [], tenant } = identity;
+  const { userName, groups = [], tenant = listener.tenant } = identity;
   const remoteAddress = peerText(peer);
   const client: Client = {
     id: clientId,
@@ -164,7 +165,7 @@ function assumed(args: RequestArgs, { name, limits }: ListenerContext, identity:
   };
   return {
     client,
-    principal: { clientId, identity, peer, listener: name },
+    principal: { clientId, identity, peer, listener: name, tenant },
     limits,
     isResting: false,
     isHeldBack: false,
@@ -292,7 +293,7 @@ function checkAdmission(
 async function authenticate(
   { dependencies: { hooks } }: ConnectionContext,
   args: RequestArgs,
-  { authenticator, name }: ListenerContext,
+  { authenticator, name, tenant: listenerTenant }: ListenerContext,
 ): Promise<Verdict> {
   const { clientId, userName = null, password } = args;
   if (args.isAuthenticated === true) return { kind: "accepted", ...identityOf(args) };
@@ -326,7 +327,8 @@ async function authenticate(
       return { kind: "refused", reasonCode, reason: `a hook refuses the client: ${reason}` };
     }
   }
-  return authenticator.authenticate({ clientId, userName, password: secret, peer, listener: name });
+  const tenant = listenerTenant ?? checkedTenant(args.tenant);
+  return authenticator.authenticate({ clientId, userName, password: secret, peer, listener: name, tenant });
 }
 
 async function explainPublish(

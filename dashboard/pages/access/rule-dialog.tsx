@@ -9,7 +9,7 @@ import { texts } from "./texts.ts";
 export type AccessRule = ApiSchemas["AccessRule"];
 
 /** The conditions that have a list of values. */
-export const conditionKeys = ["users", "groups", "clients", "addresses", "listeners"] as const;
+export const conditionKeys = ["users", "groups", "clients", "addresses", "listeners", "tenants"] as const;
 
 interface RuleDialogProps {
   /** Null for a new rule. */

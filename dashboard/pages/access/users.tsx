@@ -44,10 +44,11 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
     setQuery({ new: null }, { replace: true });
     setDialog({ kind: "form", user: null });
   }, []);
-  const remove = async ({ userName }: User): Promise<void> => {
+  const remove = async ({ userName, tenant }: User): Promise<void> => {
     const question = { title: labels.reallyDeleteUser(userName), message: labels.staysConnected };
     if (!(await confirm({ ...question, action: common.delete }))) return;
-    await perform(call(`users/${nameInPath(userName)}?${query}`, "DELETE"), labels.userDeleted(userName));
+    const ofTenant = tenant === undefined ? "" : `&tenant=${tenant}`;
+    await perform(call(`users/${nameInPath(userName)}?${query}${ofTenant}`, "DELETE"), labels.userDeleted(userName));
     load();
   };
   const saved = (next: OpenDialog | null): void => {
@@ -120,7 +121,7 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
             label={labels.users}
             columns={columns}
             rows={list.items}
-            rowKey={({ userName }) => userName}
+            rowKey={({ userName, tenant = "" }) => `${tenant}/${userName}`}
             empty={empty}
           />
         )}
@@ -151,7 +152,11 @@ interface UserDialogProps {
 function UserDialog({ user, query, onSaved, onClose }: UserDialogProps) {
   const labels = texts();
   const save = async (values: Values): Promise<void> => {
-    const { password, tenant, userName = user?.userName ?? "" } = values as Readonly<Record<string, string>>;
+    const {
+      password,
+      tenant = user?.tenant,
+      userName = user?.userName ?? "",
+    } = values as Readonly<Record<string, string>>;
     try {
       if (password === undefined) {
         const path = `users?${query}&overwrite=${user !== null}`;
@@ -182,8 +187,8 @@ function UserDialog({ user, query, onSaved, onClose }: UserDialogProps) {
           isRequired: true,
         },
         password: credential === "password" && { title: labels.password, format: "password" },
-        // The API cannot take a user out of its tenant.
-        tenant: { title: labels.tenant, description: labels.userTenantHelp, isRequired: user?.tenant !== undefined },
+        // The tenant is part of a user's identity, so another value would change another user.
+        tenant: user === null && { title: labels.tenant, description: labels.userTenantHelp },
       })}
       action={user === null ? commonTexts().add : commonTexts().save}
       onSubmit={save}

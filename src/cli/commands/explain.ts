@@ -129,8 +129,8 @@ async function explainFromConfig(
     throw new AkasaError("usage", `--${brokerOnlyOption} is for a running broker, not --config`);
   const { config } = loadConfigFile(file);
   const listener = listenerOf(config, options.listener);
-  const own = clientListeners(config.listeners).find(({ name }) => name === listener)?.settings.acl;
-  const acl = { ...config.acl, ...own };
+  const settings = clientListeners(config.listeners).find(({ name }) => name === listener)?.settings;
+  const acl = { ...config.acl, ...settings?.acl };
   const question = questionOf(action, options.topic);
   if (question.action === "publish" && isReservedTopic(question.topic)) {
     return { allowed: false, explanation: "topics that begin with $SYS are reserved for the broker" };
@@ -144,6 +144,7 @@ async function explainFromConfig(
     groups: options.group,
     address: options.address ?? "127.0.0.1",
     listener,
+    tenant: options.tenant ?? settings?.tenant ?? undefined,
     allowsSlash: acl.allow_slash_in_names,
   };
   const rules = rulesOf(acl);

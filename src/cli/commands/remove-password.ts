@@ -8,6 +8,7 @@ import { CommandError } from "../report-error.ts";
 interface RemoveOptions {
   readonly path: string;
   readonly username: string;
+  readonly tenant?: string;
 }
 
 /** `akasa remove-password` */
@@ -17,13 +18,14 @@ export function addRemovePassword(program: Command): void {
     .description("Remove a user from a password file. Existing connections stay open.")
     .requiredOption("--path <file>", "the password file (auth.password_file in the configuration)")
     .requiredOption("--username <name>", "the user")
+    .option("--tenant <name>", "the tenant of the user, if several tenants have this name")
     .addHelpText("after", `\n${clusterHelp}`)
     .action(async (options: RemoveOptions) => {
-      const remove = (path: string): boolean => removeUser(path, options.username);
+      const remove = (path: string): boolean => removeUser(path, options.username, options.tenant);
       const { result: isRemoved, wasRemovedElsewhere } = await changeCredentials(
         options.path,
         remove,
-        options.username,
+        options.tenant === undefined ? options.username : null,
       );
       if (!isRemoved && !wasRemovedElsewhere) {
         throw new CommandError(ExitCode.failure, `${options.path}: there is no user "${options.username}"`);

@@ -8,7 +8,7 @@ import {
   type GeneratedUser,
   generateUsers,
   hashPassword,
-  changeUsers,
+  putUser,
   type ListedUser,
   listUsers,
   removeUser,
@@ -58,7 +58,12 @@ const countMax = 1_000_000;
 /** `akasa users` */
 export function addUsers(program: Command): void {
   const users = program.command("users").description("Manage users and device secrets.").addHelpText("after", more);
-  addFileOptions(users.command("list", { isDefault: true }).description("List the users.")).action(list);
+  addFileOptions(
+    users
+      .command("list", { isDefault: true })
+      .description("List the users.")
+      .option("--tenant <name>", "only the users of this tenant"),
+  ).action(list);
   const add = users
     .command("add")
     .description("Add users with generated secrets, or one user with a password.")
@@ -75,7 +80,8 @@ export function addUsers(program: Command): void {
   const remove = users
     .command("remove")
     .description("Remove a user. Existing connections stay open.")
-    .argument("<name>", "the user");
+    .argument("<name>", "the user")
+    .option("--tenant <name>", "the tenant of the user, if several tenants have this name");
   addFileOptions(remove).action(removeOne);
 }
 
@@ -115,7 +121,7 @@ function apiPath(path: string, { authenticator }: FileOptions, query: Readonly<R
   return `${path}?${search.toString()}`;
 }
 
-/** `--tenant` is an attribute of the new users. Other commands send it as a query parameter, which /users rejects. */
+/** `--tenant` is an attribute of the new users. Other commands send it as a query parameter. */
 function withoutTenant(options: AddOptions): FileOptions {
   const { tenant: _, ...others } = options;
   return others;
@@ -123,7 +129,8 @@ function withoutTenant(options: AddOptions): FileOptions {
 
 async function list(options: FileOptions): Promise<void> {
   const { path, authenticator, json } = options;
-  const items = path === undefined ? listItems<ListedUser>(options, "/users", { authenticator }) : usersIn(path);
+  const items =
+    path === undefined ? listItems<ListedUser>(options, "/users", { authenticator }) : usersIn(path, options.tenant);
   const rowOf = ({ userName, generated, tenant = "" }: ListedUser): string[] => [
     safeText(userName),
     generated === true ? "generated" : "password",
@@ -132,8 +139,8 @@ async function list(options: FileOptions): Promise<void> {
   await printItems(items, { json, head: ["USER", "CREDENTIAL", "TENANT"], rowOf });
 }
 
-async function* usersIn(path: string): AsyncGenerator<ListedUser> {
-  yield* listUsers(path);
+async function* usersIn(path: string, tenant?: string): AsyncGenerator<ListedUser> {
+  yield* listUsers(path, { tenant });
 }
 
 async function wantedUsers(names: readonly string[], { from, count, tenant }: AddOptions): Promise<WantedUser[]> {
@@ -196,7 +203,9 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
   const api = withoutTenant(options);
   if (overwrite !== true && (path === undefined || existsSync(path))) {
     const known = path === undefined ? listItems<ListedUser>(api, "/users", { authenticator }) : usersIn(path);
-    for await (const user of known) if (user.userName === userName) throw existsError(userName);
+    for await (const user of known) {
+      if (user.userName === userName && user.tenant === options.tenant) throw existsError(userName);
+    }
   }
   const password = await askPassword({ input: process.stdin, prompt: process.stderr });
   if (path === undefined) {
@@ -207,30 +216,24 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
     await callApi(api, apiPath(`/users/${nameInPath(userName)}`, options), { method: "PUT", json, headers });
   } else {
     const entry = { ...hashPassword(password, defaultHashing), ...attributes };
-    const put = new Map([[userName, entry]]);
-    await changeCredentials(path, (file) =>
-      changeUsers(
-        file,
-        (entryOf) => {
-          if (overwrite !== true && entryOf(userName) !== null) throw existsError(userName);
-          return { remove: [], put };
-        },
-        "create",
-      ),
+    const mustExist = overwrite === true ? undefined : false;
+    const { result } = await changeCredentials(path, (file) =>
+      putUser(file, { userName, entry, mode: "create", mustExist }),
     );
+    if (!result) throw existsError(userName);
   }
   if (options.json !== true) process.stdout.write(`user "${safeText(userName)}" can connect with this password\n`);
 }
 
 async function removeOne(userName: string, options: FileOptions): Promise<void> {
-  const { path, json } = options;
+  const { path, json, tenant } = options;
   if (path === undefined) {
     await callApi(options, apiPath(`/users/${nameInPath(userName)}`, options), { method: "DELETE" });
   } else {
     const { result, wasRemovedElsewhere } = await changeCredentials(
       path,
-      (file) => removeUser(file, userName),
-      userName,
+      (file) => removeUser(file, userName, tenant),
+      tenant === undefined ? userName : null,
     );
     if (!result && !wasRemovedElsewhere) {
       throw new CommandError(ExitCode.failure, `${path}: there is no user "${safeText(userName)}"`);

@@ -5,6 +5,8 @@ import { createHash } from "node:crypto";
 export interface LineFormat {
   /** Returns the user or key that a line belongs to, or null for a comment, an empty line or an invalid line. */
   readonly nameOf: (line: string) => string | null;
+  /** Tells apart the lines of one name that change independently. Absent: an edit replaces all lines of the name. */
+  readonly keyOf?: (line: string) => string | null;
   /** True if a name can have several lines, so that a new line does not replace the existing lines. */
   readonly isAdditive: boolean;
   /** True if an edit can depend on the lines of other names, so that it is repeated after any concurrent change. */

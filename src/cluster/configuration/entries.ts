@@ -51,8 +51,15 @@ export function* digestOfLines(content: Buffer): Steps<string> {
   return hash.digest("base64url").slice(0, 16);
 }
 
-/** Converts an edit of one node's file into changes that apply to the file of any node. */
-export function* changesOf({ added, removed }: LineDifference, format: LineFormat): Steps<EntryChange[]> {
+/**
+ * Converts an edit of one node's file into changes that apply to the file of any node.
+ * @param current the up-to-date file, whose lines with a changed name but an unchanged `keyOf` are kept
+ */
+export function* changesOf(
+  { added, removed }: LineDifference,
+  format: LineFormat,
+  current: Buffer | null = null,
+): Steps<EntryChange[]> {
   const changes = new Map<string, EntryChange>();
   for (const line of removed) {
     yield;
@@ -65,6 +72,19 @@ export function* changesOf({ added, removed }: LineDifference, format: LineForma
     if (name === null) continue;
     const known = changes.get(name) ?? { name, lines: [], ...(format.isAdditive ? { adds: true } : {}) };
     changes.set(name, { ...known, lines: [...known.lines, line] });
+  }
+  const { keyOf } = format;
+  if (keyOf === undefined || changes.size === 0) return [...changes.values()];
+  const keys = new Set<string | null>();
+  for (const line of [...added, ...removed]) {
+    yield;
+    keys.add(keyOf(line));
+  }
+  for (const line of yield* lineSet(current)) {
+    yield;
+    const known = changes.get(format.nameOf(line) ?? "");
+    if (known !== undefined && !keys.has(keyOf(line)))
+      changes.set(known.name, { ...known, lines: [...known.lines, line] });
   }
   return [...changes.values()];
 }

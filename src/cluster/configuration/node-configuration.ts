@@ -119,7 +119,9 @@ export class NodeConfiguration {
       const content = await editCopy(file.path, before, edit);
       if (content === null) return null;
       if (file.lines === undefined) return { kind: "content", content };
-      const entries = await finishInSlices(changesOf(await finishInSlices(differenceOf(before, content)), file.lines));
+      const entries = await finishInSlices(
+        changesOf(await finishInSlices(differenceOf(before, content)), file.lines, before),
+      );
       return entries.length === 0 ? null : { kind: "entries", entries };
     });
   }
@@ -184,9 +186,12 @@ export class NodeConfiguration {
       const { isRemoved, unapplied } = await this.#replicated.removeElsewhere(file, request.removes);
       return { ok: true, isChanged: isRemoved, unapplied };
     }
-    const change: DocumentChange | null = entries.length === 0 ? null : { kind: "entries", entries };
-    const unapplied = await this.#replicated.change(file, () => Promise.resolve(change));
-    return { ok: true, isChanged: change !== null, unapplied };
+    const unapplied = await this.#replicated.change(file, async (): Promise<DocumentChange | null> => {
+      if (entries.length === 0) return null;
+      const current = await readIfPresent(file.path);
+      return { kind: "entries", entries: await finishInSlices(changesOf(request, format, current)) };
+    });
+    return { ok: true, isChanged: entries.length > 0, unapplied };
   }
 }
 

@@ -68,7 +68,7 @@ export class DashboardUsers {
       if (users !== "") services.logger.warn(noRole, { file: path, users });
     };
     return new DashboardUsers(
-      await PasswordFileAuthenticator.open(path, { ...services, limits, onRead }),
+      await PasswordFileAuthenticator.open(path, { ...services, limits, onRead, hasUniqueNames: true }),
       services.clock,
     );
   }

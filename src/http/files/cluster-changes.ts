@@ -47,7 +47,8 @@ export function replicating(
         result = await thread.call(name, { ...args, path });
       });
       reportUnapplied(replies.getStore(), unapplied);
-      if (name === "removeUser" && result === false && "userName" in args) {
+      // A removal elsewhere covers the name in all tenants.
+      if (name === "removeUser" && result === false && "userName" in args && !("tenant" in args)) {
         const removal = await cluster.removeElsewhere(args.path, args.userName);
         reportUnapplied(replies.getStore(), removal.unapplied);
         result = removal.isRemoved;

@@ -5,7 +5,8 @@ import {
   generateUsers,
   type GenerationResult,
   hashPassword,
-  changeUsers,
+  putUser,
+  userKey,
   type ListedUser,
   listUsers,
   removeUser,
@@ -23,6 +24,7 @@ export interface UsersArgs {
   readonly after: string | null;
   readonly limit: number;
   readonly search?: string;
+  readonly tenant?: string | undefined;
 }
 
 /** Arguments for setting a user's password. */
@@ -39,7 +41,9 @@ const userAndBanChanges = {
   listUsers: ({ path, limit, ...page }: UsersArgs): { readonly items: ListedUser[]; readonly next: string | null } => {
     const found = listUsers(path, { ...page, limit: limit + 1 });
     const items = found.slice(0, limit);
-    return { items, next: found.length > limit ? (items.at(-1)?.userName ?? null) : null };
+    const [last, next] = [items.at(-1), found[limit]];
+    if (last === undefined || next === undefined) return { items, next: null };
+    return { items, next: last.userName === next.userName ? userKey(last.userName, last.tenant ?? "") : last.userName };
   },
 
   /** Returns false if `mustExist` is not met. */
@@ -48,19 +52,15 @@ const userAndBanChanges = {
       ...hashPassword(Buffer.from(password), defaultHashing),
       ...(tenant === undefined ? {} : { tenant }),
     };
-    let isWritten = false;
-    changeUsers(path, (entryOf) => {
-      isWritten = mustExist === undefined || mustExist === (entryOf(userName) !== null);
-      return isWritten ? { remove: [], put: new Map([[userName, entry]]) } : null;
-    });
-    return isWritten;
+    return putUser(path, { userName, entry, mode: "change", mustExist });
   },
 
   generateUsers: (args: { path: string; users: readonly WantedUser[]; overwrite: boolean }): GenerationResult =>
     generateUsers(args.path, { ...args, mode: "change" }),
 
   /** Returns false if the user does not exist. */
-  removeUser: ({ path, userName }: { path: string; userName: string }): boolean => removeUser(path, userName),
+  removeUser: ({ path, userName, tenant }: WantedUser & { path: string }): boolean =>
+    removeUser(path, userName, tenant),
 
   /** Creates the file if necessary, and prunes expired bans so that the file does not grow indefinitely. */
   putBan: ({ path, ban }: { path: string; ban: OperatorBan }): void => {

@@ -15,6 +15,7 @@ export interface RuleFields {
   readonly clients?: readonly string[];
   readonly addresses?: readonly string[];
   readonly listeners?: readonly string[];
+  readonly tenants?: readonly string[];
   readonly anonymous?: boolean;
   readonly wildcardName?: boolean;
   /** The comment lines directly above the rule, without `#`. */
@@ -45,6 +46,7 @@ const conditionKeys = [
   ["client", "clients"],
   ["address", "addresses"],
   ["listener", "listeners"],
+  ["tenant", "tenants"],
 ] as const;
 
 /** Returns up to `limit` rules after the line `after`. The text must be a valid access file. */

@@ -3,6 +3,7 @@ import { isIP } from "node:net";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import type { AccessQuestion } from "../../auth/mod.ts";
+import { clientListeners } from "../../config/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../../protocol/mod.ts";
 import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { expectedTags } from "../files/if-match.ts";
@@ -37,6 +38,7 @@ const ruleFields = {
   clients: values("Client IDs. A trailing * makes a prefix."),
   addresses: values("IP addresses, networks, or unix."),
   listeners: values("Listener names."),
+  tenants: values("Tenant names."),
   anonymous: Type.Optional(Type.Boolean({ description: "Only clients without an authenticated user name." })),
   wildcardName: Type.Optional(Type.Boolean({ description: "Only clients whose ID or user name contains + or #." })),
   comment: Type.Optional(
@@ -63,6 +65,7 @@ const clientRequest = Type.Object(
     groups: values("The user's groups."),
     address: Type.Optional(Type.String({ description: "IP address, or unix. Default: 127.0.0.1." })),
     listener: Type.Optional(Type.String({ description: "Default: the first listener." })),
+    tenant: Type.Optional(Type.String({ description: "Default: the listener's tenant, if it has one." })),
   },
   { ...closed, description: "A client's request to evaluate against the resulting rules." },
 );
@@ -285,7 +288,12 @@ function requestOf(given: Static<typeof clientRequest>, files: ConfiguredFiles):
   if (given.listener !== undefined && !names.includes(listener))
     throw wrongField("body.request.listener", `one of ${names.join(", ")}`);
   const allowsSlash = configOf(files).acl.allow_slash_in_names;
-  return { subject: { clientId, userName, groups, address, listener, allowsSlash }, question: questionOf(given) };
+  const settings = clientListeners(configOf(files).listeners).find(({ name }) => name === listener)?.settings;
+  const tenant = given.tenant ?? settings?.tenant ?? undefined;
+  return {
+    subject: { clientId, userName, groups, address, listener, tenant, allowsSlash },
+    question: questionOf(given),
+  };
 }
 
 function questionOf({ action, topic = "" }: Static<typeof clientRequest>): AccessQuestion {

@@ -1,14 +1,19 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
 import { userNameProblem, wantedUsersProblem } from "../../auth/mod.ts";
-import { AkasaError, decodeText, isTenantName, tenantNameRule } from "../../base/mod.ts";
+import { AkasaError, decodeText, isTenantName, tenantNamePattern, tenantNameRule } from "../../base/mod.ts";
 import { type Config, namedAuthenticators } from "../../config/mod.ts";
 import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { parseUserList, secretsCsv } from "../files/user-csv.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 
-const tenant = Type.Optional(Type.String({ description: "The user's tenant. An existing user keeps its tenant." }));
+const tenant = Type.Optional(
+  Type.String({
+    description:
+      "The user's tenant. Each tenant can have a user of the same name. Default: an existing user keeps its tenant.",
+  }),
+);
 const User = Type.Object(
   {
     userName: Type.String(),
@@ -28,7 +33,14 @@ const conditions = Type.Object({
   "if-none-match": Type.Optional(Type.String({ description: "*: only add the user; 412 if the user exists." })),
   "if-match": Type.Optional(Type.String({ description: "*: only change the user; 412 if the user does not exist." })),
 });
-const listQuery = Type.Object({ ...pageQuery, authenticator, search }, { additionalProperties: false });
+const ofTenant = Type.Optional(
+  Type.String({ pattern: tenantNamePattern.source, description: "Only users in this tenant." }),
+);
+const removeQuery = Type.Object({ authenticator, tenant: ofTenant }, { additionalProperties: false });
+const listQuery = Type.Object(
+  { ...pageQuery, authenticator, search, tenant: ofTenant },
+  { additionalProperties: false },
+);
 const fileQuery = Type.Object({ authenticator }, { additionalProperties: false });
 const userParameter = Type.Object({ userName: Type.String({ description: "User name, URL-encoded." }) });
 
@@ -82,12 +94,13 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
         response: { 200: pageOf(Type.Ref("User")) },
       },
     },
-    async ({ query: { after = null, limit = 100, authenticator: name, search: part = "" } }) => {
+    async ({ query: { after = null, limit = 100, authenticator: name, search: part = "", tenant: wanted } }) => {
       const { items, next } = await thread.call("listUsers", {
         path: passwordFileOf(configOf(files), name),
         after,
         limit,
         search: part,
+        tenant: wanted,
       });
       return { items, next, incomplete: false };
     },
@@ -122,7 +135,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       return reply.code(204).send();
     },
   );
-  api.delete<OfUser>(
+  api.delete<OfUser & { Querystring: Static<typeof removeQuery> }>(
     "/users/:userName",
     {
       config,
@@ -130,13 +143,14 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
         summary: "Remove a user",
         description: "Connected clients stay connected. Use DELETE /clients/ID to disconnect them.",
         params: userParameter,
-        querystring: fileQuery,
+        querystring: removeQuery,
         response: { 204: Type.Null({ description: "Removed." }) },
       },
     },
     async ({ params: { userName }, query }, reply) => {
       const path = passwordFileOf(configOf(files), query.authenticator);
-      if (!(await changingFile(setting, thread.call("removeUser", { path, userName })))) {
+      const user = { userName, ...(query.tenant === undefined ? {} : { tenant: query.tenant }) };
+      if (!(await changingFile(setting, thread.call("removeUser", { path, ...user })))) {
         throw new Problem("user-not-found", `${path} has no user ${userName}`);
       }
       await broker.reload();
