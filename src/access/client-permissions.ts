@@ -73,6 +73,8 @@ export class ClientPermissions implements Permissions {
 
   #decideCached(topic: TopicName, known: number, allows: number): boolean {
     const rules = this.#current();
+    // A managed access file starts empty, and must cost neither a lookup per message nor a cache per client.
+    if (rules.isEmpty) return known !== hiddenKnown && this.#source.fallback === "allow";
     const bits = this.#cache?.get(topic) ?? 0;
     if ((bits & known) !== 0) return (bits & allows) !== 0;
     const isAllowed =

@@ -15,12 +15,15 @@ export interface Judgement {
 
 /** All rules that apply to one client, from its credentials and from the file, in evaluation order. */
 export class ClientRules {
+  /** True if no rule applies to the client. */
+  readonly isEmpty: boolean;
   readonly #rules: readonly BoundRule[];
   readonly #shared: SharedRules | null;
   readonly #fallback: Fallback;
 
   /** @param shared additional rules that all clients share */
   constructor(rules: readonly BoundRule[], shared: SharedRules | null, fallback: Fallback) {
+    this.isEmpty = rules.length === 0 && shared === null;
     this.#rules = rules;
     this.#shared = shared;
     this.#fallback = fallback;

@@ -23,6 +23,8 @@ export interface RuleAuthorizerOptions {
   readonly fallback: Fallback | null;
   /** True: `%c` and `%u` in allow rules also stand for names that contain `/`. */
   readonly allowsSlash?: boolean;
+  /** True: a `fallback` of allow does not apply to clients with rules in their credentials. */
+  readonly isStrict?: boolean;
 }
 
 interface Services {
@@ -32,7 +34,8 @@ interface Services {
 
 /** Converts the `acl` section of the broker or of a listener. */
 export function ruleOptionsOf(acl: RulesConfig): RuleAuthorizerOptions {
-  return { file: acl.file, format: acl.format, fallback: acl.default, allowsSlash: acl.allow_slash_in_names };
+  const { file, format, default: fallback, allow_slash_in_names: allowsSlash, strict_client_rules: isStrict } = acl;
+  return { file, format, fallback, allowsSlash, isStrict };
 }
 
 const none = noRules();
@@ -57,6 +60,8 @@ export class RuleAuthorizer implements Authorizer {
   readonly #byOptions = new Map<string, RuleAuthorizer>();
   /** For clients with external access rights, which a default of `allow` would make meaningless. */
   readonly #explicitSource: RuleSource;
+  /** For clients with rules in their credentials. */
+  readonly #grantedSource: RuleSource;
 
   private constructor(file: WatchedFile<RuleSet> | null, options: RuleAuthorizerOptions, services: Services) {
     const { fallback: wanted } = options;
@@ -79,6 +84,7 @@ export class RuleAuthorizer implements Authorizer {
       },
       fallback: "deny",
     };
+    this.#grantedSource = options.isStrict === true ? this.#explicitSource : this.#source;
   }
 
   /**
@@ -131,7 +137,8 @@ export class RuleAuthorizer implements Authorizer {
     if (this.#open && grants === undefined) return null;
     const subject = this.#subjectOf(principal);
     const own = grants === undefined ? [] : grantRules(grants, subject);
-    if (typeof own !== "string") return new ClientPermissions(this.#source, { subject, own });
+    const source = grants === undefined ? this.#source : this.#grantedSource;
+    if (typeof own !== "string") return new ClientPermissions(source, { subject, own });
     // Deny everything: applying only some of the client's rules could grant too much or too little.
     this.#services.logger.warn("invalid access rules in the client's credentials", {
       clientId: principal.clientId,
@@ -160,10 +167,10 @@ export class RuleAuthorizer implements Authorizer {
     if (typeof own === "string") {
       return { allowed: false, explanation: `the rules in the client's credentials are invalid: ${own}` };
     }
-    const { rules: set } = this.#source;
-    const rules = new ClientRules([...own, ...set.bind(subject)], set.shared, this.#fallback);
+    const { rules: set, fallback } = grants === undefined ? this.#source : this.#grantedSource;
+    const rules = new ClientRules([...own, ...set.bind(subject)], set.shared, fallback);
     const { allowed, rule } = judge(rules, question);
-    if (rule === null) return { allowed, explanation: withoutRule(question, this.#fallback) };
+    if (rule === null) return { allowed, explanation: withoutRule(question, fallback) };
     const { line, text } = rule.rule;
     const origin = line === 0 ? "a rule in the client's credentials" : `${this.#path}:${line}`;
     const summary = `${origin} ${allowed ? "allows" : "denies"} it`;

@@ -66,3 +66,4 @@ export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
 export { type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { userKey } from "./password-users.ts";
+export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";

@@ -126,6 +126,7 @@ function accessFilesOf(config: Config): DocumentFile[] {
   const { http } = config.listeners;
   return [
     ...users,
+    ...fileOf("anonymous-access", config.anonymous_file),
     ...fileOf("access", config.acl.file),
     ...ofListeners,
     ...fileOf("api-keys", http?.keys_file, keyLines),

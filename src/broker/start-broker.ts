@@ -1,5 +1,5 @@
 import { type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
-import { type ChangedConfig, memoryWarning, completeConfig } from "../config/mod.ts";
+import { type ChangedConfig, memoryWarning, completeConfig, createManagedFiles } from "../config/mod.ts";
 import { type Broker, type BrokerServices, type ClusterFiles, startShard } from "../shard/mod.ts";
 import { checkRuntime } from "./check-runtime.ts";
 import type { ClusterNodeConfig } from "../cluster/mod.ts";
@@ -24,6 +24,7 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   if (memory !== null) logger.warn(memory.message, memory.fields);
   // Check the addresses first, so that a broker that cannot listen does not read or create any data.
   await checkAddresses(config);
+  createManagedFiles(config);
   const canShare = wanted === 1 || (await portsCanBeShared());
   if (!canShare) {
     logger.warn("falling back to one shard", {

@@ -6,6 +6,7 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { type Command, Option } from "commander";
 import { systemReason, withoutUrlCredentials, AkasaError } from "../base/mod.ts";
 import { ExitCode } from "./exit-code.ts";
+import { fetchLocal, findLocalBroker, type LocalBroker, localDirectories } from "./local-broker.ts";
 import { warnOfUnapplied } from "./output/warn-of-unapplied.ts";
 import { readWholeText } from "./read-text-file.ts";
 import { CommandError } from "./report-error.ts";
@@ -18,6 +19,8 @@ export interface ApiOptions {
   readonly key?: string;
   /** PEM file with CAs that are trusted in addition to the system's. */
   readonly cafile?: string;
+  /** The data directory of a broker on this machine. */
+  readonly dataDir?: string;
   /** Print JSON, one line for each item. */
   readonly json?: boolean;
   /** Only for commands with {@link addTenantOptions}. */
@@ -29,14 +32,16 @@ export function addApiOptions(command: Command): Command {
   return command
     .hook("preAction", (given) => trust(given.opts<ApiOptions>()))
     .addOption(
-      new Option("--url <url>", `URL of the broker's HTTP listener (default: the saved context, or ${defaultUrl})`).env(
-        "AKASA_API_URL",
-      ),
+      new Option(
+        "--url <url>",
+        `URL of the broker's HTTP listener (default: the saved context, or the local broker)`,
+      ).env("AKASA_API_URL"),
     )
     .addOption(new Option("--key <key>", "API key, created with akasa api-key create").env("AKASA_API_KEY"))
     .addOption(
       new Option("--cafile <file>", "PEM file with additional CA certificates for https").env("AKASA_API_CAFILE"),
     )
+    .option("--data-dir <folder>", "data directory of the local broker, if it is not found automatically")
     .option("--json", "print JSON");
 }
 
@@ -82,12 +87,27 @@ export function contextOf({ url: wanted, key: given, cafile }: ApiOptions): Save
     throw new CommandError(
       ExitCode.usage,
       "an API key is required: set AKASA_API_KEY or --key, or save one with akasa context. " +
-        "akasa api-key create adds one to " +
-        "the file that listeners.http.keys_file names in the broker's configuration",
+        "To get one, run akasa api-key create NAME --role admin on the broker's machine",
     );
   }
   const caFile = cafile ?? (saved?.url === url ? saved.cafile : undefined);
   return { url, key, ...(caFile === undefined ? {} : { cafile: caFile }) };
+}
+
+/**
+ * Selects the broker of a command: by its options, by the saved context, or else the broker on this machine.
+ * @throws CommandError if there is none; AkasaError if the saved context or the key file is unreadable
+ */
+export function targetOf(options: ApiOptions): SavedContext | LocalBroker {
+  const { url, key, dataDir } = options;
+  if (dataDir === undefined && ((url ?? key) !== undefined || readContext() !== null)) return contextOf(options);
+  const local = findLocalBroker(dataDir);
+  if (local !== null) return local;
+  throw new CommandError(
+    ExitCode.usage,
+    `no running broker was found in ${localDirectories(dataDir).join(" or ")}; name its data directory with ` +
+      "--data-dir. For any other broker an API key is required: set AKASA_API_KEY or --key, or save one with akasa context",
+  );
 }
 
 /** Returns the saved context, or null if it is missing or unreadable. */
@@ -123,21 +143,22 @@ export async function callApi(
   path: string,
   { method = "GET", json, file, headers: more }: ApiRequest = {},
 ): Promise<Response> {
-  const { url, key } = contextOf(options);
-  const address = apiAddress(url, path);
+  const target = targetOf(options);
+  const address = apiAddress("url" in target ? target.url : "http://localhost", path);
   if (options.tenant !== undefined) address.searchParams.set("tenant", options.tenant);
   let response: Response;
   try {
     const type = json === undefined ? file?.type : "application/json";
     const headers = {
       ...more,
-      authorization: `Bearer ${key}`,
+      ...("url" in target ? { authorization: `Bearer ${target.key}` } : {}),
       ...(type === undefined ? {} : { "content-type": type }),
     };
     const body = json === undefined ? file?.content : JSON.stringify(json);
-    response = await fetch(address, { method, headers, ...(body === undefined ? {} : { body }) });
+    const request = { method, headers, ...(body === undefined ? {} : { body }) };
+    response = await ("url" in target ? fetch(address, request) : fetchLocal(target, address, request));
   } catch (error) {
-    throw unreachable(address.origin, error);
+    throw unreachable("url" in target ? address.origin : target.dataDirectory, error);
   }
   warnOfUnapplied(response.headers.get("akasa-unapplied-nodes") ?? "");
   if (response.ok) return response;
@@ -156,6 +177,11 @@ export function readBody(file: string): RequestBody {
 /** Reports that a rule or flow was updated. */
 export function printUpdated(name: string, { json }: ApiOptions): void {
   if (json !== true) process.stdout.write(`${safeText(name)} updated\n`);
+}
+
+/** Names the broker in an error about a response. A response from the local broker has no URL. */
+export function originOf(url: string): string {
+  return URL.parse(url)?.origin ?? "the local broker";
 }
 
 /** The error for a connection that failed before or during the response. */
@@ -212,7 +238,7 @@ export async function printCsv(
   try {
     for await (const bytes of body ?? []) if (!process.stdout.write(bytes)) await once(process.stdout, "drain");
   } catch (error) {
-    throw unreachable(new URL(url).origin, error);
+    throw unreachable(originOf(url), error);
   }
 }
 
@@ -225,6 +251,6 @@ export async function* readChunks({ body, url }: Response): AsyncGenerator<strin
   try {
     yield* body.pipeThrough(new TextDecoderStream());
   } catch (error) {
-    throw unreachable(new URL(url).origin, error);
+    throw unreachable(originOf(url), error);
   }
 }

@@ -1,7 +1,8 @@
 import { existsSync } from "node:fs";
-import { readdir, rmdir } from "node:fs/promises";
-import { dirname, resolve } from "node:path";
+import { readdir, rm, rmdir } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
 import { withoutSystemEntries } from "../base/mod.ts";
+import { managedFolder } from "../config/mod.ts";
 
 /**
  * Runs a task that may create a data directory. If the task fails, removes the directories that it created, unless they
@@ -30,6 +31,7 @@ async function removeUnused(path: string, missing: readonly string[]): Promise<v
   const { emptyIfUnused } = await import("../archive/mod.ts");
   try {
     if (!(await emptyIfUnused(path))) return;
+    await rm(join(path, managedFolder), { recursive: true, force: true });
     // This removes only empty directories.
     for (const folder of missing) await rmdir(folder);
   } catch {

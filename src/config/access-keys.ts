@@ -24,6 +24,11 @@ export const ruleKeys = {
       "otherwise allow. Has to be null or deny for a mosquitto file.",
     ],
   },
+  strict_client_rules: {
+    type: "boolean",
+    default: false,
+    description: "If authentication supplies rules for a client, deny what no rule allows, even if default is allow.",
+  },
   allow_slash_in_names: {
     type: "boolean",
     default: false,

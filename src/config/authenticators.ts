@@ -63,6 +63,9 @@ export function authenticatorProblems(config: Config): Problem[] {
   if (!config.auth.enable && config.authenticators.length > 0) {
     refuse(["auth", "enable"], "expected true, because there are authenticators (false lets everyone connect)");
   }
+  if (!config.auth.enable && config.anonymous_file !== null) {
+    refuse(["anonymous_file"], "expected auth.enable: true, without which everyone may connect");
+  }
   return [...problems, ...listenerProblems(config, all)];
 }
 

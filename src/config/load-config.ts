@@ -9,6 +9,7 @@ import type { ChangedConfig, Config, ConfigSettings } from "./config.ts";
 import { isMapping, withDefaults } from "./defaults.ts";
 import type { KeySchema } from "./key-schema.ts";
 import { type EnvironmentResult, variableOf, withEnvironment } from "./environment.ts";
+import { withAnonymousFile, withManagedFiles } from "./managed-files.ts";
 import { withBufferDefaults, withMemoryDefaults } from "./memory-defaults.ts";
 import { dotted, type Problem } from "./problem.ts";
 import { ruleProblems } from "./rules.ts";
@@ -28,6 +29,8 @@ export interface ConfigSource {
   readonly env: Readonly<Record<string, string | undefined>>;
   /** Used instead of the file's content. */
   readonly text?: string;
+  /** Without a file, adds what `akasa start` offers then: managed files and the dashboard. Default: false. */
+  readonly hasStartDefaults?: boolean;
 }
 
 /** A valid configuration and its warnings. */
@@ -102,15 +105,24 @@ interface ReadSource {
   readonly placeOf: (problem: Problem) => Pick<ConfigProblem, "variable" | "line">;
 }
 
-function readSource({ file, env, text }: ConfigSource): ReadSource {
+function readSource({ file, env, text, hasStartDefaults = false }: ConfigSource): ReadSource {
   const yaml = readYaml(text ?? (file === undefined ? "" : readTextFile(file, { bytesMax })));
-  const merged = withEnvironment(configSchema, yaml.values, env);
+  const overridden = withEnvironment(configSchema, yaml.values, env);
+  const isBare = hasStartDefaults && file === undefined && text === undefined;
+  const merged = isBare ? { ...overridden, values: withStartDefaults(overridden.values) } : overridden;
   const problems = yaml.problems.length > 0 ? yaml.problems : [...merged.problems, ...problemsOf(merged.values)];
   const placeOf: ReadSource["placeOf"] = ({ path, line }) => {
     const variable = variableAt(path, yaml.values, merged.origins);
     return { variable, line: variable === undefined ? (line ?? yaml.lineOf(path)) : undefined };
   };
   return { yaml, merged, problems, placeOf };
+}
+
+function withStartDefaults(values: Readonly<Record<string, unknown>>): Readonly<Record<string, unknown>> {
+  // A broker in memory must start in a read-only directory, and the nodes of a cluster must agree on their files.
+  const managed_files = values["durability"] !== "memory" && (values["cluster"] ?? null) === null;
+  const listeners = { mqtt: { addr: "127.0.0.1:1883" }, http: { addr: "127.0.0.1:8881" } };
+  return { managed_files, listeners, ...values };
 }
 
 function warningsIn(yaml: YamlSource, { values, warnings }: EnvironmentResult): ConfigWarning[] {
@@ -136,7 +148,7 @@ export function createConfig(settings: ConfigSettings = {}): Config {
 export function completeConfig(config: ChangedConfig): Config {
   const problems = aliasProblems(config);
   if (problems.length > 0) throw invalid("configuration", problems, described);
-  return withMemoryDefaults(withAliases(withDefaults(configSchema, config) as Config, config));
+  return withMemoryDefaults(withAliases(withManagedFiles(withDefaults(configSchema, config) as Config), config));
 }
 
 /** The default configuration: MQTT on 127.0.0.1:1883 without authentication. */
@@ -231,7 +243,7 @@ function problemsOf(given: unknown): Problem[] {
   const values = withDefaults(configSchema, given);
   const problems = [...schemaProblems(configSchema, values), ...aliasProblems(given)];
   if (problems.length > 0) return problems;
-  return ruleProblems(withAliases(values as Config, given), given);
+  return ruleProblems(withAliases(withManagedFiles(values as Config), given), given);
 }
 
 /** Maximum number of problems that are reported individually. */
@@ -255,7 +267,8 @@ function completed(given: unknown, directory: string, placeOf: PlaceOf): Config 
   });
   const flows_dir = config.flows_dir === null ? null : resolve(directory, config.flows_dir);
   const rules_dir = config.rules_dir === null ? null : resolve(directory, config.rules_dir);
-  const sized = withBufferDefaults({ ...config, hooks, flows_dir, rules_dir }, isMapping(given) ? given : {});
+  const withFiles = withManagedFiles(withAnonymousFile({ ...config, hooks, flows_dir, rules_dir }, given));
+  const sized = withBufferDefaults(withFiles, isMapping(given) ? given : {});
   return deepFreeze(withAliases(withMemoryDefaults(sized), given)) as Config;
 }
 

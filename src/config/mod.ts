@@ -79,3 +79,4 @@ export {
   streamDefinition,
   streamKeys,
 } from "./stream-keys.ts";
+export { createManagedFiles, managedFolder } from "./managed-files.ts";

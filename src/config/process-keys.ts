@@ -47,7 +47,24 @@ export const processKeys = {
     expects: "a path",
     default: "./akasa-data",
     description: [
-      "Directory of the durable store. Only one process can use it at a time. Not used with durability memory.",
+      "Directory of the durable store. Only one process can use it at a time. With durability memory, only",
+      "managed_files uses it.",
+    ],
+  },
+  managed_files: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Keep users, access rules, bans, API keys, dashboard logins, flows and rules in data_dir/managed, unless their own",
+      "keys name another place. True for `akasa start` without a configuration file. See docs/guide/configuration.md.",
+    ],
+  },
+  anonymous_file: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "File with the word allow or deny, which the dashboard and `akasa users anonymous` change. While it says allow,",
+      "clients that no authenticator knows connect anonymously although auth.enable is true. null: no such file.",
     ],
   },
   flows_dir: {

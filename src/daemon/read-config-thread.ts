@@ -6,7 +6,9 @@ import { type ConfigAnswer, readConfigOf } from "./read-config.ts";
 
 function tryRead(file: string | null): ConfigAnswer {
   try {
-    return { read: readConfigOf(loadConfig({ file: file ?? undefined, env: process.env }).config) };
+    return {
+      read: readConfigOf(loadConfig({ file: file ?? undefined, env: process.env, hasStartDefaults: true }).config),
+    };
   } catch (error) {
     return { problem: error instanceof Error ? error.message : String(error) };
   }

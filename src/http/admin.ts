@@ -1,16 +1,19 @@
 import type { IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
 import type { FastifyInstance } from "fastify";
 import {
+  assert,
   type Clock,
   type LogFeed,
   type Logger,
+  pause,
   silentLogger,
   systemClock,
   WatchedFile,
   AkasaError,
 } from "../base/mod.ts";
 import type { Broker, ClusterStatus, ListenerStats } from "../broker/mod.ts";
-import { addressMatcher, type HttpListenerConfig, isLocal, parseListenerAddress } from "../config/mod.ts";
+import { addressMatcher, createConfig, type HttpListenerConfig, isLocal, parseListenerAddress } from "../config/mod.ts";
 import { addApi, addJoiningApi, type CallerDependencies } from "./api.ts";
 import { type ApiKeys, readApiKeys } from "./auth/api-keys.ts";
 import { currentKeysGate } from "./auth/await-current-keys.ts";
@@ -19,10 +22,11 @@ import type { ConfigControl } from "./config-control.ts";
 import { addDashboard } from "./dashboard-files.ts";
 import { type Health, healthOf } from "./health.ts";
 import { type HttpHandshakes, openHandshakes } from "./handshakes.ts";
-import { createHttpApp, type HttpAppDependencies } from "./http-app.ts";
+import { createHttpApp, headerBytesMax, type HttpAppDependencies } from "./http-app.ts";
 import { listen } from "./listen.ts";
 import { Metrics, read, type Reading } from "../telemetry/mod.ts";
 import type { DashboardUsers } from "./auth/dashboard-users.ts";
+import { LocalCommands } from "./auth/local-commands.ts";
 import { isRebound } from "./auth/dns-rebinding.ts";
 
 /** Options of {@link startAdmin}. */
@@ -73,6 +77,11 @@ export interface Admin {
   readonly port: number;
   /** Returns a one-time login link for the dashboard, or null unless {@link AdminOptions.offersLink} is set. */
   offerLink(): string | null;
+  /**
+   * Serves the API with the admin role on a connection whose peer the caller has authenticated. The caller closes the
+   * socket. Null if the listener has no API.
+   */
+  readonly serveLocal: ((socket: Socket) => void) | null;
   /** Reloads the certificates. If the new certificates are invalid, the old certificates stay in use. */
   reload(): Promise<void>;
   /**
@@ -93,11 +102,52 @@ const noKeys: ApiKeys = new Map();
  * `file_missing`, `file_unreadable`, `file_malformed`. Nothing is left running.
  */
 export function startAdmin(options: AdminOptions): Promise<Admin> {
+  return serve(options, brokerRoutes(options));
+}
+
+/** The API of a broker whose HTTP listener is missing or has no API. */
+export type LocalApi = Pick<Admin, "stop"> & { readonly serveLocal: NonNullable<Admin["serveLocal"]> };
+
+/** Starts the API for local commands only. Opens no listener. */
+export async function startLocalApi(options: Omit<AdminOptions, "listener">): Promise<LocalApi> {
+  const { logger = silentLogger, clock = systemClock } = options;
+  const { http: listener } = createConfig({
+    listeners: { mqtt: { addr: "127.0.0.1:0" }, http: { addr: "127.0.0.1:0", prometheus: false } },
+  }).listeners;
+  assert(listener !== null, "the configuration has an HTTP listener");
+  const { health, metrics, addApi: addRoutes } = brokerRoutes({ ...options, listener })(() => null);
+  const local = new LocalCommands();
+  const sessions = new BrowserSessions(clock, { secure: false, path: "/" });
+  const callers = {
+    logger,
+    clock,
+    sessions,
+    local,
+    isSafe: false,
+    isTrustedProxy: () => false,
+    users: null,
+    keys: () => noKeys,
+  };
+  const extend = async (server: FastifyInstance): Promise<void> => {
+    let ratesKnownAt = Infinity;
+    // The rates of the first status need a second of history.
+    server.addHook("onRequest", async ({ routeOptions }) => {
+      if (routeOptions.url === "/api/v1/status" && clock.now() < ratesKnownAt)
+        await pause(clock, ratesKnownAt - clock.now());
+    });
+    await addRoutes(server, callers, async () => {});
+    ratesKnownAt = clock.now() + 1000;
+  };
+  const app = await createHttpApp({ health, metrics, logger, clock, extend });
+  return { serveLocal: (socket) => local.serve(socket, app.server, headerBytesMax), stop: () => app.close() };
+}
+
+function brokerRoutes(options: AdminOptions): (readListener: () => ListenerStats | null) => Routes {
   const { listener, broker, version, nodeId, log = null, control = null, clock = systemClock } = options;
   const build = { version, nodeId };
   const startedAt = clock.now();
   const uptime = (): number => (clock.now() - startedAt) / 1000;
-  return serve(options, (readListener) => {
+  return (readListener) => {
     const readNow = (): Promise<Reading> => read(broker, build, readListener());
     const api = { broker, build, read: readNow, uptime, log, control, hasEmqxRoutes: listener.emqx_routes };
     return {
@@ -108,7 +158,7 @@ export function startAdmin(options: AdminOptions): Promise<Admin> {
         await addDashboard(server, listener.frame_ancestors);
       },
     };
-  });
+  };
 }
 
 /**
@@ -163,7 +213,10 @@ async function serve(
   const sessions = new BrowserSessions(clock, { secure: isSecure, path: `${basePath}/` });
   const isTrustedProxy = addressMatcher(listener.trusted_proxies ?? []);
   const { max_values: valuesMax } = listener;
+  const local = new LocalCommands();
+  const hasApi = keys !== null || users !== null || listener.proxy_user_header !== null || offersLink;
   const callers = {
+    local,
     logger,
     clock,
     isSafe,
@@ -173,7 +226,7 @@ async function serve(
     ...(await singleSignOn(listener, isTrustedProxy)),
   };
   const extend = async (server: FastifyInstance): Promise<void> => {
-    if (keys === null && users === null && listener.proxy_user_header === null && !offersLink) return;
+    if (!hasApi) return;
     await routes.addApi(server, { ...callers, keys: () => keys?.content ?? noKeys }, async () => {
       await Promise.all([keys?.reload(), users?.reload()]);
     });
@@ -195,14 +248,18 @@ async function serve(
   try {
     handshakes = await openHandshakes(app.server, listener, { clock, logger });
     await replaces?.stop();
-    const { address, port, local } = await listen(app.server, listener);
-    const isOpen = !local && listener.tls?.fail_if_no_peer_cert !== true;
+    const { address, port, local: isLocalOnly } = await listen(app.server, listener);
+    const isOpen = !isLocalOnly && listener.tls?.fail_if_no_peer_cert !== true;
     if (isOpen && replaces === null)
       logger.warn("HTTP listener exposes health and metrics without authentication", { address });
     return {
       address,
       port,
-      offerLink: () => (offersLink ? `http://${address}/#token=${sessions.offerToken()}` : null),
+      offerLink: () =>
+        offersLink
+          ? `${listener.tls === null ? "http" : "https"}://${address}${basePath}/#token=${sessions.offerToken()}`
+          : null,
+      serveLocal: hasApi ? (socket) => local.serve(socket, app.server, headerBytesMax) : null,
       reload: async () => handshakes?.reload(),
       stop: (timeoutMilliseconds = stopMilliseconds) => (stopping ??= close(timeoutMilliseconds)),
     };

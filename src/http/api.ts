@@ -252,6 +252,7 @@ function addAccessControl(
   app.decorateRequest("owner", null);
   app.decorateRequest("clientAddress", {
     getter(this: FastifyRequest) {
+      if (dependencies.local?.has(this.raw) === true) return "unix";
       return clientAddress(this.raw, dependencies.isTrustedProxy);
     },
   });

@@ -26,7 +26,7 @@ export interface HttpAppDependencies {
 /** The default limit. Routes that take a body set their own. */
 const bodyBytesMax = 1024;
 /** A URL must be able to hold any topic: 65,535 bytes, each percent-encoded as three. */
-const headerBytesMax = 3 * 65_535 + 8192;
+export const headerBytesMax: number = 3 * 65_535 + 8192;
 /** Maximum connections, excluding event streams. The listener serves a few scrapers and probes, not MQTT clients. */
 const connectionsMax = 128;
 const requestMilliseconds = 10_000;

@@ -2,7 +2,15 @@
  * The HTTP listener: /health, /metrics, the REST API and the dashboard. It depends on the broker; the broker does not
  * depend on it.
  */
-export { type Admin, type AdminOptions, problemsInAccounts, startAdmin, startJoiningAdmin } from "./admin.ts";
+export {
+  type Admin,
+  type AdminOptions,
+  type LocalApi,
+  problemsInAccounts,
+  startAdmin,
+  startJoiningAdmin,
+  startLocalApi,
+} from "./admin.ts";
 export { makeApiKey, readApiKeys } from "./auth/api-keys.ts";
 export { apiReference } from "./document/api-reference.ts";
 export { listAccounts } from "./files/account-changes.ts";

@@ -13,9 +13,11 @@ import {
   openScram,
   PasswordFileAuthenticator,
   type ReconnectEstimate,
+  watchAnonymousFile,
+  whileAllowed,
   type WorkLimits,
 } from "../auth/mod.ts";
-import { assert, type Clock, type Logger } from "../base/mod.ts";
+import { assert, type Clock, type Logger, type WatchedFile } from "../base/mod.ts";
 import {
   type AuthenticatorConfig,
   type ClientListener,
@@ -73,8 +75,15 @@ const reconnectSecondsMax = 30;
 export class Authenticators {
   readonly #links: ReadonlyMap<string, Authenticator>;
   readonly #config: Config;
+  /** `anonymous_file`; null if it is not set. */
+  readonly #anonymous: WatchedFile<boolean> | null;
 
-  private constructor(config: Config, links: ReadonlyMap<string, Authenticator>) {
+  private constructor(
+    config: Config,
+    links: ReadonlyMap<string, Authenticator>,
+    anonymous: WatchedFile<boolean> | null,
+  ) {
+    this.#anonymous = anonymous;
     this.#config = config;
     this.#links = links;
   }
@@ -90,11 +99,12 @@ export class Authenticators {
     const opening = { ...services, ...limits };
     try {
       for (const named of namedAuthenticators(config)) links.set(named.name, await openOne(config, named, opening));
+      const { anonymous_file: path } = config;
+      return new Authenticators(config, links, path === null ? null : await watchAnonymousFile(path, services));
     } catch (error) {
       for (const link of links.values()) link.close();
       throw error;
     }
-    return new Authenticators(config, links);
   }
 
   /** Returns a listener's authenticator chain. */
@@ -117,6 +127,8 @@ export class Authenticators {
     for (const [index, link] of chain.entries()) if (link instanceof AnonymousAuthenticator) chain[index] = everyone;
     if (!enable) chain.push(everyone);
     else if (settings.allow_anonymous ?? allow_anonymous) chain.push(new AnonymousAuthenticator("nameless"));
+    if (this.#anonymous !== null && settings.allow_anonymous !== false)
+      chain.push(whileAllowed(this.#anonymous, everyone));
     return new AuthenticatorChain(chain);
   }
 
@@ -145,9 +157,11 @@ export class Authenticators {
   /** Reloads the user and key files that have changed. */
   async reload(): Promise<void> {
     await Promise.all(Array.from(this.#links.values(), async (link) => link.reload?.()));
+    await this.#anonymous?.reload();
   }
 
   close(): void {
+    this.#anonymous?.close();
     for (const link of this.#links.values()) link.close();
   }
 }

@@ -131,8 +131,8 @@ export class ListenerSet {
   }
 }
 
-function clientIdRulesOf({ settings }: ClientListener, { auth }: Config): ClientIdRules {
-  const canVerifyNames = auth.enable || settings.use_identity_as_username !== null;
+function clientIdRulesOf({ settings }: ClientListener, { auth, anonymous_file }: Config): ClientIdRules {
+  const canVerifyNames = (auth.enable && anonymous_file === null) || settings.use_identity_as_username !== null;
   const userName = canVerifyNames ? "authenticated user name" : "any user name";
   return {
     isRequired: settings.require_client_id,

@@ -11,7 +11,7 @@ import {
   newRights,
   printAccounts,
 } from "../account-options.ts";
-import { addApiOptions, callApi, contextOf } from "../api-connection.ts";
+import { addApiOptions, callApi, targetOf } from "../api-connection.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
@@ -69,10 +69,10 @@ async function run(action: (typeof actions)[number], name: string | undefined, o
 
 function checkApiKey(options: KeyOptions): void {
   try {
-    contextOf(connectionOf(options));
+    targetOf(connectionOf(options));
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    throw usage("name the key file with --path FILE, or set an admin key for the HTTP API in AKASA_API_KEY or --key");
+    throw usage(`name the key file with --path FILE. Without it, the command needs the API, but ${error.message}`);
   }
 }
 

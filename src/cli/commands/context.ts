@@ -30,7 +30,7 @@ export function addContext(program: Command): void {
 
 async function saveContext(options: ApiOptions): Promise<void> {
   const found = contextOf(options);
-  await callApi(options, "/session");
+  await callApi(found, "/session");
   writeContext(found);
   if (options.json !== true) process.stdout.write(`${found.url} is saved in ${contextFile()}\n`);
 }

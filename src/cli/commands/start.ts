@@ -1,18 +1,12 @@
 // `akasa start`: runs the broker with its log, HTTP listener, telemetry and signal handlers until shutdown.
 
+import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
 import { LogFeed, type Logger, packageVersion, systemClock, AkasaError } from "../../base/mod.ts";
 import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../broker/mod.ts";
-import {
-  clientListeners,
-  type Config,
-  createConfig,
-  isLocal,
-  type LoadedConfig,
-  parseListenerAddress,
-} from "../../config/mod.ts";
+import { clientListeners, type Config, isLocal, type LoadedConfig, parseListenerAddress } from "../../config/mod.ts";
 import { BrokerSignals } from "../broker-signals.ts";
 import { asConfigError } from "../config-error.ts";
 import {
@@ -20,11 +14,13 @@ import {
   openLog,
   type ReadConfig,
   readConfigInThread,
+  serveLocalCommands,
   serveSignals,
   ServiceManager,
 } from "../../daemon/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
+import { inWorkingDirectory } from "../default-paths.ts";
 import { orNoFolder } from "../or-no-folder.ts";
 import { warningLine } from "../output/warning-line.ts";
 
@@ -34,8 +30,8 @@ interface StartOptions {
 
 const more = `
 Without --config the broker listens on 127.0.0.1:1883, where only programs on this machine can reach it, and needs no
-password. It logs a link to its dashboard. Environment variables can set every key, for example
-AKASA_LISTENERS_MQTT_ADDR=127.0.0.1:2883.
+password. It logs a link to its dashboard, and keeps what you create there in ./akasa-data. To accept other machines,
+run akasa init. Environment variables can set every key, for example AKASA_LISTENERS_MQTT_ADDR=127.0.0.1:2883.
 
 SIGHUP reloads the configuration, hook modules and changed files, which are otherwise checked every second.
 SIGUSR2 logs broker statistics.
@@ -49,20 +45,20 @@ export function addStart(program: Command, signals: BrokerSignals | null): void 
   program
     .command("start")
     .description("Start the broker.")
-    .option("-c, --config <file>", "configuration file (YAML); akasa default-config prints one")
+    .option("-c, --config <file>", "configuration file (YAML); akasa init writes one")
     .addHelpText("after", more)
     .action((options: StartOptions) => start(options, signals ?? new BrokerSignals(process)));
 }
 
 async function start(options: StartOptions, signals: BrokerSignals): Promise<void> {
   const { stop } = signals;
-  const loaded = loadConfigFile(options.config);
+  const loaded = loadConfigFile(options.config, { hasStartDefaults: true });
   const { config, warnings } = loaded;
   const log = await openLog(config);
   const logger = new LogFeed(log.logger);
   for (const warning of warnings) logger.warn(`configuration: ${warningLine(warning)}`);
   const reloadOf = (broker: Broker, onReload: () => Promise<void>): ConfigReload => {
-    const source = { file: options.config, env: process.env };
+    const source = { file: options.config, env: process.env, hasStartDefaults: true };
     const load = (): Promise<ReadConfig> => readConfigInThread(options.config);
     const setLevel = (wanted: Config["log_level"]): void => log.logger.setLevel(wanted);
     const reloadRest = async (): Promise<void> => {
@@ -73,11 +69,10 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   };
   const left = Promise.withResolvers<string>();
   const onLeft = (): void => left.resolve("left its cluster");
-  const hasListeners = hasExplicitListeners(options);
   const running: Broker[] = [];
   const onBroker = (broker: Broker): void => void running.push(broker);
   const started = await Promise.race([
-    orNoFolder(config.data_dir, () => startAll(loaded, { logger, hasListeners, reloadOf, onLeft, onBroker })),
+    orNoFolder(config.data_dir, () => startAll(loaded, { logger, options, reloadOf, onLeft, onBroker })),
     stop,
   ]);
   if (typeof started === "string") {
@@ -88,14 +83,16 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
     process.exit(ExitCode.success);
   }
   const { broker, admin, reload } = started;
+  const localCommands = await serveLocalCommands({ broker, admin, control: reload, log: logger });
   for (const { name, address } of broker.listeners) logger.info("listening", { listener: name, address });
   if (admin !== null) logger.info("listening", { listener: "http", address: admin.address });
   const logLoginLink = (): void => {
     const link = admin?.offerLink() ?? null;
-    if (link !== null) logger.info("dashboard login link (single use, valid for one hour)", { link });
+    // Not through the feed, in which a viewer could read the link.
+    if (link !== null) log.logger.info("dashboard login link (single use, valid for one hour)", { link });
   };
   logLoginLink();
-  logAuthenticationStatus(loaded, options, logger);
+  await logAuthenticationStatus(loaded, options, logger);
   const telemetry = await startTelemetry(loaded, broker, logger);
   serveSignals(signals, { broker, config: reload, logger, onReloaded: logLoginLink });
   const manager = serviceManager(broker, logger);
@@ -109,6 +106,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   await broker.stop();
   // Stopped last, so that /health reports the shutdown.
   await admin?.stop(Math.max(0, deadline - systemClock.now()));
+  await localCommands.stop();
   logger.info("stopped");
   await log.close();
 }
@@ -121,7 +119,7 @@ interface Started {
 
 interface StartDependencies {
   readonly logger: LogFeed;
-  readonly hasListeners: boolean;
+  readonly options: StartOptions;
   readonly reloadOf: (broker: Broker, onReload: () => Promise<void>) => ConfigReload;
   readonly onLeft: () => void;
   /** Called when the broker accepts clients, before the HTTP listener starts. */
@@ -130,7 +128,7 @@ interface StartDependencies {
 
 async function startAll(
   loaded: LoadedConfig,
-  { logger, hasListeners, reloadOf, onLeft, onBroker }: StartDependencies,
+  { logger, options, reloadOf, onLeft, onBroker }: StartDependencies,
 ): Promise<Started> {
   const { config } = loaded;
   // A node that is evicted during startup joins again, and then reports through another function.
@@ -150,7 +148,7 @@ async function startAll(
     let admin: Admin | null = null;
     const reload = reloadOf(broker, async () => admin?.reload());
     const services = { broker, logger, log: logger, control: reload, replaces: joining.admin };
-    admin = hasListeners ? await startAdmin(loaded, services) : await startDashboard(loaded, services);
+    admin = await startAdmin(loaded, services, options);
     return { broker, admin, reload };
   } finally {
     await joining.admin?.stop();
@@ -188,28 +186,6 @@ function hasExplicitListeners({ config: file }: StartOptions): boolean {
   return file !== undefined || Object.keys(process.env).some((name) => name.startsWith("AKASA_LISTENERS_"));
 }
 
-/** The dashboard's address if there is no configuration. */
-const dashboardAddress = "127.0.0.1:8881";
-
-/**
- * Opens the dashboard of a broker that was started without a configuration. If that fails, the broker keeps running.
- */
-async function startDashboard({ config }: LoadedConfig, services: AdminServices): Promise<Admin | null> {
-  // All other keys have their defaults.
-  const listener = createConfig({ listeners: { ...config.listeners, http: { addr: dashboardAddress } } }).listeners
-    .http;
-  if (listener === null) return null;
-  const http = await import("../../http/mod.ts");
-  const nodeInfo = { nodeId: config.node_id, version: packageVersion() };
-  try {
-    return await http.startAdmin({ listener, ...nodeInfo, ...services, offersLink: true });
-  } catch (error) {
-    if (!(error instanceof AkasaError)) throw error;
-    services.logger.warn("no dashboard", { reason: error.message });
-    return null;
-  }
-}
-
 async function startBroker({ config }: LoadedConfig, services: BrokerServices): Promise<Broker> {
   // Loaded on demand, so that `akasa --help` does not load the broker.
   const broker = await import("../../broker/mod.ts");
@@ -220,14 +196,39 @@ async function startBroker({ config }: LoadedConfig, services: BrokerServices): 
   }
 }
 
-/** Opens the HTTP listener if one is configured. Stops the broker if that fails. */
-async function startAdmin({ config }: LoadedConfig, services: AdminServices): Promise<Admin | null> {
+/**
+ * Opens the HTTP listener if one is configured. If that fails, stops the broker, unless the listener is the dashboard
+ * that a broker without a configuration opens unasked.
+ */
+async function startAdmin(
+  { config }: LoadedConfig,
+  services: AdminServices,
+  options: StartOptions,
+): Promise<Admin | null> {
   const listener = config.listeners.http;
   if (listener === null) return null;
-  const admin = await import("../../http/mod.ts");
+  const http = await import("../../http/mod.ts");
+  const isOptional = !hasExplicitListeners(options);
+  // A link in the log is the only login of a new broker. Configured accounts make it unnecessary.
+  const hasAccounts = ["KEYS_FILE", "USERS_FILE", "PROXY_USER_HEADER"].some(
+    (key) => `AKASA_LISTENERS_HTTP_${key}` in process.env,
+  );
+  const address = parseListenerAddress(listener.addr);
+  const isBare = options.config === undefined && config.managed_files && !hasAccounts;
+  const offersLink = isOptional || (isBare && address !== null && isLocal(address));
   try {
-    return await admin.startAdmin({ listener, nodeId: config.node_id, version: packageVersion(), ...services });
+    return await http.startAdmin({
+      listener,
+      nodeId: config.node_id,
+      version: packageVersion(),
+      ...services,
+      offersLink,
+    });
   } catch (error) {
+    if (isOptional && error instanceof AkasaError) {
+      services.logger.warn("no dashboard", { reason: error.message });
+      return null;
+    }
     await services.broker.stop();
     throw asConfigError(error);
   }
@@ -256,11 +257,19 @@ async function startTelemetry({ config }: LoadedConfig, broker: Broker, logger: 
   };
 }
 
-function logAuthenticationStatus({ config }: LoadedConfig, options: StartOptions, logger: Logger): void {
-  if (config.auth.enable) return;
+async function logAuthenticationStatus({ config }: LoadedConfig, options: StartOptions, logger: Logger): Promise<void> {
+  if (options.config === undefined && existsSync(inWorkingDirectory.file)) {
+    logger.warn(
+      `${inWorkingDirectory.file} is not used; to use it, run akasa start --config ${inWorkingDirectory.file}`,
+    );
+  }
+  const { anonymous_file: file } = config;
+  const { enable } = config.auth;
+  if (enable && (file === null || !(await (await import("../../auth/mod.ts")).readAnonymousFile(file)))) return;
   const addresses = clientListeners(config.listeners).map(({ settings }) => parseListenerAddress(settings.addr));
   if (addresses.some((address) => address !== null && !isLocal(address))) {
-    logger.warn("authentication is disabled (auth.enable is false); any client that reaches a listener may connect");
+    const cause = enable ? "anonymous_file says allow" : "auth.enable is false";
+    logger.warn(`authentication is disabled (${cause}); any client that reaches a listener may connect`);
   } else if (options.config === undefined) {
     logger.info("no configuration file; listening on loopback without authentication");
   }

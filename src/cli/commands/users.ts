@@ -16,7 +16,7 @@ import {
   wantedUsersProblem,
 } from "../../auth/mod.ts";
 import { decodeText, nameInPath } from "../../base/mod.ts";
-import { addApiOptions, type ApiOptions, callApi, contextOf, listItems } from "../api-connection.ts";
+import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "../api-connection.ts";
 import { askPassword } from "../ask-password.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -99,10 +99,10 @@ function checkTarget(options: FileOptions): void {
     return;
   }
   try {
-    contextOf(options);
+    targetOf(options);
   } catch (error) {
     if (!(error instanceof CommandError)) throw error;
-    throw usage(`name the password file with --path FILE. To use the HTTP API instead, ${error.message}`);
+    throw usage(`name the password file with --path FILE. Without it, the command needs the API, but ${error.message}`);
   }
 }
 

@@ -7,6 +7,7 @@ import type { BrowserSessions } from "./browser-sessions.ts";
 import { cookieIn, cookieText } from "./cookies.ts";
 import { FailureLimit } from "./failure-limit.ts";
 import type { DashboardUsers } from "./dashboard-users.ts";
+import { type LocalCommands, localOwner } from "./local-commands.ts";
 import { Problem } from "../problem.ts";
 import type { ProxyLogin } from "./proxy-login.ts";
 import { covers, type Role } from "./role.ts";
@@ -49,6 +50,8 @@ export interface AccessDependencies {
   /** Default: no single sign-on. */
   readonly proxyLogin?: ProxyLogin;
   readonly sessions: BrowserSessions;
+  /** Default: no local commands. */
+  readonly local?: Pick<LocalCommands, "has">;
   /** The dashboard users, or null if password login is disabled. */
   readonly users: DashboardUsers | null;
 }
@@ -72,6 +75,10 @@ export class ApiAccess {
 
   /** @throws Problem if the request is not authenticated or not authorized */
   check(request: FastifyRequest): void {
+    if (this.#dependencies.local?.has(request.raw) === true) {
+      request.owner = localOwner;
+      return;
+    }
     if (!this.#dependencies.isSafe) {
       throw new Problem(
         "plain-http",
@@ -123,7 +130,7 @@ export class ApiAccess {
   stillKnows(request: FastifyRequest): boolean {
     const { headers, owner } = request;
     // The proxy's settings cannot change while the listener is open.
-    if (owner?.viaProxy === true) return true;
+    if (owner?.viaProxy === true || owner === localOwner) return true;
     const key = this.#keyOf(request);
     if (key !== null) return owner !== null && this.#isKnown(hashOfKey(key.secret), owner);
     // Require the same session, not a cookie that merely accompanied a key that has since been removed.
@@ -176,7 +183,10 @@ export class ApiAccess {
     const owner = sessions.takeToken(secret.token);
     if (owner === null) {
       this.#dependencies.audit.failure("API login failed", { address: request.clientAddress, method: "link" });
-      return this.#refuseKey(request, "the login link was already used or has expired; send SIGHUP to log a new link");
+      return this.#refuseKey(
+        request,
+        "the login link was already used or has expired; akasa dashboard prints a new link",
+      );
     }
     this.#logSession("API login succeeded", request, owner, "link");
     return { owner, cookies: [sessions.begin(owner, null, request.headers)] };

@@ -7,6 +7,7 @@ import { type Logger, tenantNamePattern } from "../../base/mod.ts";
 import { hashOfKey, keyNamePattern, type KeyOwner, makeApiKey } from "../auth/api-keys.ts";
 import { roles } from "../auth/role.ts";
 import type { AccountFile, AccountKind, AccountOutcome, AccountUpdate } from "../files/account-changes.ts";
+import { localOwner } from "../auth/local-commands.ts";
 import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { oneOf, orNull } from "../schemas/schema-types.ts";
@@ -162,7 +163,7 @@ async function change(
     name,
     update,
     other: fileOf(dependencies, kinds[kind].other),
-    hasExternalAdmin: caller?.viaProxy === true,
+    hasExternalAdmin: caller?.viaProxy === true || caller === localOwner,
   });
   checkOutcome(await changingFile(settingOf(kind), changing), kind, name);
   await reloadAccounts();

@@ -19,6 +19,9 @@ export const storeFolder = "store";
 /** The subdirectory that contains the LevelDB database of formats 1 to 3. */
 export const levelFolder = "db";
 
+/** The managed files and the key for local commands, which can be in a data directory before it has a store. */
+const entriesWithoutStore = ["managed", "control.key"];
+
 /** A file in {@link storeFolder} that exists until a migration has removed {@link levelFolder}. */
 export const migrationMarker = "MIGRATING";
 
@@ -45,7 +48,8 @@ export async function prepareDataFolder(path: string): Promise<number | null> {
     await makeFolder(path);
     const files = withoutSystemEntries(await readdir(path));
     // A store that was never written is accepted: the process exited before it could write the FORMAT file.
-    const isForeign = files.some((name) => ![storeFolder, levelFolder, newFormatFile].includes(name));
+    const own = new Set([storeFolder, levelFolder, newFormatFile, ...entriesWithoutStore]);
+    const isForeign = files.some((name) => !own.has(name));
     if (isForeign || (await wasWritten(join(path, storeFolder)))) {
       throw new AkasaError(
         "store_damaged",
