@@ -4,6 +4,7 @@
 //
 // A value length of 0xffffffff marks the deletion of the key.
 import { copyBytes } from "../../base/mod.ts";
+import { appendChecksum, checksumBytes } from "../events/value-checksum.ts";
 
 /** Bytes of an entry before its key. */
 export const entryHead = 7;
@@ -103,6 +104,15 @@ export class EntryList {
     return this;
   }
 
+  /** Like {@link put}, but adds the value's checksum. */
+  putWithChecksum(key: Buffer, source: Buffer, from = 0, to: number = source.length): this {
+    const at = this.#addKey(key, to - from + checksumBytes);
+    const end = copyBytes(this.#bytes, at, source, from, to);
+    appendChecksum(key, this.#bytes, at, end);
+    this.length = end + checksumBytes;
+    return this;
+  }
+
   delete(key: Buffer): this {
     this.length = this.#addKey(key, -1);
     return this;
@@ -136,7 +146,10 @@ export class EntryList {
     bytes[at] = key.length >> 16;
     bytes[at + 1] = key.length >> 8;
     bytes[at + 2] = key.length;
-    bytes.writeInt32BE(length, at + 3);
+    bytes[at + 3] = length >> 24;
+    bytes[at + 4] = length >> 16;
+    bytes[at + 5] = length >> 8;
+    bytes[at + 6] = length;
     this.count++;
     return copyBytes(bytes, at + entryHead, key, 0, key.length);
   }

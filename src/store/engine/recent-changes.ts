@@ -3,7 +3,8 @@
 //
 //     offset of the entry, first 16 bytes of the key (4 integers), next node on each level
 //
-// Most comparisons are decided by the key bytes in the node, without a second cache miss for the entry.
+// Most comparisons are decided by the key bytes in the node, without a second cache miss for the entry. The keys of a
+// queue are added and deleted in order, so a search first tries a *finger*: the node of the queue's previous change.
 import { assert } from "../../base/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { compareEntries, compareKey, entryEnd, entryHead, keyEnd, valueLength } from "./entries.ts";
@@ -18,6 +19,7 @@ const linksAt = prefixAt + prefixIntegers;
 const initialBytes = 16 * 1024;
 const growthBytesMax = 1024 * 1024;
 const initialIntegers = 1024;
+const fingerBits = 10;
 
 /** Bits of the key spaces that hold payloads. */
 const payloadSpaces = [
@@ -49,6 +51,8 @@ export class RecentChanges {
   /** The key that is searched for, and the last node before it on each level. */
   readonly #prefix = new Int32Array(prefixIntegers);
   readonly #path = new Int32Array(levelsMax);
+  /** Nodes by a hash of the first eight key bytes. Any node is a valid finger, so collisions only cost time. */
+  readonly #fingers = new Int32Array(1 << fingerBits);
 
   /** Applies encoded entries. */
   apply(batch: Buffer): void {
@@ -106,6 +110,7 @@ export class RecentChanges {
     if (this.#nodes.byteLength > keptBytesMax) this.#nodes = new Int32Array(initialIntegers);
     this.#nodesUsed = linksAt + levelsMax;
     this.#nodes.fill(noNode, 0, this.#nodesUsed);
+    this.#fingers.fill(noNode);
     this.#isShared = false;
     this.#levels = 1;
     this.length = 0;
@@ -116,15 +121,37 @@ export class RecentChanges {
   #insert(at: number): void {
     const { bytes } = this;
     this.#setPrefix(bytes, at + entryHead, keyEnd(bytes, at));
-    const found = this.#search(bytes, at);
-    const deletesPayload = valueLength(bytes, at) < 0 && ((payloadSpaces >> (bytes[at + entryHead] as number)) & 1) > 0;
-    if (found !== noNode && this.#compare(found, bytes, at) === 0) {
+    const isDeletion = valueLength(bytes, at) < 0;
+    const finger = this.#fingerIndex(isDeletion);
+    const before = this.#fingers[finger] as number;
+    const levels = this.#randomLevels();
+    let found = this.next(before);
+    let order = found === noNode ? 1 : this.#compare(found, bytes, at);
+    // A finger knows only the lowest level of the path.
+    if (order > 0 && levels === 1 && before !== noNode && this.#compare(before, bytes, at) < 0) {
+      this.#path[0] = before;
+    } else if (order !== 0) {
+      found = this.#search(bytes, at);
+      order = found === noNode ? 1 : this.#compare(found, bytes, at);
+    }
+    const deletesPayload = isDeletion && ((payloadSpaces >> (bytes[at + entryHead] as number)) & 1) > 0;
+    if (order === 0) {
       if (deletesPayload) this.cancelledBytes += valueLength(bytes, this.entryOf(found)) + 1;
       this.#nodes[found] = at;
-      return;
+    } else if (deletesPayload) {
+      this.deletesOlder = true;
     }
-    if (deletesPayload) this.deletesOlder = true;
-    const levels = this.#randomLevels();
+    this.#fingers[finger] = order === 0 ? found : this.#link(at, levels);
+  }
+
+  /** A queue grows at one end and shrinks at the other, so its deletions have their own finger. */
+  #fingerIndex(isDeletion: boolean): number {
+    const mixed = Math.imul(this.#prefix[0] as number, 0x85eb_ca6b) ^ (this.#prefix[1] as number);
+    return (Math.imul(mixed, 0x9e37_79b1) >>> (32 - fingerBits)) ^ (isDeletion ? 1 : 0);
+  }
+
+  /** Adds a node after the nodes of `#path`, and returns it. */
+  #link(at: number, levels: number): number {
     const node = this.#allocate(linksAt + levels);
     const nodes = this.#nodes;
     for (; this.#levels < levels; this.#levels++) this.#path[this.#levels] = noNode;
@@ -135,6 +162,7 @@ export class RecentChanges {
       nodes[node + linksAt + level] = nodes[link] as number;
       nodes[link] = node;
     }
+    return node;
   }
 
   /**

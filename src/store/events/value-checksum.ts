@@ -9,43 +9,27 @@ import { eventEnd } from "./stored-event.ts";
 /** Set in the first byte of a value that ends with a checksum. Format 1 had no checksums. */
 const sealedBit = 0x80;
 
-const checksumBytes = 4;
+/** Bytes that the checksum adds to a value. */
+export const checksumBytes = 4;
 
-/** Views are cached for values up to this size. */
-const smallBytes = 1024;
-
-/** Maximum size of the reused buffer. */
-const keptBytesMax = 1024 * 1024;
+/** Larger values are checksummed by zlib. */
+const loopBytesMax = 256;
 
 /** Appends a checksum of key and value to each value, so that a corrupt byte costs only the value that it is in. */
 export class ValueChecksummer {
-  readonly #small = Buffer.allocUnsafeSlow(smallBytes);
-  /** Views of `#small` by length. Lengths repeat, and creating a view costs as much as the rest of the work. */
-  readonly #views: (Buffer | undefined)[] = [];
-  #large = this.#small;
-
-  /** Returns `source[from..to)` with its checksum. The result is valid until the next call. */
-  seal(key: Buffer, source: Buffer, from = 0, to: number = source.length): Buffer {
-    const length = to - from;
-    const size = length + checksumBytes;
-    const sealed = this.#bufferOf(size);
-    source.copy(sealed, 0, from, to);
-    const value = size <= smallBytes ? this.#bufferOf(length) : sealed.subarray(0, length);
-    sealed.writeUInt32BE(checksumOf(key, value), length);
-    sealed[0] = (sealed[0] as number) | sealedBit;
-    return sealed;
+  /** Returns a copy of the value with its checksum. */
+  seal(key: Buffer, value: Buffer): Buffer {
+    const stored = Buffer.allocUnsafe(value.length + checksumBytes);
+    appendChecksum(key, stored, 0, value.copy(stored));
+    return stored;
   }
+}
 
-  /** Returns a buffer of exactly this size. */
-  #bufferOf(size: number): Buffer {
-    if (size <= smallBytes) return (this.#views[size] ??= this.#small.subarray(0, size));
-    if (size > this.#large.length) {
-      const grown = Buffer.allocUnsafeSlow(Math.max(size, Math.min(keptBytesMax, this.#large.length * 2)));
-      if (grown.length > keptBytesMax) return grown.subarray(0, size);
-      this.#large = grown;
-    }
-    return this.#large.subarray(0, size);
-  }
+/** Turns `bytes[start..end)` into a stored value, by writing its checksum at `end`. */
+export function appendChecksum(key: Buffer, bytes: Buffer, start: number, end: number): void {
+  const sum = crcOf(bytes, start, end, addBytes(0, key, 0, key.length));
+  for (let index = 0; index < checksumBytes; index++) bytes[end + index] = sum >>> (24 - index * 8);
+  bytes[start] = (bytes[start] as number) | sealedBit;
 }
 
 /**
@@ -59,7 +43,8 @@ export function openValue(key: Buffer, stored: Buffer): Buffer {
   if (end < 1) throw damaged("truncated entry");
   const value = stored.subarray(0, end);
   value[0] = first & ~sealedBit;
-  if (checksumOf(key, value) !== stored.readUInt32BE(end)) throw damaged("checksum mismatch in an entry");
+  const sum = crcOf(stored, 0, end, addBytes(0, key, 0, key.length));
+  if (sum !== stored.readUInt32BE(end)) throw damaged("checksum mismatch in an entry");
   return value;
 }
 
@@ -98,7 +83,13 @@ const ownKeys: Readonly<Partial<Record<number, readonly [space: KeySpace, length
   [EventType.taken]: [KeySpace.received, numberBytes + 2],
 };
 
-const crc32Table = crcTable(0xedb8_8320);
+/** Four tables of 256 entries: table N has the CRC of a byte that N zero bytes follow. */
+const crc32Tables = new Int32Array(1024);
+crc32Tables.set(crcTable(0xedb8_8320));
+for (let at = 256; at < crc32Tables.length; at++) {
+  const shorter = crc32Tables[at - 256] as number;
+  crc32Tables[at] = (shorter >>> 8) ^ (crc32Tables[shorter & 255] as number);
+}
 
 /** Offset of a subscription's filter, which is also part of its key. */
 const filterAt = eventHead + 11;
@@ -141,12 +132,7 @@ function checkUnsealed(key: Buffer, value: Buffer): Buffer {
   return value;
 }
 
-/** The checksum covers the key, so a value under the wrong key is detected too. */
-function checksumOf(key: Buffer, value: Buffer): number {
-  return crc32(value, addBytes(0, key, 0, key.length) >>> 0);
-}
-
-/** Adds key bytes to the checksum seed. Keys are too short to justify a second zlib call. */
+/** Adds key bytes to the checksum seed, so that a value under the wrong key is detected too. */
 function addBytes(sum: number, bytes: Buffer, from: number, to: number): number {
   let next = sum;
   for (let at = from; at < to; at++) next = addByte(next, bytes[at] as number);
@@ -157,10 +143,18 @@ function addByte(sum: number, byte: number): number {
   return Math.imul(sum ^ byte, 0x0100_0193);
 }
 
-/** Equivalent to zlib's `crc32`, but avoids the call overhead for the millions of small values read at startup. */
+/** Equivalent to zlib's `crc32`. For a small value, the call and the view that it needs cost more than this loop. */
 function crcOf(bytes: Buffer, start: number, end: number, before: number): number {
-  if (end - start > smallBytes) return crc32(bytes.subarray(start, end), before >>> 0);
+  if (end - start > loopBytesMax) return crc32(bytes.subarray(start, end), before >>> 0);
   let sum = ~before;
-  for (let at = start; at < end; at++) sum = (sum >>> 8) ^ (crc32Table[(sum ^ (bytes[at] as number)) & 255] as number);
+  let at = start;
+  for (; at + 4 <= end; at += 4) {
+    sum =
+      (crc32Tables[768 + ((sum ^ (bytes[at] as number)) & 255)] as number) ^
+      (crc32Tables[512 + (((sum >>> 8) ^ (bytes[at + 1] as number)) & 255)] as number) ^
+      (crc32Tables[256 + (((sum >>> 16) ^ (bytes[at + 2] as number)) & 255)] as number) ^
+      (crc32Tables[(sum >>> 24) ^ (bytes[at + 3] as number)] as number);
+  }
+  for (; at < end; at++) sum = (sum >>> 8) ^ (crc32Tables[(sum ^ (bytes[at] as number)) & 255] as number);
   return ~sum >>> 0;
 }

@@ -2,7 +2,6 @@ import { EntryList } from "../engine/entries.ts";
 import type { EventTarget } from "../events/apply-events.ts";
 import { BodyCounts } from "../events/body-counts.ts";
 import { Redirects } from "../events/redirects.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
 import type { ForwardedEntry } from "./read-forwarded.ts";
 
 /** A larger batch does not keep its memory for the next batch. */
@@ -23,7 +22,6 @@ export class BatchTarget implements EventTarget {
   hasExpired = false;
   /** See {@link EventTarget.streamEvent}; `own` if the commit has both kinds. */
   streamEvents: "own" | "cursor" | null = null;
-  readonly #checksummer = new ValueChecksummer();
 
   /** Starts the next commit. */
   clear(): void {
@@ -35,7 +33,7 @@ export class BatchTarget implements EventTarget {
   }
 
   put(key: Buffer, source: Buffer, from: number, to: number): void {
-    this.batch.put(key, this.#checksummer.seal(key, source, from, to));
+    this.batch.putWithChecksum(key, source, from, to);
   }
 
   delete(key: Buffer): void {
