@@ -1,88 +1,169 @@
-// Measures how many bytes a broker writes to disk under the load of a home: retained updates and one subscriber.
+// Measures how many bytes a broker writes to disk: under the load of a home, and for a stream at its retention limit.
 import { type ChildProcess, spawn } from "node:child_process";
-import { once } from "node:events";
+import { randomBytes } from "node:crypto";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { connect, connectAsync } from "mqtt";
-import { freePort } from "../test/kit/mod.ts";
+import { connectAsync } from "mqtt";
+import { freePort, stopChild, untilReady } from "./broker-process.ts";
+import { buildGenerator, runGenerator } from "./generator.ts";
 import { brokerEnvironment } from "./peers.ts";
 
-const usage = `node bench/disk-wear.ts [--minutes 31] [--qos 0] [--folder PATH]
+const usage = `node bench/disk-wear.ts [options]
 
-Runs Akasa with durability local and interval, and mosquitto with its default autosave, side by side (Linux only). Each
-gets 200 retained updates per minute on 200 topics, and has one connected persistent subscriber. Prints the bytes per
-hour that each process sent to the disk.
+Prints the bytes that each broker's process sent to the disk (Linux only).
 
-  --minutes  duration; mosquitto saves every 30 minutes
-  --qos      QoS of the updates
-  --folder   a folder on the disk to test; tmpfs counts no bytes
+  --workload NAME  home (default): 200 retained updates per minute on 200 topics, for one connected persistent
+                     subscriber; with durability local and interval, and on mosquitto with its default autosave
+                   quiet-stream: ten 200-byte messages per second, for a stream at its limit of 20 MB
+                   busy-stream: a million 200-byte messages from 50 publishers with 32 in flight, for the same stream
+  --minutes N      duration of home and quiet-stream (default 31, because mosquitto saves every 30 minutes)
+  --qos N          QoS of home and quiet-stream (default 0)
+  --folder PATH    a folder on the disk to test; tmpfs counts no bytes
+  --beside FOLDER  also measures this other checkout of Akasa
 `;
 
 const { values } = parseArgs({
   options: {
+    workload: { type: "string", default: "home" },
     minutes: { type: "string", default: "31" },
     qos: { type: "string", default: "0" },
     folder: { type: "string", default: tmpdir() },
+    beside: { type: "string" },
     help: { type: "boolean", default: false },
   },
 });
+const minutes = Number(values.minutes);
+const qos = Number(values.qos) as 0 | 1 | 2;
 
-const topics = 200;
-const updatesPerMinute = 200;
+const payloadBytes = 200;
+const streamBytes = 20_000_000;
 
-function start(name: string, folder: string, port: number): ChildProcess {
-  const file = join(folder, `${name}.conf`);
-  if (name === "mosquitto") {
+/** mosquitto, or a checkout of Akasa with its settings. */
+type Subject = { readonly name: string } & (
+  | { readonly kind: "mosquitto" }
+  | { readonly kind: "akasa"; readonly checkout: string; readonly settings: object }
+);
+
+interface Running {
+  readonly port: number;
+  readonly pid: number;
+}
+
+/** Runs a load, and returns its result with the unit. */
+type Load = (broker: Running) => Promise<string>;
+
+function start(subject: Subject, folder: string, port: number): ChildProcess {
+  const file = join(folder, "broker.conf");
+  if (subject.kind === "mosquitto") {
     const lines = [`listener ${port} 127.0.0.1`, "allow_anonymous true", `user ${userInfo().username}`];
     writeFileSync(file, [...lines, "persistence true", `persistence_location ${folder}/`, ""].join("\n"));
     return spawn("mosquitto", ["-c", file], { env: brokerEnvironment, stdio: "ignore" });
   }
   const listeners = { mqtt: { addr: `127.0.0.1:${port}` } };
-  writeFileSync(file, JSON.stringify({ listeners, auth: { enable: false }, durability: name, data_dir: name }));
-  const program = join(import.meta.dirname, "../src/cli/main.ts");
+  writeFileSync(file, JSON.stringify({ listeners, auth: { enable: false }, data_dir: "data", ...subject.settings }));
+  const program = resolve(subject.checkout, "src/cli/main.ts");
   return spawn(process.execPath, [program, "start", "--config", file], { cwd: folder, stdio: "ignore" });
 }
 
-function writtenBytes({ pid }: ChildProcess): number {
-  return Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+/** Returns the bytes that the broker writes during `work`. */
+async function bytesWritten({ pid }: Running, work: () => Promise<unknown>): Promise<number> {
+  const read = (): number => Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, "utf8"))?.[1]);
+  // Earlier writes are not part of the load.
+  await sleep(10_000);
+  const before = read();
+  await work();
+  return read() - before;
 }
 
-async function measure(name: string, folder: string): Promise<string> {
-  const port = await freePort();
-  const broker = start(name, folder, port);
-  try {
-    const url = `mqtt://127.0.0.1:${port}`;
-    const subscriber = connect(url, { clientId: "home", clean: false });
-    // The client retries until the broker listens.
-    await new Promise((resolve) => void subscriber.on("error", () => {}).once("connect", resolve));
-    await subscriber.subscribeAsync("#", { qos: 1 });
-    const publisher = await connectAsync(url);
-    // Startup writes are not part of the load.
-    await sleep(10_000);
-    const [before, startedAt] = [writtenBytes(broker), performance.now()];
-    for (let update = 0; update < Number(values.minutes) * updatesPerMinute; update++) {
-      const reading = { battery: 97, humidity: 40 + (update % 23), linkquality: update % 255, temperature: 21.4 };
-      const options = { retain: true, qos: Number(values.qos) as 0 | 1 | 2 };
-      await publisher.publishAsync(`zigbee2mqtt/sensor-${update % topics}`, JSON.stringify(reading), options);
-      await sleep(Math.max(0, startedAt + ((update + 1) * 60_000) / updatesPerMinute - performance.now()));
-    }
-    const kilobytesPerHour = ((writtenBytes(broker) - before) / 1000) * (60 / Number(values.minutes));
-    await Promise.all([publisher.endAsync(), subscriber.endAsync()]);
-    return `${name}: ${Math.round(kilobytesPerHour)} KB per hour\n`;
-  } finally {
-    broker.kill();
-    await once(broker, "exit");
+async function atRate(perMinute: number, publish: (index: number) => Promise<unknown>): Promise<void> {
+  const startedAt = performance.now();
+  for (let index = 0; index < minutes * perMinute; index++) {
+    await publish(index);
+    await sleep(Math.max(0, startedAt + ((index + 1) * 60_000) / perMinute - performance.now()));
   }
 }
 
-if (values.help) {
-  process.stdout.write(usage);
-} else {
+async function home(broker: Running): Promise<string> {
+  const url = `mqtt://127.0.0.1:${broker.port}`;
+  const subscriber = await connectAsync(url, { clientId: "home", clean: false });
+  await subscriber.subscribeAsync("#", { qos: 1 });
+  const publisher = await connectAsync(url);
+  const update = (index: number): Promise<unknown> => {
+    const reading = { battery: 97, humidity: 40 + (index % 23), linkquality: index % 255, temperature: 21.4 };
+    return publisher.publishAsync(`zigbee2mqtt/sensor-${index % 200}`, JSON.stringify(reading), { retain: true, qos });
+  };
+  const bytes = await bytesWritten(broker, () => atRate(200, update));
+  await Promise.all([publisher.endAsync(), subscriber.endAsync()]);
+  return `${Math.round((bytes / 1000) * (60 / minutes))} KB per hour`;
+}
+
+function append({ port, pid }: Running, count: number): Promise<unknown> {
+  const publishers = { publishers: 50, window: 32, subscribers: 1000, subscribe: 0, topics: 1000 };
+  const options = { port, broker: pid, payload: payloadBytes, qos: 1, count, ...publishers };
+  return runGenerator({ workload: "durable-write", options });
+}
+
+async function quietStream(broker: Running): Promise<string> {
+  await append(broker, (streamBytes / payloadBytes) * 2);
+  const publisher = await connectAsync(`mqtt://127.0.0.1:${broker.port}`);
+  const publish = (index: number): Promise<unknown> =>
+    publisher.publishAsync(`durable/${index % 1000}`, randomBytes(payloadBytes), { qos });
+  const bytes = await bytesWritten(broker, () => atRate(600, publish));
+  await publisher.endAsync();
+  return `${(bytes / 1e6 / minutes).toFixed(1)} MB per minute`;
+}
+
+async function busyStream(broker: Running): Promise<string> {
+  const count = 1_000_000;
+  const bytes = await bytesWritten(broker, () => append(broker, count));
+  return `${(bytes / count / payloadBytes).toFixed(2)} bytes per payload byte`;
+}
+
+async function measure(subject: Subject, load: Load): Promise<string> {
   const folder = mkdtempSync(join(values.folder, "akasa-wear-"));
-  const lines = await Promise.all(["local", "interval", "mosquitto"].map((name) => measure(name, folder)));
-  rmSync(folder, { recursive: true });
-  process.stdout.write(lines.join(""));
+  const port = await freePort();
+  const child = start(subject, folder, port);
+  try {
+    await untilReady(child, port, subject.name);
+    return `${subject.name}: ${await load({ port, pid: child.pid as number })}\n`;
+  } finally {
+    await stopChild(child);
+    rmSync(folder, { recursive: true });
+  }
+}
+
+function checkouts(name: string, settings: object): Subject[] {
+  const own = { kind: "akasa", name, checkout: join(import.meta.dirname, ".."), settings } as const;
+  const { beside } = values;
+  return beside === undefined ? [own] : [own, { ...own, name: `${name}@${beside}`, checkout: beside }];
+}
+
+async function measureStream(load: Load): Promise<string[]> {
+  buildGenerator();
+  const lines: string[] = [];
+  const settings = { streams: { history: { filter: "durable/#", max_bytes: streamBytes } } };
+  for (const subject of checkouts("local", settings)) lines.push(await measure(subject, load));
+  return lines;
+}
+
+function measureHome(): Promise<string[]> {
+  const levels = ["local", "interval"].flatMap((durability) => checkouts(durability, { durability }));
+  const subjects: Subject[] = [...levels, { kind: "mosquitto", name: "mosquitto" }];
+  return Promise.all(subjects.map((subject) => measure(subject, home)));
+}
+
+const workloads = new Map([
+  ["home", measureHome],
+  ["quiet-stream", () => measureStream(quietStream)],
+  ["busy-stream", () => measureStream(busyStream)],
+]);
+const workload = workloads.get(values.workload);
+if (values.help || workload === undefined) {
+  process.stdout.write(usage);
+  process.exitCode = values.help ? 0 : 1;
+} else {
+  process.stdout.write((await workload()).join(""));
 }

@@ -58,6 +58,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "src/flow/sinks/database-access.test.ts",
     "src/cli/mosquitto/dynamic-security.test.ts",
     "src/cluster/node/unready-reason.test.ts",
+    "src/store/engine/quota.test.ts",
   ],
   conformance: ["test/conformance/**/*.test.ts"],
   system: ["test/system/**/*.test.ts"],

@@ -3,6 +3,8 @@
 //
 // * The *headroom* is free space that new data may not use, so the store cannot fill the disk itself.
 // * The *reserve* is a file that is released when another program has filled the disk.
+//
+// A quota is not part of the free space that a file system reports, so it is learned from the first write that fails.
 import { isError } from "../../base/mod.ts";
 import type { Volume } from "./disk.ts";
 
@@ -18,6 +20,9 @@ const recoveryFactor = 1.25;
 
 /** A byte in the log can take this many bytes, because a checkpoint copies it before the log is removed. */
 const growthFactor = 3;
+
+/** A store that has reached its quota tests at every Nth measurement whether the quota still applies. */
+const quotaTestInterval = 5;
 
 /** Watches the free space of a store's file system. */
 export class DiskSpace {
@@ -36,6 +41,9 @@ export class DiskSpace {
   #reserved: number | null = null;
   /** Bytes that may be written before the next measurement. */
   #budget = 0;
+  /** The size of the store and the reserve at which a write has failed although the file system had space. */
+  #quotaBytes = Infinity;
+  #measurementsAtQuota = 0;
 
   constructor(volume: Volume) {
     this.#volume = volume;
@@ -49,9 +57,10 @@ export class DiskSpace {
 
   /** Updates the state, and restores the reserve if there is space for it. @param storeBytes the size of the store */
   async measure(storeBytes: number): Promise<void> {
-    const free = await this.#volume.free();
-    this.freeBytes = free;
     const reserved = (this.#reserved ??= await this.#volume.reserved());
+    if (this.isFull && this.#quotaBytes < Infinity) await this.#testQuota(storeBytes + reserved);
+    const free = Math.min(await this.#volume.free(), Math.max(0, this.#quotaBytes - storeBytes - reserved));
+    this.freeBytes = free;
     const available = free + reserved + storeBytes;
     this.headroomBytes = partOf(available, headroom);
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved, partOf(available, reserve));
@@ -63,14 +72,24 @@ export class DiskSpace {
     if (missing > 0 && !this.isFull) await this.#resize(this.#reserveBytes);
   }
 
-  /** Call when a write has failed for lack of space. Returns false if the reserve was already gone. */
-  async release(): Promise<boolean> {
+  /**
+   * Call when a write has failed for lack of space. Returns false if the reserve was already gone.
+   * @param storeBytes the size of the store; null if it is not open yet
+   */
+  async release(storeBytes: number | null): Promise<boolean> {
     this.isFull = true;
     const reserved = await this.#volume.reserved();
+    const isQuota = storeBytes !== null && (await this.#volume.free()) > this.headroomBytes;
+    if (isQuota) this.#quotaBytes = storeBytes + reserved;
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved);
     if (reserved > 0) await this.#resize(0);
-    this.freeBytes = await this.#volume.free();
+    this.freeBytes = isQuota ? reserved : await this.#volume.free();
     return reserved > 0;
+  }
+
+  /** Returns true if an update of this size has failed for lack of space. SQLite reports a quota as an I/O error. */
+  async explains(error: unknown, updateBytes: number): Promise<boolean> {
+    return isOutOfSpace(error) || this.#volume.lacksSpaceFor(Math.ceil(updateBytes));
   }
 
   /** Restores as much of the reserve as possible, for the next start. */
@@ -78,6 +97,15 @@ export class DiskSpace {
     const reserved = await this.#volume.reserved();
     const bytes = Math.min(this.#reserveBytes, reserved + (await this.#volume.free()));
     if (bytes > reserved) await this.#resize(bytes);
+  }
+
+  /** Forgets the quota if it has been raised, or if other files of the user have been deleted. */
+  async #testQuota(usedBytes: number): Promise<void> {
+    if (this.#measurementsAtQuota++ % quotaTestInterval !== 0) return;
+    const bytes = Math.max(0, this.#quotaBytes - usedBytes) + this.#reserveBytes + this.headroomBytes;
+    if (await this.#volume.lacksSpaceFor(bytes)) return;
+    this.#quotaBytes = Infinity;
+    this.#measurementsAtQuota = 0;
   }
 
   async #resize(bytes: number): Promise<void> {

@@ -26,6 +26,8 @@ export interface LogFiles {
 export interface Volume {
   /** Returns the free bytes; Infinity if they are unknown. */
   free(): Promise<number>;
+  /** Tries a temporary write. Returns true only if it fails for lack of space, which reveals a quota. */
+  lacksSpaceFor(bytes: number): Promise<boolean>;
   /** Returns the size of the reserve. */
   reserved(): Promise<number>;
   /** Changes the size of the reserve. Never rejects: the reserve keeps its size if the disk has no space. */

@@ -139,7 +139,8 @@ for (const [name, keyOf] of [
     await first.close();
     let capacity = Infinity;
     const free = (): Promise<number> => Promise.resolve(capacity - bytesIn(folder.path));
-    const volume = { free, reserved: () => Promise.resolve(0), reserve: () => Promise.resolve() };
+    const lacksSpaceFor = async (bytes: number): Promise<boolean> => bytes > (await free());
+    const volume = { free, lacksSpaceFor, reserved: () => Promise.resolve(0), reserve: () => Promise.resolve() };
     const engine = await open(folder.path, 4_000_000, volume);
     await engine.write(new EntryList().put(queuedKey(2, 1), Buffer.alloc(1_000_000)), "now");
     capacity = bytesIn(folder.path) + 500_000;

@@ -207,7 +207,7 @@ export class Engine implements Database {
     try {
       await this.#log.append(batch, flush);
     } catch (error) {
-      if (!isOutOfSpace(error) || !(await this.#space.release())) throw error;
+      if (!isOutOfSpace(error) || !(await this.#space.release(this.bytes))) throw error;
       await this.#log.append(batch, flush);
     }
     this.#table.apply(batch);
@@ -294,7 +294,12 @@ export class Engine implements Database {
 
   async #noteFailure(error: unknown): Promise<void> {
     this.#failure = { error };
-    if (isOutOfSpace(error)) await this.#space.release();
+    await this.#releaseReserveFor(error);
+  }
+
+  async #releaseReserveFor(error: unknown): Promise<void> {
+    // SQLite has a transaction both in its write-ahead log and in the database.
+    if (await this.#space.explains(error, this.#tableBytes * pageFactor * 2)) await this.#space.release(this.bytes);
   }
 
   #beginShrinking(): void {
@@ -315,7 +320,7 @@ export class Engine implements Database {
       }
     } catch (error) {
       // The next checkpoint reports a failing disk.
-      if (isOutOfSpace(error)) await this.#space.release();
+      await this.#releaseReserveFor(error);
     }
     this.#background = { phase: "idle" };
   }

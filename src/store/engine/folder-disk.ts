@@ -2,6 +2,7 @@
 import { type FileHandle, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../../base/mod.ts";
+import { isOutOfSpace } from "./disk-space.ts";
 import type { LogFile, LogFiles, Volume } from "./disk.ts";
 
 const logName = /^log-(\d+)$/;
@@ -82,6 +83,20 @@ export class FolderVolume implements Volume {
 
   free(): Promise<number> {
     return freeBytes(this.#folder);
+  }
+
+  async lacksSpaceFor(bytes: number): Promise<boolean> {
+    const path = `${this.#file}.probe`;
+    try {
+      await using file = await open(path, "w", 0o600);
+      // The space of a file without a name is freed even after a crash.
+      await rm(path);
+      const zeros = Buffer.alloc(Math.min(bytes, 1024 * 1024));
+      for (let left = bytes; left > 0;) left -= (await file.write(zeros, 0, Math.min(left, zeros.length))).bytesWritten;
+      return false;
+    } catch (error) {
+      return isOutOfSpace(error);
+    }
   }
 
   async reserved(): Promise<number> {

@@ -202,7 +202,7 @@ async function openEngine(path: string, options: DiskStoreOptions): Promise<Engi
     });
   };
   return open().catch(async (error: unknown) => {
-    if (!isOutOfSpace(error) || !(await space.release())) throw error;
+    if (!isOutOfSpace(error) || !(await space.release(null))) throw error;
     return open();
   });
 }

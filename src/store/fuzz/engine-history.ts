@@ -80,7 +80,7 @@ class History {
     this.#mayLoseUnsynced = false;
     if (faults === "errors") disk.failureOdds = 8;
     if (faults === "full disk") {
-      await space.release();
+      await space.release(null);
       disk.capacity = engine.bytes + 600;
     }
     const reads: Promise<void>[] = [];

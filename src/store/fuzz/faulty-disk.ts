@@ -70,6 +70,7 @@ export class FaultyDisk {
     const step = (): Promise<boolean> => this.#step(process);
     const volume: Volume = {
       free: () => Promise.resolve(Math.max(0, this.capacity - this.#used())),
+      lacksSpaceFor: (bytes) => Promise.resolve(this.#used() + bytes > this.capacity),
       reserved: () => Promise.resolve(this.#reserved),
       reserve: async (bytes) => {
         await step();
