@@ -1,0 +1,166 @@
+// The invariants of docs/internals/store.md that the seeded histories cannot reach.
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
+import { join } from "node:path";
+import { test } from "node:test";
+import { nextTurn, SeededRandom } from "../../base/mod.ts";
+import { testFolder } from "../contract/journal-kind.ts";
+import { KeySpace, queuedKey } from "../events/store-keys.ts";
+import { createStore } from "../folder/create-store.ts";
+import { FaultyDisk } from "../fuzz/faulty-disk.ts";
+import { offsetKey } from "../streams/stream-values.ts";
+import { beginReading, checkpointFile } from "./checkpoint-database.ts";
+import { CheckpointHost } from "./checkpoint-host.ts";
+import type { Checkpoint } from "./checkpoint.ts";
+import { allKeys, readEntries } from "./database.ts";
+import { DiskSpace } from "./disk-space.ts";
+import { Engine } from "./engine.ts";
+import { EntryList } from "./entries.ts";
+import { FolderLogFiles } from "./folder-disk.ts";
+import { readLog, recordHeader } from "./log-records.ts";
+import { openSqlite } from "./sqlite.ts";
+
+function open(disk: FaultyDisk, replaced: Partial<Checkpoint> = {}): Promise<Engine> {
+  const { files, volume, checkpoint } = disk.open();
+  const parts = { files, checkpoint: Object.assign(checkpoint, replaced), space: new DiskSpace(volume) };
+  return Engine.open({ ...parts, onInterrupted: () => {}, tableBytesMax: 1000 });
+}
+
+function message(number: number): EntryList {
+  return new EntryList().put(queuedKey(1, number), Buffer.alloc(100));
+}
+
+test("concurrent writes are all durable", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const engine = await open(disk);
+  await Promise.all([1, 2, 3, 4, 5].map((number) => engine.write(message(number), "now")));
+  disk.restart("power failure");
+  assert.equal((await readEntries(await open(disk), allKeys)).length, 5);
+});
+
+test("writes wait for a slow checkpoint, which bounds the memory", async () => {
+  const slow = Promise.withResolvers<void>();
+  const engine = await open(new FaultyDisk(new SeededRandom(1)), { startThread: () => slow.promise });
+  let written = 0;
+  const writes = Array.from({ length: 100 }, (_, number) => engine.write(message(number), "now").then(() => written++));
+  await nextTurn();
+  assert.ok(written > 10 && written < 30, `${written} writes`);
+  slow.resolve();
+  await Promise.all(writes);
+});
+
+test("writes fail after a backlog while checkpoints fail, which bounds the memory", async () => {
+  const engine = await open(new FaultyDisk(new SeededRandom(1)), { begin: () => Promise.reject(new Error("broken")) });
+  for (let number = 0; number < 50; number++) await engine.write(message(number), "now");
+  const more = Array.from({ length: 50 }, (_, number) => engine.write(message(number), "now"));
+  await assert.rejects(Promise.all(more), /broken/);
+});
+
+test("a deletion succeeds on a disk that another program has filled", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const engine = await open(disk);
+  await engine.write(message(1), "now");
+  disk.capacity = engine.bytes + (await disk.open().volume.reserved());
+  await engine.write(new EntryList().delete(queuedKey(1, 1)), "now");
+  assert.deepEqual([engine.problem, await readEntries(engine, allKeys)], [{ kind: "disk_full" }, []]);
+});
+
+function record(file: number, offset: number, batch: Buffer, syncedSize: number = offset): Buffer {
+  return Buffer.concat([recordHeader(batch, { file, offset }, syncedSize), batch]);
+}
+
+test("a truncated log file is corrupt if the next file has records", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const files = new FolderLogFiles(folder.path);
+  fs.writeFileSync(files.pathOf(1), record(1, 0, message(1).bytes).subarray(0, -1));
+  fs.writeFileSync(files.pathOf(2), record(2, 0, message(2).bytes));
+  await assert.rejects(
+    readLog(files, 1, () => {}),
+    /its end is corrupt/,
+  );
+});
+
+test("a log record inside the payload of a torn write is not taken for a record", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const files = new FolderLogFiles(folder.path);
+  const batch = new EntryList().put(queuedKey(1, 1), record(1, 10, message(2).bytes)).bytes;
+  fs.writeFileSync(files.pathOf(1), record(1, 0, batch).subarray(0, -1));
+  assert.notEqual((await readLog(files, 1, () => assert.fail("a batch is applied"))).interrupted, null);
+});
+
+function blockKey(offset: number): Buffer {
+  return offsetKey(KeySpace.block, 1, offset);
+}
+
+async function addBlock(checkpoint: Checkpoint, offset: number): Promise<void> {
+  await checkpoint.begin(1e6);
+  await checkpoint.apply(new EntryList().put(blockKey(offset), Buffer.from(`block ${offset}`)).bytes);
+}
+
+async function newCheckpoint(folder: string): Promise<CheckpointHost> {
+  await createStore(folder);
+  return new CheckpointHost(folder, () => assert.fail("a run is corrupt"));
+}
+
+test("a block is fsynced before its entry is committed", async (context) => {
+  using folder = testFolder();
+  const checkpoint = await newCheckpoint(folder.path);
+  await addBlock(checkpoint, 1);
+  const committedAtFsync: number[] = [];
+  const fsync = context.mock.method(fs, "fdatasyncSync", () => {
+    const reading = beginReading(join(folder.path, checkpointFile), { segmentsFolder: "", onCorrupt: () => {} });
+    committedAtFsync.push(reading.header.segmentBytes);
+    reading.close();
+  });
+  syncBuiltinESMExports();
+  await checkpoint.finish(1);
+  fsync.mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual(committedAtFsync, [0]);
+  await checkpoint.close();
+});
+
+test("an abandoned update keeps the committed blocks of its segment", async () => {
+  using folder = testFolder();
+  const checkpoint = await newCheckpoint(folder.path);
+  await addBlock(checkpoint, 1);
+  await checkpoint.finish(1);
+  await addBlock(checkpoint, 2);
+  await checkpoint.shrink(0);
+  assert.deepEqual(await checkpoint.getMany([blockKey(1), blockKey(2)]), [Buffer.from("block 1"), null]);
+  await checkpoint.close();
+});
+
+test("the segment of an update that was never committed is deleted", async () => {
+  using folder = testFolder();
+  const checkpoint = await newCheckpoint(folder.path);
+  const leftover = join(folder.path, "segment-00000001");
+  fs.writeFileSync(leftover, "uncommitted");
+  await checkpoint.shrink(0);
+  assert.equal(fs.existsSync(leftover), false);
+  await checkpoint.close();
+});
+
+test("a new segment does not overwrite a file that a backup has linked", async () => {
+  using folder = testFolder();
+  const checkpoint = await newCheckpoint(folder.path);
+  const linked = join(folder.path, "linked");
+  fs.writeFileSync(linked, "uncommitted");
+  fs.linkSync(linked, join(folder.path, "segment-00000001"));
+  await addBlock(checkpoint, 1);
+  await checkpoint.finish(1);
+  assert.equal(fs.readFileSync(linked, "utf8"), "uncommitted");
+  await checkpoint.close();
+});
+
+test("a checkpoint whose header has changed does not open", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const database = openSqlite(join(folder.path, checkpointFile));
+  database.exec(`UPDATE header SET content = replace(content, '"firstLog":1', '"firstLog":3')`);
+  database.close();
+  assert.throws(() => new CheckpointHost(folder.path, () => {}), /header is corrupt/);
+});
