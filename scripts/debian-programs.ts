@@ -26,6 +26,11 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/bin/openssl"),
   },
   {
+    debianPackage: "pebble",
+    usedFor: "tests of automatic TLS, for which it is the CA",
+    isInstalled: () => existsSync("/usr/bin/pebble") && existsSync("/usr/bin/pebble-challtestsrv"),
+  },
+  {
     debianPackage: "haproxy",
     usedFor: "tests behind a proxy that speaks the PROXY protocol",
     isInstalled: () => existsSync("/usr/sbin/haproxy"),

@@ -47,6 +47,7 @@ const acrossNodes = ["qos1", "qos2", "redelivery", "retain-store", "session-star
 /** System tests that set their own shard count, or test only a sink, so repeating them with two shards adds nothing. */
 const fixedShardTests = [
   "administration-commands",
+  "automatic-tls",
   "bridge",
   "cluster",
   "container-memory",

@@ -37,7 +37,7 @@ export {
   replaceChecked,
   stateFolderOf,
 } from "./replace-checked.ts";
-export { previousOf, replaceFile } from "./replace-file.ts";
+export { previousOf, replaceFile, replaceFileAsync } from "./replace-file.ts";
 export { RecentMaximum } from "./recent-maximum.ts";
 export { decodeLossless, encodeLossless, warnOfInvalidLines } from "./invalid-bytes.ts";
 export { Redactor, withoutUrlCredentials } from "./redact.ts";

@@ -9,7 +9,7 @@ import { type Config, tlsListeners } from "../config/mod.ts";
 export async function checkRuntime(config: Config): Promise<void> {
   const runtime = runtimeName();
   if (runtime === "Node.js") return checkNextTick();
-  for (const { name, tls } of tlsListeners(config.listeners)) {
+  for (const { name, tls } of tlsListeners(config.listeners, null)) {
     // Deno's TLS sockets stall under backpressure. A runtime that ignored a CRL would admit revoked clients.
     const keys = { crl_file: tls.files.crlFile, psk_file: tls.files.pskFile, ciphers: tls.ciphers };
     const feature =

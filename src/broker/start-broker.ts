@@ -1,6 +1,7 @@
 import { type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
 import { type ChangedConfig, memoryWarning, completeConfig, createManagedFiles } from "../config/mod.ts";
 import { type Broker, type BrokerServices, type ClusterFiles, startShard } from "../shard/mod.ts";
+import { BrokerCertificates } from "./broker-certificates.ts";
 import { checkRuntime } from "./check-runtime.ts";
 import type { ClusterNodeConfig } from "../cluster/mod.ts";
 import { whyNoThreads, shardCountOf } from "./shard-count.ts";
@@ -33,10 +34,23 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   }
   const count = canShare ? wanted : 1;
   if (config.cluster !== null) return startNode({ ...config, cluster: config.cluster }, count, { ...services, logger });
-  if (count === 1) return startShard(config, { ...services, logger });
+  const certificates = new BrokerCertificates(config, { clock: services.clock ?? systemClock, logger });
+  if (count === 1) {
+    const shard = await startShard(config, { ...services, logger, certificates });
+    await certificates.start(null);
+    return shard;
+  }
   // Imported lazily, so that a single-shard broker does not load the thread and cluster code.
   const { sharedPorts, ThreadedBroker } = await import("../threads/mod.ts");
-  const broker = await ThreadedBroker.start({ config, count, logger, clock: systemClock, listeners: sharedPorts });
+  const broker = await ThreadedBroker.start({
+    config,
+    count,
+    logger,
+    clock: systemClock,
+    listeners: sharedPorts,
+    certificates,
+  });
+  await certificates.start(null);
   logger.info("shards started", { shards: count });
   return broker;
 }
@@ -62,6 +76,7 @@ async function startNode(
     const filesOf = (broker: Pick<Broker, "call">): ClusterFiles =>
       new ReplicatedFiles({ config, host, configuration: node.configuration, broker });
     const { slots: count, listeners, openThread: open } = node;
+    const certificates = new BrokerCertificates(config, { clock, logger });
     try {
       const broker = await ThreadedBroker.start({
         config,
@@ -72,10 +87,12 @@ async function startNode(
         open,
         peers: node,
         filesOf,
+        certificates,
       });
       host.loaders.add(() => broker.reload());
       node.onLeft = onLeft ?? ((): void => void broker.stop());
       node.supervise(broker.threads);
+      await certificates.start({ node: node.cluster.node, documentOf: (id) => node.acmeDocument(id) });
       if (shardCount > 1) logger.info("shards started", { shards: node.homeSlots.length });
       return broker;
     } catch (error) {

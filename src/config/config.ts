@@ -3,6 +3,7 @@
 import type { Static } from "typebox";
 
 import type { accessKeys, ruleKeys } from "./access-keys.ts";
+import type { acmeKeys } from "./acme-keys.ts";
 import type {
   authenticationLimitKeys,
   authenticatorKeys,
@@ -103,6 +104,9 @@ export interface AuthenticatorConfig extends Values<typeof authenticatorKeys> {
 
 type OneOrSeveral<Settings> = Settings | readonly Settings[] | null;
 
+/** `acme` */
+export type AcmeConfig = Values<typeof acmeKeys>;
+
 /** `cluster` */
 export interface ClusterConfig extends Values<typeof clusterKeys> {
   readonly tls: Values<typeof clusterTlsKeys> | null;
@@ -148,6 +152,8 @@ export interface Config extends ConfigInput {
 /** A {@link Config} in which `max_sessions`, `max_queued_bytes` and `max_retained_bytes` may be null (the default). */
 export interface ConfigInput extends TopLevel {
   readonly listeners: ListenersConfig;
+  /** Null: no automatic certificate. */
+  readonly acme: AcmeConfig | null;
   readonly auth: Values<typeof passwordKeys> & { readonly jwt: Values<typeof tokenKeys> };
   readonly acl: Values<typeof ruleKeys & typeof accessKeys>;
   readonly scram_users: Readonly<Record<string, Values<typeof scramUserKeys>>>;
@@ -182,12 +188,13 @@ interface ClusterSettings extends Partial<Omit<ClusterConfig, "nodes" | "etcd">>
 
 /** Programmatic configuration: any subset of {@link Config}. Omitted keys get their defaults. */
 export type ConfigSettings = Partial<
-  Omit<ConfigInput, "listeners" | "auth" | "acl" | "authenticators" | "hook" | "hooks" | "cluster">
+  Omit<ConfigInput, "listeners" | "acme" | "auth" | "acl" | "authenticators" | "hook" | "hooks" | "cluster">
 > & {
   readonly listeners?: {
     readonly [Name in keyof ListenersConfig]?: Loose<NonNullable<ListenersConfig[Name]>> | null;
   };
   readonly auth?: Partial<Omit<Config["auth"], "jwt">> & { readonly jwt?: Partial<Config["auth"]["jwt"]> };
+  readonly acme?: (Partial<AcmeConfig> & Pick<AcmeConfig, "domains">) | null;
   readonly acl?: Partial<Config["acl"]>;
   readonly authenticators?: readonly {
     readonly [Name in keyof AuthenticatorConfig]?: Partial<AuthenticatorConfig[Name]>;

@@ -180,8 +180,16 @@ export const certificateKeys = {
       "has only one certificate, its chain is completed from this file.",
     ],
   },
-  key_file: { type: "string", description: "PEM file with the server's private key." },
-  cert_file: { type: "string", description: "PEM file with the server's certificate chain." },
+  key_file: {
+    type: "string",
+    default: "",
+    description: "PEM file with the server's private key. Required unless acme is set.",
+  },
+  cert_file: {
+    type: "string",
+    default: "",
+    description: "PEM file with the server's certificate chain. Required unless acme is set.",
+  },
   certificates: {
     type: "array",
     items: {
@@ -225,12 +233,12 @@ export const tlsKeys = {
   key_file: {
     type: "string",
     default: "",
-    description: "PEM file with the server's private key. Required unless psk_file is set.",
+    description: "PEM file with the server's private key. Required unless acme or psk_file is set.",
   },
   cert_file: {
     type: "string",
     default: "",
-    description: "PEM file with the server's certificate chain. Required unless psk_file is set.",
+    description: "PEM file with the server's certificate chain. Required unless acme or psk_file is set.",
   },
   psk_file: {
     type: ["string", "null"],

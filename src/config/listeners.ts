@@ -1,3 +1,4 @@
+import { parseListenerAddress } from "./address.ts";
 import type {
   CertificateConfig,
   Config,
@@ -52,6 +53,17 @@ export function ruleConfigsOf({ acl, listeners }: Pick<Config, "acl" | "listener
   return [acl, ...clientListeners(listeners).flatMap(({ settings }) => settings.acl ?? [])];
 }
 
+/** Where the automatic certificate is kept. */
+export interface AcmeFiles {
+  readonly folder: string;
+  /** The private key and the chain. It does not exist until the first order has succeeded. */
+  readonly certificateFile: string;
+  /** The pending challenges of tls-alpn-01. */
+  readonly challengesFile: string;
+  /** The port of tls-alpn-01; null for the other challenges. */
+  readonly alpnPort: number | null;
+}
+
 /** The TLS settings of a listener. */
 export interface TlsConfig {
   readonly files: {
@@ -62,7 +74,11 @@ export interface TlsConfig {
     readonly crlCheck: TlsListenerConfig["crl_check"];
     /** If set, there are no certificates. */
     readonly pskFile: string | null;
+    /** The entry of `certificates` that comes from `acme`, and may not exist yet. */
+    readonly automaticFile: string | null;
   };
+  /** Set if the listener has the port of tls-alpn-01; see {@link AcmeFiles.challengesFile}. */
+  readonly challengesFile: string | null;
   readonly pskHint: string | null;
   /** An OpenSSL cipher list; null: the default. */
   readonly ciphers: string | null;
@@ -73,10 +89,22 @@ export interface TlsConfig {
   readonly required: boolean;
 }
 
-export function tlsConfigOf(settings: CertificateConfig | TlsListenerConfig): TlsConfig {
-  const all = [settings, ...settings.certificates];
+/** Returns the TCP port of a listener address, or null for a Unix socket. */
+export function portOf(addr: string): number | null {
+  const address = parseListenerAddress(addr);
+  return address?.kind === "tcp" ? address.port : null;
+}
+
+/** A listener with neither a certificate nor pre-shared keys gets the automatic certificate. */
+export function tlsConfigOf(
+  settings: TlsListenerConfig | (CertificateConfig & { readonly addr: string }),
+  acme: AcmeFiles | null,
+): TlsConfig {
   const mqtt = "psk_file" in settings ? settings : null;
   const pskFile = mqtt?.psk_file ?? null;
+  const automaticFile = pskFile === null && settings.cert_file === "" ? (acme?.certificateFile ?? null) : null;
+  const first = automaticFile === null ? settings : { cert_file: automaticFile, key_file: automaticFile };
+  const all = [first, ...settings.certificates];
   const certificates = pskFile === null ? all.map((one) => ({ certFile: one.cert_file, keyFile: one.key_file })) : [];
   return {
     files: {
@@ -85,7 +113,9 @@ export function tlsConfigOf(settings: CertificateConfig | TlsListenerConfig): Tl
       crlFile: settings.crl_file,
       crlCheck: mqtt?.crl_check ?? "chain",
       pskFile,
+      automaticFile,
     },
+    challengesFile: acme !== null && acme.alpnPort === portOf(settings.addr) ? acme.challengesFile : null,
     pskHint: mqtt?.psk_hint ?? null,
     ciphers: mqtt?.ciphers ?? null,
     versionMin: settings.tls_version_min,
@@ -95,10 +125,14 @@ export function tlsConfigOf(settings: CertificateConfig | TlsListenerConfig): Tl
 }
 
 /** All listeners that have TLS, `http` included. */
-export function tlsListeners(listeners: ListenersConfig): { readonly name: string; readonly tls: TlsConfig }[] {
+export function tlsListeners(
+  listeners: ListenersConfig,
+  acme: AcmeFiles | null,
+): { readonly name: string; readonly tls: TlsConfig }[] {
   const found = clientListeners(listeners).flatMap(({ kind, name, settings }) => {
-    return kind === "mqtts" || kind === "wss" ? [{ name, tls: tlsConfigOf(settings) }] : [];
+    return kind === "mqtts" || kind === "wss" ? [{ name, tls: tlsConfigOf(settings, acme) }] : [];
   });
-  const tls = listeners.http?.tls ?? null;
-  return tls === null ? found : [...found, { name: "http", tls: tlsConfigOf(tls) }];
+  const { http } = listeners;
+  if (http === null || http.tls === null) return found;
+  return [...found, { name: "http", tls: tlsConfigOf({ ...http.tls, addr: http.addr }, acme) }];
 }

@@ -4,7 +4,16 @@
  */
 export { addressMatcher, matchAddresses, parseAddressRange } from "./address-range.ts";
 export { boundAddresses, isLocal, type ListenerAddress, parseListenerAddress } from "./address.ts";
+export {
+  acmeAddressOf,
+  acmeChallengeOf,
+  type AcmeChallengeType,
+  acmeDomainsOf,
+  acmeFilesOf,
+  listenerOnAcmePort,
+} from "./acme.ts";
 export type {
+  AcmeConfig,
   ChangedConfig,
   ClusterConfig,
   AuthenticatorConfig,
@@ -36,6 +45,7 @@ export {
 export { databaseKeys, databaseTlsKey, mysqlConnectionKeys, tlsKey } from "./connection-keys.ts";
 export { changedKeys } from "./changed-keys.ts";
 export {
+  type AcmeFiles,
   type ClientListener,
   type ClientListenerKind,
   clientListeners,

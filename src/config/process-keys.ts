@@ -48,7 +48,7 @@ export const processKeys = {
     default: "./akasa-data",
     description: [
       "Directory of the durable store. Only one process can use it at a time. With durability memory, only",
-      "managed_files uses it.",
+      "managed_files and acme use it.",
     ],
   },
   managed_files: {

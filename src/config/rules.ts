@@ -1,6 +1,7 @@
 // Validation that involves several keys. It runs after the schema validation has passed.
 
 import { isTenantName, tenantNameRule } from "../base/mod.ts";
+import { acmeProblems } from "./acme.ts";
 import { isLocal, parseListenerAddress } from "./address.ts";
 import { durabilityProblems } from "./durability.ts";
 import { httpProxyProblems } from "./http-problems.ts";
@@ -16,6 +17,8 @@ import { valueAt } from "./validate.ts";
 export function ruleProblems(config: Config, given: unknown): Problem[] {
   return [
     ...listenerProblems(config),
+    ...missingCertificates(config),
+    ...acmeProblems(config),
     ...accessProblems(config.acl, []),
     ...authenticationProblems(config, given),
     ...rangeProblems(config),
@@ -101,11 +104,7 @@ function singleProblems(listener: ClientListener): Problem[] {
 function keyProblems(settings: TlsListenerConfig, path: readonly string[]): Problem[] {
   const problem = (key: string, message: string): Problem => ({ path: [...path, key], message });
   if (settings.psk_file === null) {
-    const missing = (["key_file", "cert_file"] as const).filter((key) => settings[key] === "");
-    return [
-      ...missing.map((key) => problem(key, "missing; expected a file (or psk_file, for pre-shared keys)")),
-      ...(settings.psk_hint === null ? [] : [problem("psk_hint", "expected null: it has no effect without psk_file")]),
-    ];
+    return settings.psk_hint === null ? [] : [problem("psk_hint", "expected null: it has no effect without psk_file")];
   }
   const isSet = {
     cert_file: settings.cert_file !== "",
@@ -116,6 +115,21 @@ function keyProblems(settings: TlsListenerConfig, path: readonly string[]): Prob
   return Object.entries(isSet)
     .filter(([, value]) => value)
     .map(([key]) => problem(key, "not allowed with psk_file; use a second listener for certificates"));
+}
+
+/** With `acme`, a listener may omit its certificate and its key, but not only one of them. */
+function missingCertificates({ listeners, acme }: Config): Problem[] {
+  const missingIn = (settings: CertificateConfig, path: readonly string[], message: string): Problem[] => {
+    const missing = (["key_file", "cert_file"] as const).filter((key) => settings[key] === "");
+    return acme !== null && missing.length === 2 ? [] : missing.map((key) => ({ path: [...path, key], message }));
+  };
+  const ofClients = clientListeners(listeners).flatMap(({ settings, path }) => {
+    if (!("psk_file" in settings) || settings.psk_file !== null) return [];
+    return missingIn(settings, path, "missing; expected a file (or psk_file, for pre-shared keys)");
+  });
+  const tls = listeners.http?.tls ?? null;
+  const message = "missing; expected a file (or acme, for an automatic certificate)";
+  return tls === null ? ofClients : [...ofClients, ...missingIn(tls, ["listeners", "http", "tls"], message)];
 }
 
 function certificateProblems(settings: CertificateConfig, path: readonly string[]): Problem[] {

@@ -1,6 +1,7 @@
 // Assembles the schema of the whole configuration from the `*-keys.ts` files.
 
 import { accessKeys, ruleKeys } from "./access-keys.ts";
+import { acmeKeys } from "./acme-keys.ts";
 import { passwordKeys, saslMechanisms, scramUserKeys, tokenKeys } from "./authentication-keys.ts";
 import {
   anyoneKeys,
@@ -178,9 +179,15 @@ const cluster: KeySchema = {
   listKey: "nodes",
 };
 
+const acme = kind(
+  "Obtains and renews a certificate by ACME, for mqtts, wss and http.tls without cert_file. See docs/guide/listeners.md.",
+  acmeKeys,
+);
+
 /** The chapters of the configuration, in documentation order. */
 export const chapters: readonly Chapter[] = [
   { title: "Listeners", keys: { listeners } },
+  { title: "Automatic TLS", keys: { acme } },
   {
     title: "Authentication",
     keys: {

@@ -13,7 +13,14 @@ import {
   AkasaError,
 } from "../base/mod.ts";
 import type { Broker, ClusterStatus, ListenerStats } from "../broker/mod.ts";
-import { addressMatcher, createConfig, type HttpListenerConfig, isLocal, parseListenerAddress } from "../config/mod.ts";
+import {
+  type AcmeFiles,
+  addressMatcher,
+  createConfig,
+  type HttpListenerConfig,
+  isLocal,
+  parseListenerAddress,
+} from "../config/mod.ts";
 import { addApi, addJoiningApi, type CallerDependencies } from "./api.ts";
 import { type ApiKeys, readApiKeys } from "./auth/api-keys.ts";
 import { currentKeysGate } from "./auth/await-current-keys.ts";
@@ -38,6 +45,8 @@ export interface AdminOptions {
   readonly nodeId: string;
   /** The Akasa version reported by /health and `akasa_build_info`. */
   readonly version: string;
+  /** The automatic certificate, for `tls` without `cert_file`. Default: none. */
+  readonly acme?: AcmeFiles | null;
   /** Default: no logging. */
   readonly logger?: Logger;
   /** Exposes the log through the API. Default: the log is not exposed. */
@@ -55,7 +64,7 @@ export interface AdminOptions {
 /** Options of {@link startJoiningAdmin}. */
 export interface JoiningAdminOptions extends Pick<
   AdminOptions,
-  "listener" | "nodeId" | "version" | "logger" | "clock"
+  "listener" | "nodeId" | "version" | "acme" | "logger" | "clock"
 > {
   readonly status: () => ClusterStatus;
 }
@@ -195,7 +204,7 @@ export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> 
 }
 
 async function serve(
-  options: Pick<AdminOptions, "listener" | "logger" | "clock" | "offersLink" | "replaces">,
+  options: Pick<AdminOptions, "listener" | "acme" | "logger" | "clock" | "offersLink" | "replaces">,
   routesOf: (readListener: () => ListenerStats | null) => Routes,
 ): Promise<Admin> {
   const { listener, offersLink = false, logger = silentLogger, clock = systemClock, replaces = null } = options;
@@ -246,7 +255,7 @@ async function serve(
   };
   let stopping: Promise<void> | null = null;
   try {
-    handshakes = await openHandshakes(app.server, listener, { clock, logger });
+    handshakes = await openHandshakes(app.server, listener, { clock, logger, acme: options.acme ?? null });
     await replaces?.stop();
     const { address, port, local: isLocalOnly } = await listen(app.server, listener);
     const isOpen = !isLocalOnly && listener.tls?.fail_if_no_peer_cert !== true;

@@ -1,7 +1,7 @@
 import type { Server } from "node:http";
 import { type Clock, Denials, type Logger } from "../base/mod.ts";
 import { type ListenerStats, readListener } from "../broker/mod.ts";
-import { addressMatcher, type HttpListenerConfig, tlsConfigOf } from "../config/mod.ts";
+import { type AcmeFiles, addressMatcher, type HttpListenerConfig, tlsConfigOf } from "../config/mod.ts";
 import { addHandshakes, newHandshakeCounters, type ServerHandshakes } from "../listener/mod.ts";
 
 const loopback = ["127.0.0.0/8", "::1"];
@@ -18,9 +18,9 @@ export interface HttpHandshakes extends Pick<ServerHandshakes, "reload" | "close
 export async function openHandshakes(
   server: Server,
   listener: HttpListenerConfig,
-  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
+  { clock, logger, acme }: { readonly clock: Clock; readonly logger: Logger; readonly acme: AcmeFiles | null },
 ): Promise<HttpHandshakes | null> {
-  const { proxy_mode: mode, trusted_proxies: proxies, tls } = listener;
+  const { proxy_mode: mode, trusted_proxies: proxies, tls, addr } = listener;
   if (mode === null && tls === null) return null;
   const counters = newHandshakeCounters();
   const name = "http";
@@ -28,7 +28,7 @@ export async function openHandshakes(
     server,
     {
       proxy: mode === null ? null : { mode, trusted: addressMatcher(proxies ?? loopback), identityPart: null },
-      tls: tls === null ? null : { ...tlsConfigOf(tls), ticketSecret: null, identityPart: null },
+      tls: tls === null ? null : { ...tlsConfigOf({ ...tls, addr }, acme), ticketSecret: null, identityPart: null },
     },
     {
       name,

@@ -24,7 +24,8 @@ export class NativeTls {
   readonly #memory = new TlsBuffers();
   /** Postponed handshakes, in FIFO order. */
   readonly #queue = new Set<TlsChannel>();
-  #server: TlsServerHandle;
+  /** Null until ACME has provided the first certificate. */
+  #server: TlsServerHandle | null;
   #material: TlsMaterial;
 
   /** @throws AkasaError `file_malformed` */
@@ -41,6 +42,10 @@ export class NativeTls {
   }
 
   readonly admit: Admit = (carrier, handshake) => {
+    if (this.#server === null) {
+      handshake.refuse("tls", "the listener has no certificate yet");
+      return null;
+    }
     return new TlsChannel({
       carrier,
       server: this.#server,
@@ -92,7 +97,8 @@ export class NativeTls {
     else channel.owner = owner;
   }
 
-  #serverOf(material: TlsMaterial): TlsServerHandle {
+  #serverOf(material: TlsMaterial): TlsServerHandle | null {
+    if (material.certificates.length === 0) return null;
     return new this.#options.newServer(material.nativeSettings(this.#options.clients), this.#memory);
   }
 }

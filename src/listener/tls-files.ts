@@ -16,6 +16,8 @@ export interface TlsFiles {
   readonly crlCheck?: "chain" | "leaf";
   /** The pre-shared keys of a listener without certificates. */
   readonly pskFile?: string | null;
+  /** The entry of `certificates` that comes from ACME. It is skipped until it is usable. */
+  readonly automaticFile?: string | null;
 }
 
 /** A certificate chain as it was read and checked. */
@@ -60,7 +62,13 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   const loaded: LoadedCertificate[] = [];
   for (const { certFile, keyFile } of certificates) {
     yield;
-    loaded.push(loadCertificate(certFile, read(certFile), keyFile, read(keyFile)));
+    try {
+      const pem = read(certFile);
+      // A file with both parts is read once, because it may be replaced at any time.
+      loaded.push(loadCertificate(certFile, pem, keyFile, keyFile === certFile ? pem : read(keyFile)));
+    } catch (error) {
+      if (certFile !== files.automaticFile || !(error instanceof AkasaError)) throw error;
+    }
   }
   const authorities = caFile === null ? [] : blocksOf(read(caFile), "CERTIFICATE", caFile);
   const trusted: X509Certificate[] = [];

@@ -12,6 +12,8 @@ export interface TlsSettings {
   readonly ciphers?: string | null;
   /** A secret shared by listeners that resume each other's TLS sessions; null if sessions are not shared. */
   readonly ticketSecret: string | null;
+  /** Set if the listener responds to the ACME challenge tls-alpn-01; see `alpnCallbackFor`. */
+  readonly challengesFile?: string | null;
 }
 
 /** Loaded TLS files, prepared for node:tls. */
@@ -65,9 +67,16 @@ export class TlsMaterial {
     }
   }
 
-  /** False if only node:tls supports the settings: the addon has no pre-shared keys, and fixed TLS 1.3 suites. */
+  /** See {@link TlsSettings.challengesFile}. */
+  get challengesFile(): string | null {
+    return this.#settings.challengesFile ?? null;
+  }
+
+  /** False if the settings need node:tls: the addon has no pre-shared keys or ALPN, and fixed TLS 1.3 suites. */
   get suitsAddon(): boolean {
-    return this.preSharedKeys === null && !(this.#settings.ciphers ?? "").includes("TLS_");
+    return (
+      this.challengesFile === null && this.preSharedKeys === null && !(this.#settings.ciphers ?? "").includes("TLS_")
+    );
   }
 
   /** Returns the equivalent settings for the native addon. */
@@ -134,7 +143,8 @@ function* contextsOf(loaded: LoadedTlsFiles, settings: TlsSettings): Steps<Conte
     yield;
     all.push(createSecureContext(one));
   }
-  return { options: options[0] as SecureContextOptions, all };
+  // Without a certificate, every handshake fails.
+  return { options: options[0] ?? { minVersion: versionMin }, all };
 }
 
 /** Ciphers with forward secrecy come first. DHE is slow, so it is only for clients that offer nothing else. */

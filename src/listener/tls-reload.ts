@@ -56,6 +56,8 @@ export class TlsReload {
       return;
     }
     if (this.#closed || material.digest === this.#material.digest) return;
+    // The automatic certificate is missing or damaged, and is about to be written again.
+    if (material.certificates.length < this.#material.certificates.length) return;
     this.#material = material;
     onChange(material);
     const keys = material.preSharedKeys;
@@ -72,7 +74,9 @@ export class TlsReload {
   async #poll(): Promise<void> {
     const signature = (await Promise.all(pathsOf(this.#options.settings.files).map(fileSignature))).join();
     if (this.#closed) return;
-    const changed = this.#signature !== null && signature !== this.#signature;
+    // The automatic certificate may have arrived between the first load and the first poll.
+    const isAutomatic = typeof this.#options.settings.files.automaticFile === "string";
+    const changed = (isAutomatic || this.#signature !== null) && signature !== this.#signature;
     this.#signature = signature;
     if (changed) await this.reload();
   }

@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Clock } from "../base/mod.ts";
+import { acmeProtocol, alpnCallbackFor } from "./alpn-challenge.ts";
 import { certified, type IdentityPart, readCertificate } from "./certificate.ts";
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
 import type { TlsMaterial } from "./tls-material.ts";
@@ -45,6 +46,7 @@ export class TlsStage {
       // connection without reporting why. The drawback is that the client gets no alert.
       rejectUnauthorized: false,
       SNICallback: (serverName, callback) => callback(null, this.#material.contextFor(serverName) ?? undefined),
+      ...(material.challengesFile === null ? {} : { ALPNCallback: alpnCallbackFor(material.challengesFile) }),
       ...(material.preSharedKeys === null
         ? {}
         : { pskCallback: (socket: TLSSocket, identity: string) => this.#keyOf(socket, identity) }),
@@ -80,6 +82,11 @@ export class TlsStage {
     const connection = this.#incoming.getStore();
     if (connection === undefined) {
       socket.destroy();
+      return;
+    }
+    if (socket.alpnProtocol === acmeProtocol) {
+      connection.handshake.over();
+      socket.on("error", () => {}).destroySoon();
       return;
     }
     const { verify, required, identityPart, usesPskIdentity = false } = this.#clients;

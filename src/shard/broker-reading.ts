@@ -4,6 +4,7 @@ import type { HookStatistics } from "../hooks/mod.ts";
 import type { DestinationStats, StepStatsByName, TenantReport } from "../operations/mod.ts";
 import type { Statistics } from "../session/mod.ts";
 import type { JournalStatistics } from "../store/mod.ts";
+import type { CertificateStats } from "./certificate-service.ts";
 import type { ListenerStats } from "./listener-reading.ts";
 import type { QueuedTotals } from "./queued-totals.ts";
 
@@ -104,6 +105,7 @@ export interface EmbeddedGauges extends BrokerGauges {
 /** Broker statistics in the embedding API, including deprecated aliases. */
 export interface EmbeddedStats extends BrokerStats {
   readonly gauges: EmbeddedGauges;
+  readonly certificates?: CertificateStats;
   readonly statistics: BrokerStatistics & {
     /** @deprecated The same as `pendingConnectBytes`. */
     readonly strangerBytes: number;

@@ -1,7 +1,7 @@
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { readRuleFile } from "../access/mod.ts";
-import { type Logger, systemClock, AkasaError } from "../base/mod.ts";
-import { allHooksOf, type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
+import { type Logger, readPemFile, systemClock, AkasaError } from "../base/mod.ts";
+import { acmeFilesOf, allHooksOf, type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
 import type { StoreView } from "../store/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
@@ -33,9 +33,10 @@ export async function problemsInFiles(
       return file !== null && readRuleFile(file, { format, fallback, logger });
     }),
     async () => config.bans_file !== null && (await import("./kept-bans.ts")).readBans(config.bans_file),
-    ...tlsListeners(config.listeners).map(({ name, tls }) => () => {
+    ...tlsListeners(config.listeners, acmeFilesOf(config)).map(({ name, tls }) => () => {
       return checkTlsFiles({ ...tls, ticketSecret: null }, { ...services, name });
     }),
+    () => typeof config.acme?.ca_file === "string" && readPemFile(config.acme.ca_file),
     ...allHooksOf(config).map((module) => async () => modules.push(...(await loadModules([module])))),
   ];
   const problems: AkasaError[] = [];

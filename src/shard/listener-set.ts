@@ -1,6 +1,6 @@
 import { type RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
 import type { Clock, Logger } from "../base/mod.ts";
-import { type ClientListener, clientListeners, type Config } from "../config/mod.ts";
+import { type AcmeFiles, type ClientListener, clientListeners, type Config } from "../config/mod.ts";
 import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
@@ -16,6 +16,7 @@ export interface ListenerSetDependencies {
   readonly authorizer: RuleAuthorizer;
   readonly transport: Transport;
   readonly ticketSecret: string | null;
+  readonly acme: AcmeFiles | null;
   readonly clock: Clock;
   readonly logger: Logger;
 }

@@ -51,3 +51,4 @@ export type { SystemStats } from "./system-values.ts";
 export type { ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
 export type { ConfigurationDrift } from "./cluster-reading.ts";
 export type { ShardNode } from "./cluster-flows.ts";
+export type { AcmeStats, CertificateService, CertificateStats } from "./certificate-service.ts";

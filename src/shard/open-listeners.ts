@@ -1,5 +1,6 @@
 import { assert, type Clock, type Denials, type Logger } from "../base/mod.ts";
 import {
+  type AcmeFiles,
   addressMatcher,
   boundAddresses,
   type ClientListener,
@@ -31,6 +32,7 @@ export interface ListenerDependencies {
   readonly reserveConnectBytes: ReserveConnectBytes;
   /** See `TlsSettings`. */
   readonly ticketSecret: string | null;
+  readonly acme: AcmeFiles | null;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly denials: Denials;
@@ -145,9 +147,9 @@ type BeforeMqtt = Pick<Parameters<typeof openClientListener>[0], "tls" | "webSoc
 
 function beforeMqtt(
   client: Exclude<ClientListener, { kind: "mqtt" }>,
-  { gate, reserveConnectBytes, ticketSecret }: ListenerDependencies,
+  { gate, reserveConnectBytes, ticketSecret, acme }: ListenerDependencies,
 ): BeforeMqtt {
-  const tls = client.kind === "ws" ? null : tlsOf(client.settings, ownSecret(client, ticketSecret));
+  const tls = client.kind === "ws" ? null : tlsOf(client.settings, ownSecret(client, ticketSecret), acme);
   if (client.kind === "mqtts") return { tls, webSocket: null };
   const { path, allowed_origins: allowedOrigins, trusted_proxies: proxies } = client.settings;
   // Trust no proxy by default: a client can forge the header through a proxy that does not overwrite it.
@@ -172,9 +174,10 @@ function ownSecret(
 function tlsOf(
   settings: Extract<ClientListener, { kind: "mqtts" }>["settings"],
   ticketSecret: string | null,
+  acme: AcmeFiles | null,
 ): NonNullable<BeforeMqtt["tls"]> {
   const usesPskIdentity = settings.use_identity_as_username === "psk";
-  return { ...tlsConfigOf(settings), ticketSecret, identityPart: identityPartOf(settings), usesPskIdentity };
+  return { ...tlsConfigOf(settings, acme), ticketSecret, identityPart: identityPartOf(settings), usesPskIdentity };
 }
 
 function identityPartOf(settings: ClientListener["settings"]): IdentityPart | null {

@@ -6,6 +6,7 @@ import { drainShard } from "./drain-shard.ts";
 import type { Broker, BrokerListener, OneShard } from "./start-shard.ts";
 import type { BrokerActions } from "./broker-actions.ts";
 import { withDeprecatedAliases } from "./broker-reading.ts";
+import type { CertificateService } from "./certificate-service.ts";
 import { BrokerMethods } from "./client-methods.ts";
 import { noCluster } from "./cluster-reading.ts";
 import type { HookSet } from "./hook-set.ts";
@@ -28,6 +29,7 @@ export interface RunningShardDependencies {
   readonly hookSet: HookSet;
   readonly bans: OperatorBans | null;
   readonly streams: StreamsLoader;
+  readonly certificates: CertificateService | null;
   /** Reloads the user, key and rule files that have changed. */
   readonly reloadFiles: () => Promise<unknown>;
 }
@@ -94,7 +96,9 @@ export class RunningShard extends BrokerMethods implements OneShard {
     const { sessions, actions } = sources.shard;
     const queued = await countQueued(sessions.clients(), (step) => actions.steps.time("read", step));
     const destinations = await actions.readDestinations();
-    const stats = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
+    const certificates = await this.#dependencies.certificates?.read();
+    const own = actions.steps.time("read", () => withDeprecatedAliases(readShard(sources, queued)));
+    const stats = certificates === undefined ? own : { ...own, certificates };
     return destinations === null ? stats : { ...stats, destinations };
   };
 

@@ -10,7 +10,7 @@ import {
   systemClock,
   unpredictableRandom,
 } from "../base/mod.ts";
-import { type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
+import { acmeFilesOf, type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { type Carrier, loadMesh } from "../mesh/mod.ts";
 import type { FlowsDependencies } from "../flow/mod.ts";
@@ -32,6 +32,7 @@ import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
 import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
 import type { ClusterAddresses, ClusterChange, ClusterStatus, DrainChange, DrainStatus } from "./cluster-reading.ts";
 import type { DrainProgress, DrainStep } from "./drain-shard.ts";
+import type { CertificateService } from "./certificate-service.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
 import { type BrokerState, Lifetime } from "./lifetime.ts";
@@ -79,6 +80,8 @@ export interface OneShardDependencies extends BrokerServices {
   readonly carrier?: Carrier;
   /** Shards in this process. Default: `config.shards`, which is the number of slots. */
   readonly localShards?: number;
+  /** Absent if this is one of several shards, whose supervisor has it. */
+  readonly certificates?: CertificateService;
   /** Absent outside a cluster. */
   readonly node?: ShardNode | undefined;
   /** Shared secret that lets a TLS session resume on another shard. Default: none, for a single shard. */
@@ -230,15 +233,16 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const hookSet = new HookSet(hooks, services.hooks, logger, () => {
     if (warns) warnOfUncheckedRewrites(applied, hooks.modules, logger);
   });
-  const { ticketSecret = null } = services;
-  const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ticketSecret, clock, logger });
+  const { ticketSecret = null, certificates = null } = services;
+  const tls = { ticketSecret, acme: acmeFilesOf(config) };
+  const listenerSet = new ListenerSet({ shard, authenticators, authorizer, transport, ...tls, clock, logger });
   const listeners = listenerSet.open;
   const streams = new StreamsLoader(shard, random, services.node ?? null);
   actions.streams = streams.load;
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
-    await listenerSet.close();
+    await Promise.all([listenerSet.close(), certificates?.close()]);
     actions.stopConsumers();
     streams.stop();
     await stopFlows?.();
@@ -289,6 +293,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const applyConfig = async (next: Config): Promise<void> => {
     applied = renewedConfig(config, next);
     renewSettings(settings, next, descriptors);
+    certificates?.apply(next);
     await streams.declare(next);
     await listenerSet.apply(next);
   };
@@ -299,7 +304,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
   const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans, streams };
-  return new RunningShard({ ...parts, applyConfig, reloadFiles });
+  return new RunningShard({ ...parts, certificates, applyConfig, reloadFiles });
 }
 
 /** Every cluster node reports client events, even a node without the flows directory. */

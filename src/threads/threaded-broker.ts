@@ -18,6 +18,7 @@ import {
   type BrokerListener,
   type BrokerState,
   BrokerMethods,
+  type CertificateService,
   type ClusterAddresses,
   type ClusterChange,
   type EmbeddedStats,
@@ -38,6 +39,7 @@ import { ThreadAudience } from "./thread-audience.ts";
 
 /** Options of a {@link ThreadedBroker}. */
 export type ThreadedOptions = Omit<ThreadsOptions, "onEvent" | "onStarted"> & {
+  readonly certificates?: CertificateService;
   /** Creates {@link Broker.clusterFiles}. Omitted outside a cluster. */
   readonly filesOf?: (broker: Pick<Broker, "call">) => ClusterFiles;
 };
@@ -50,19 +52,23 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   readonly #audience: ThreadAudience;
   readonly #lifetime: Lifetime;
   readonly #peers: ClusterPeers | null;
+  readonly #certificates: CertificateService | null;
 
   private constructor(options: ThreadedOptions, threads: ShardThreads, audience: ThreadAudience) {
     super();
     const { config, clock, peers = null } = options;
     this.#peers = peers;
+    this.#certificates = options.certificates ?? null;
     this.nodeId = config.node_id;
     this.clusterFiles = options.filesOf?.(this) ?? null;
     this.#threads = threads;
     this.#audience = audience;
     const { publish, read } = { publish: this.publish.bind(this), read: () => this.#systemStats() };
     const systemTopics = openSystemTopics(config, { actions: { publish, call: this.call }, clock, read });
-    this.#lifetime = new Lifetime(() => {
+    this.#lifetime = new Lifetime(async () => {
       systemTopics?.stop();
+      // In a cluster, an order must release its lock while etcd is still reachable.
+      await options.certificates?.close();
       return threads.stop();
     });
   }
@@ -116,7 +122,8 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   }
 
   async read(): Promise<EmbeddedStats> {
-    return withDeprecatedAliases(await this.#threads.read());
+    const [own, certificates] = await Promise.all([this.#threads.read(), this.#certificates?.read()]);
+    return { ...withDeprecatedAliases(own), ...(certificates === undefined ? {} : { certificates }) };
   }
 
   async reload(): Promise<void> {
@@ -124,7 +131,9 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   }
 
   applyConfig(config: ChangedConfig): Promise<readonly BrokerListener[]> {
-    return this.#threads.applyConfig(completeConfig(config));
+    const complete = completeConfig(config);
+    this.#certificates?.apply(complete);
+    return this.#threads.applyConfig(complete);
   }
 
   async reloadHooks(modules?: readonly HookReference[]): Promise<void> {

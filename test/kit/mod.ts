@@ -85,3 +85,4 @@ export { TestAuthority, type TestCertificate, type TestCertificateOptions } from
 export { openStream, type TestListener } from "./test-listener.ts";
 export { uniqueName } from "./unique-name.ts";
 export { lengthPrefixed, propertyBlock, u16, u32, varint } from "./wire-bytes.ts";
+export { Pebble } from "./pebble.ts";

@@ -6,7 +6,14 @@ import type { Command } from "commander";
 import { LogFeed, type Logger, packageVersion, systemClock, AkasaError } from "../../base/mod.ts";
 import type { Admin, ConfigControl } from "../../http/mod.ts";
 import type { Broker, BrokerServices, ClusterStatus } from "../../broker/mod.ts";
-import { clientListeners, type Config, isLocal, type LoadedConfig, parseListenerAddress } from "../../config/mod.ts";
+import {
+  acmeFilesOf,
+  clientListeners,
+  type Config,
+  isLocal,
+  type LoadedConfig,
+  parseListenerAddress,
+} from "../../config/mod.ts";
 import { BrokerSignals } from "../broker-signals.ts";
 import { asConfigError } from "../config-error.ts";
 import {
@@ -166,6 +173,7 @@ async function startJoiningAdmin(config: Config, status: () => ClusterStatus, lo
     listener,
     nodeId: config.node_id,
     version: packageVersion(),
+    acme: acmeFilesOf(config),
     status,
     logger,
   });
@@ -219,6 +227,7 @@ async function startAdmin(
   try {
     return await http.startAdmin({
       listener,
+      acme: acmeFilesOf(config),
       nodeId: config.node_id,
       version: packageVersion(),
       ...services,

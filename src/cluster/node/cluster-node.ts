@@ -1,4 +1,5 @@
 import { deserialize, serialize } from "node:v8";
+import type { SharedDocument } from "../../acme/mod.ts";
 import { assert, pause } from "../../base/mod.ts";
 import { shardsMax } from "../../mesh/mod.ts";
 import type { BrokerStats, ClusterAddresses, ClusterChange, ClusterStatus, DrainStep } from "../../shard/mod.ts";
@@ -16,6 +17,7 @@ import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
 import { ClusterDrain, drainTargets } from "../lifecycle/cluster-drain.ts";
 import { raiseVersions } from "../lifecycle/stored-versions.ts";
 import { type ConfigurationHost, NodeConfiguration } from "../configuration/node-configuration.ts";
+import { acmeDocument } from "./acme-document.ts";
 import { ClusterBans } from "./cluster-bans.ts";
 import { readNodes, refusalsIn } from "./cluster-view.ts";
 import { DiskHealth } from "./disk-health.ts";
@@ -232,6 +234,14 @@ export class ClusterNode implements ClusterPeers {
     // The shard's last events must reach the log before anything that other nodes record about its end.
     await run?.data.forget(shard % this.slots);
     run?.relay.remove(shard);
+  }
+
+  /** Returns the shared state of an automatic certificate. */
+  acmeDocument(id: string): SharedDocument {
+    const { client, name: own } = this.#options;
+    const peers = (): string[] =>
+      this.cluster.nodes.flatMap(({ name, state }) => (name === own || state === "gone" ? [] : [name]));
+    return acmeDocument(client, id, peers);
   }
 
   change(change: ClusterChange): Promise<ClusterAddresses> {

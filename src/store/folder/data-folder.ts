@@ -19,8 +19,8 @@ export const storeFolder = "store";
 /** The subdirectory that contains the LevelDB database of formats 1 to 3. */
 export const levelFolder = "db";
 
-/** The managed files and the key for local commands, which can be in a data directory before it has a store. */
-const entriesWithoutStore = ["managed", "control.key"];
+/** The managed files, the key for local commands and automatic certificates, which need no store beside them. */
+const entriesWithoutStore = ["managed", "control.key", "acme"];
 
 /** A file in {@link storeFolder} that exists until a migration has removed {@link levelFolder}. */
 export const migrationMarker = "MIGRATING";

@@ -1,0 +1,183 @@
+// Automatic TLS against pebble, a real ACME CA on loopback.
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { after } from "node:test";
+import { AutomaticCertificate } from "../../src/acme/mod.ts";
+import { type Clock, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
+import { acmeFilesOf, createConfig } from "../../src/config/mod.ts";
+import { sendHttpRequest } from "../../src/runtime/mod.ts";
+import { sharedPorts, ThreadedBroker } from "../../src/threads/mod.ts";
+import { type ConfigOverrides, freePorts, Pebble, temporaryFolder, transportUnderTest } from "../kit/mod.ts";
+import { akasa } from "./akasa-process.ts";
+import { MqttJs } from "./mqttjs-client.ts";
+import { nextCertificate, presentedCertificate } from "./presented-certificate.ts";
+import { startRunningBroker } from "./running-broker.ts";
+import { scenario } from "./scenario.ts";
+
+const servername = "mqtt.example.test";
+const host = "127.0.0.1";
+const patient = { within: 120_000 };
+
+let shared: Promise<Pebble> | undefined;
+const sharedPebble = (): Promise<Pebble> => (shared ??= Pebble.start());
+after(async () => (await shared?.catch(() => null))?.[Symbol.asyncDispose]());
+
+function withAcme(acme: NonNullable<ConfigOverrides["acme"]>, port = 0): ConfigOverrides {
+  const listeners = { mqtts: { addr: `${host}:${port}` } };
+  return { acme, listeners, durability: "memory", data_dir: temporaryFolder("acme") };
+}
+
+scenario(
+  "one setting secures MQTT, WebSocket and the dashboard, and a restart needs no new order",
+  async () => {
+    const pebble = await sharedPebble();
+    const [mqtts = 0, wss = 0, https = 0] = await freePorts(3);
+    const folder = temporaryFolder("acme");
+    const file = join(folder, "akasa.yaml");
+    const listeners = {
+      mqtts: { addr: `${host}:${mqtts}` },
+      wss: { addr: `${host}:${wss}` },
+      http: { addr: `${host}:${https}`, tls: {} },
+    };
+    const acme = { ...pebble.settings("MQTT.example.test."), email: "ops@example.test" };
+    writeFileSync(file, JSON.stringify({ acme, listeners, data_dir: join(folder, "data") }));
+    const trust = { servername, ca: pebble.rootPem };
+    const first = akasa("start", "--config", file);
+    let serial: string;
+    try {
+      await first.line(/certificate obtained/);
+      for (const port of [wss, https]) await nextCertificate({ port, ...trust });
+      serial = (await nextCertificate({ port: mqtts, ...trust })).serialNumber;
+      await using page = await MqttJs.connected({ host, port: wss }, 5, {
+        protocol: "wss",
+        path: "/mqtt",
+        wsOptions: trust,
+      });
+      await using device = await MqttJs.connected({ host, port: mqtts }, 5, { protocol: "mqtts", ...trust });
+      await page.client.subscribeAsync("t");
+      await device.client.publishAsync("t", "secure");
+      assert.equal((await page.next()).text, "secure");
+      const url = new URL(`https://${host}:${https}/health`);
+      const { body } = await sendHttpRequest({ url, connection: { ...trust, agent: false } });
+      assert.doesNotMatch(body.toString(), /certificate|acme/i);
+      await assert.rejects(fetch(`http://${acme.addr}/`), "the port of the challenge is closed after the order");
+    } finally {
+      await first.stop();
+    }
+    for (const name of ["certificate.pem", "state.json"]) {
+      assert.equal(statSync(join(folder, "data", "acme", name)).mode & 0o777, 0o600);
+    }
+    const second = akasa("start", "--config", file);
+    try {
+      await second.line(/listening.*http/);
+      assert.equal((await presentedCertificate({ port: mqtts, ...trust }))?.serialNumber, serial);
+    } finally {
+      await second.stop();
+    }
+    const { output, errors } = await second.finished;
+    assert.doesNotMatch(output + errors, /ordering/);
+  },
+  patient,
+);
+
+scenario(
+  "tls-alpn-01 works on a port of its own, with an RSA key",
+  async () => {
+    const pebble = await sharedPebble();
+    const acme = { ...pebble.settings(servername), addr: `${host}:${pebble.ports.tls}` };
+    await using running = await startRunningBroker(withAcme({ ...acme, challenge: "tls-alpn-01", key_type: "rsa" }));
+    const certificate = await nextCertificate({ port: running.port, servername, ca: pebble.rootPem });
+    assert.equal(certificate.publicKey.asymmetricKeyType, "rsa");
+  },
+  patient,
+);
+
+scenario(
+  "tls-alpn-01 works on the port of a listener, which also serves clients that use ALPN",
+  async () => {
+    const pebble = await sharedPebble();
+    const { tls: port } = pebble.ports;
+    const acme = { ...pebble.settings(servername, "second.example.test"), addr: `${host}:${port}` };
+    await using running = await startRunningBroker(withAcme({ ...acme, challenge: "tls-alpn-01" }, port));
+    const trust = { servername: "second.example.test", ca: pebble.rootPem };
+    await nextCertificate({ port, ...trust });
+    await using device = await MqttJs.connected(running, 5, { protocol: "mqtts", ...trust, ALPNProtocols: ["mqtt"] });
+    assert.ok(device.client.connected);
+  },
+  patient,
+);
+
+scenario(
+  "dns-01 obtains a wildcard through a command that no shell interprets",
+  async () => {
+    const pebble = await sharedPebble();
+    const folder = temporaryFolder("dns");
+    const [program, calls] = [join(folder, "dns.mjs"), join(folder, "calls")];
+    writeFileSync(
+      program,
+      `import { appendFileSync } from "node:fs";
+       const [given, action, host, value] = process.argv.slice(2);
+       appendFileSync(${JSON.stringify(calls)}, [given, action, host].join("|") + "\\n");
+       const path = action === "present" ? "set-txt" : "clear-txt";
+       await fetch("http://${host}:${pebble.ports.dnsManagement}/" + path, { method: "POST", body: JSON.stringify({ host, value }) });`,
+    );
+    const literal = `$HOME; touch ${join(folder, "shell")}`;
+    const dns = { dns_command: [process.execPath, program, literal], dns_wait_seconds: 0 };
+    const domains = ["example.test", "*.example.test"];
+    await using running = await startRunningBroker(withAcme({ ...pebble.ca, domains, ...dns }));
+    await nextCertificate({ port: running.port, servername, ca: pebble.rootPem });
+    assert.deepEqual(
+      readFileSync(calls, "utf8").trimEnd().split("\n"),
+      ["present", "present", "cleanup", "cleanup"].map(
+        (action) => `${literal}|${action}|_acme-challenge.example.test.`,
+      ),
+    );
+    assert.equal(existsSync(join(folder, "shell")), false);
+  },
+  patient,
+);
+
+/** The system clock, with a wall time that a test can move. */
+class MovableClock implements Clock {
+  aheadMilliseconds = 0;
+  readonly now = (): number => systemClock.now();
+  readonly wallTime = (): number => systemClock.wallTime() + this.aheadMilliseconds;
+  readonly after: Clock["after"] = (milliseconds, run) => systemClock.after(milliseconds, run);
+}
+
+scenario(
+  "a renewal reaches every shard and disconnects no client",
+  async () => {
+    const pebble = await sharedPebble();
+    const settings = withAcme(pebble.settings(servername));
+    const config = createConfig({ ...settings, shards: 2, ...transportUnderTest() });
+    // The shards of a broker cannot have a test's clock, so the order runs beside the broker, on the same files.
+    const clock = new MovableClock();
+    const files = acmeFilesOf(config) ?? assert.fail();
+    const threads = { config, count: 2, logger: silentLogger, clock: systemClock, listeners: sharedPorts };
+    await using broker = await ThreadedBroker.start(threads);
+    const target = { port: broker.listeners[0]?.port ?? 0, servername, ca: pebble.rootPem };
+    assert.equal(await presentedCertificate(target), null, "no handshake succeeds before the first order");
+    const services = { clock, logger: silentLogger, random: new SeededRandom(1), cluster: null };
+    const acme = { config: config.acme ?? assert.fail(), files, listenerAddress: () => null };
+    const automatic = await AutomaticCertificate.start({ ...acme, ...services });
+    await using cleanup = new AsyncDisposableStack();
+    cleanup.defer(() => automatic.close());
+    const before = await nextCertificate(target);
+    await broker.reload();
+    const options = { protocol: "mqtts", servername, ca: pebble.rootPem } as const;
+    await using early = await MqttJs.connected({ host, port: target.port }, 5, options);
+    await early.client.subscribeAsync("t");
+    clock.aheadMilliseconds = 61 * 86_400_000;
+    const { serialNumber } = await nextCertificate(target, before);
+    // The kernel spreads the connections, so twenty in a row include both shards.
+    for (let inRow = 0; inRow < 20;) {
+      inRow = (await nextCertificate(target)).serialNumber === serialNumber ? inRow + 1 : 0;
+    }
+    await using late = await MqttJs.connected({ host, port: target.port }, 5, options);
+    await late.client.publishAsync("t", "still connected");
+    assert.equal((await early.next()).text, "still connected");
+  },
+  patient,
+);
