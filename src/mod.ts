@@ -51,6 +51,9 @@ export {
   type ReadStreamOptions,
   startBroker,
   type StreamMessage,
+  type UpgradeServer,
+  type WebSocketAttachment,
+  type WebSocketSettings,
 } from "./broker/mod.ts";
 export type { FlowMessage, FlowModule, FlowOutput } from "./flow/mod.ts";
 export {

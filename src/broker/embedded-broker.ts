@@ -28,8 +28,11 @@ import {
   type DrainChange,
   type DrainStatus,
   type ClusterFiles,
+  type UpgradeServer,
+  type WebSocketAttachment,
+  type WebSocketSettings,
 } from "../shard/mod.ts";
-import { startBroker } from "./start-broker.ts";
+import { checkOwnHooks, startBroker } from "./start-broker.ts";
 
 /** A broker that an application creates and starts in its own process. */
 export interface EmbeddedBroker extends Omit<Broker, "state"> {
@@ -50,7 +53,9 @@ export interface EmbeddedBroker extends Omit<Broker, "state"> {
  * @throws AkasaError `config_invalid`
  */
 export function createBroker(config: ConfigSettings = {}, services: BrokerServices = {}): EmbeddedBroker {
-  return new StartedOnce(createConfig({ durability: "memory", ...config }), services);
+  const complete = createConfig({ durability: "memory", ...config });
+  checkOwnHooks(complete, services);
+  return new StartedOnce(complete, services);
 }
 
 class StartedOnce extends BrokerMethods implements EmbeddedBroker {
@@ -143,6 +148,10 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
 
   applyConfig(config: ChangedConfig): Promise<readonly BrokerListener[]> {
     return this.#running.applyConfig(config);
+  }
+
+  attachWebSocket(server: UpgradeServer | null, settings?: WebSocketSettings): Promise<WebSocketAttachment> {
+    return this.#running.attachWebSocket(server, settings);
   }
 
   publish(message: OutgoingMessage): Promise<PublishReport> {

@@ -24,6 +24,7 @@ export type {
   ReadStreamOptions,
   StreamMessage,
 } from "../shard/mod.ts";
+export type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "../shard/mod.ts";
 export type { BrokerState } from "../shard/mod.ts";
 export { isLiveKey, renewedConfig } from "../shard/mod.ts";
 export { type ListenerStats, readListener } from "../shard/mod.ts";

@@ -1,6 +1,12 @@
 import { type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
-import { type ChangedConfig, memoryWarning, completeConfig, createManagedFiles } from "../config/mod.ts";
-import { type Broker, type BrokerServices, type ClusterFiles, startShard } from "../shard/mod.ts";
+import { type ChangedConfig, type Config, memoryWarning, completeConfig, createManagedFiles } from "../config/mod.ts";
+import {
+  type Broker,
+  type BrokerServices,
+  type ClusterFiles,
+  requireAuthentication,
+  startShard,
+} from "../shard/mod.ts";
 import { BrokerCertificates } from "./broker-certificates.ts";
 import { checkRuntime } from "./check-runtime.ts";
 import type { ClusterNodeConfig } from "../cluster/mod.ts";
@@ -15,6 +21,7 @@ import { checkAddresses, portsCanBeShared } from "./shared-addresses.ts";
  */
 export async function startBroker(input: ChangedConfig, services: BrokerServices = {}): Promise<Broker> {
   const config = completeConfig(input);
+  checkOwnHooks(config, services);
   await checkRuntime(config);
   const blocker = config.cluster === null ? null : whyNoThreads(services);
   if (blocker !== null) throw new AkasaError("config_invalid", `cluster: not supported here: ${blocker}`);
@@ -53,6 +60,14 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   await certificates.start(null);
   logger.info("shards started", { shards: count });
   return broker;
+}
+
+/**
+ * Checks the application's hooks against the configuration. Hook modules are checked once a shard has loaded them.
+ * @throws AkasaError `config_invalid`
+ */
+export function checkOwnHooks(config: Config, { hooks = [] }: BrokerServices): void {
+  if (config.hooks.length === 0) requireAuthentication(config, [hooks].flat());
 }
 
 /**

@@ -1,4 +1,4 @@
-import { checkNames, type Client, type HookBroker, type Hooks, switchOption } from "../hooks/mod.ts";
+import { builtIn, checkNames, type Client, type HookBroker, type Hooks, switchOption } from "../hooks/mod.ts";
 
 /** Options of {@link auditLog}. */
 export interface AuditLogOptions {
@@ -31,15 +31,15 @@ export function auditLog(options: AuditLogOptions = {}): Hooks {
       }
     },
   };
-  if (!switchOption("publish", options.publish, false)) return hooks;
-  return {
+  if (!switchOption("publish", options.publish, false)) return builtIn(hooks);
+  return builtIn<Hooks>({
     ...hooks,
     afterPublish({ message, matched }, broker) {
       const { topic, qos, retain, payloadBytes } = message;
       if (message.client !== null)
         logEvent(broker, message.client, "published", { topic, qos, retain, payloadBytes, matched });
     },
-  };
+  });
 }
 
 function logEvent(

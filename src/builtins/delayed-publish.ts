@@ -1,6 +1,7 @@
 import { memoryAvailable } from "../base/mod.ts";
 import { isTopicName, ReasonCode } from "../protocol/mod.ts";
 import {
+  builtIn,
   checkNames,
   delay,
   type Delayed,
@@ -63,5 +64,5 @@ export function delayedPublish(options: DelayedPublishOptions = {}): Hooks {
       return typeof allowed === "boolean" ? verdictFor(allowed) : allowed.then(verdictFor);
     },
   };
-  return hooks;
+  return builtIn(hooks);
 }

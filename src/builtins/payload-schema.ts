@@ -11,6 +11,7 @@ import {
 } from "../base/mod.ts";
 import { filterCovers, ReasonCode, type TopicFilter, type TopicName } from "../protocol/mod.ts";
 import {
+  builtIn,
   checkNames,
   type DescribedHooks,
   filterOption,
@@ -89,7 +90,7 @@ export function payloadSchema(options: PayloadSchemaOptions, directory: string =
       return null;
     },
   };
-  return hooks;
+  return builtIn(hooks);
 }
 
 function checkOf(entry: RawOptions, directory: string, compiler: SchemaCompiler): Check {

@@ -1,4 +1,5 @@
 import {
+  builtIn,
   type DescribedHooks,
   type Hooks,
   noTopicChanges,
@@ -45,5 +46,5 @@ export function sparkplug(options: Readonly<Record<string, unknown>> = {}): Hook
         });
     },
   };
-  return hooks;
+  return builtIn(hooks);
 }

@@ -1,6 +1,7 @@
 import { compileRegExp } from "../base/mod.ts";
 import { type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
 import {
+  builtIn,
   checkNames,
   type Client,
   type DescribedHooks,
@@ -70,7 +71,7 @@ export function topicRewrite(options: TopicRewriteOptions): Hooks {
       for (const [index, filter] of filters.entries()) filters[index] = rewrittenFilter(rules, filter, client);
     },
   };
-  return hooks;
+  return builtIn(hooks);
 }
 
 function ruleOf(rule: RawOptions): Rule {

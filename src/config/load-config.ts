@@ -12,7 +12,7 @@ import { type EnvironmentResult, variableOf, withEnvironment } from "./environme
 import { withAnonymousFile, withManagedFiles } from "./managed-files.ts";
 import { withBufferDefaults, withMemoryDefaults } from "./memory-defaults.ts";
 import { dotted, type Problem } from "./problem.ts";
-import { ruleProblems } from "./rules.ts";
+import { type ConfigUse, ruleProblems } from "./rules.ts";
 import { configSchema } from "./schema.ts";
 import { schemaProblems, valueAt } from "./validate.ts";
 import { type ConfigWarning, warningsAbout } from "./warnings.ts";
@@ -31,6 +31,8 @@ export interface ConfigSource {
   readonly text?: string;
   /** Without a file, adds what `akasa start` offers then: managed files and the dashboard. Default: false. */
   readonly hasStartDefaults?: boolean;
+  /** True if the application provides what the file lacks: an `authenticate` hook, or an attached listener. */
+  readonly embedded?: boolean;
 }
 
 /** A valid configuration and its warnings. */
@@ -105,12 +107,13 @@ interface ReadSource {
   readonly placeOf: (problem: Problem) => Pick<ConfigProblem, "variable" | "line">;
 }
 
-function readSource({ file, env, text, hasStartDefaults = false }: ConfigSource): ReadSource {
+function readSource({ file, env, text, hasStartDefaults = false, embedded }: ConfigSource): ReadSource {
+  const use = embedded === true ? "embedded" : "command";
   const yaml = readYaml(text ?? (file === undefined ? "" : readTextFile(file, { bytesMax })));
   const overridden = withEnvironment(configSchema, yaml.values, env);
   const isBare = hasStartDefaults && file === undefined && text === undefined;
   const merged = isBare ? { ...overridden, values: withStartDefaults(overridden.values) } : overridden;
-  const problems = yaml.problems.length > 0 ? yaml.problems : [...merged.problems, ...problemsOf(merged.values)];
+  const problems = yaml.problems.length > 0 ? yaml.problems : [...merged.problems, ...problemsOf(merged.values, use)];
   const placeOf: ReadSource["placeOf"] = ({ path, line }) => {
     const variable = variableAt(path, yaml.values, merged.origins);
     return { variable, line: variable === undefined ? (line ?? yaml.lineOf(path)) : undefined };
@@ -135,7 +138,7 @@ function warningsIn(yaml: YamlSource, { values, warnings }: EnvironmentResult): 
  * @throws AkasaError `config_invalid` with all problems.
  */
 export function createConfig(settings: ConfigSettings = {}): Config {
-  const problems = problemsOf(withoutPlaces(settings));
+  const problems = problemsOf(withoutPlaces(settings), "embedded");
   if (problems.length > 0) throw invalid("configuration", problems, described);
   return completed(settings, process.cwd(), () => undefined);
 }
@@ -239,11 +242,11 @@ function withoutPlaces(settings: ConfigSettings): unknown {
   return { ...settings, hooks: written };
 }
 
-function problemsOf(given: unknown): Problem[] {
+function problemsOf(given: unknown, use: ConfigUse): Problem[] {
   const values = withDefaults(configSchema, given);
   const problems = [...schemaProblems(configSchema, values), ...aliasProblems(given)];
   if (problems.length > 0) return problems;
-  return ruleProblems(withAliases(withManagedFiles(values as Config), given), given);
+  return ruleProblems(withAliases(withManagedFiles(values as Config), given), given, use);
 }
 
 /** Maximum number of problems that are reported individually. */

@@ -13,14 +13,17 @@ import { dotted, type Problem } from "./problem.ts";
 import { destinationProblems } from "./stream-keys.ts";
 import { valueAt } from "./validate.ts";
 
+/** Who runs the broker. An embedding application can add an `authenticate` hook and attach a listener. */
+export type ConfigUse = "command" | "embedded";
+
 /** Finds keys that contradict each other. `given` is the configuration without defaults. */
-export function ruleProblems(config: Config, given: unknown): Problem[] {
+export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Problem[] {
   return [
-    ...listenerProblems(config),
+    ...listenerProblems(config, use),
     ...missingCertificates(config),
     ...acmeProblems(config),
     ...accessProblems(config.acl, []),
-    ...authenticationProblems(config, given),
+    ...authenticationProblems(config, given, use),
     ...rangeProblems(config),
     ...durabilityProblems(config),
     ...tenantProblems(config),
@@ -34,9 +37,9 @@ function tenantProblems({ tenants }: Config): Problem[] {
   return invalid.map((name) => ({ path: ["tenants", name], message: `expected a name of ${tenantNameRule}` }));
 }
 
-function listenerProblems({ listeners }: Config): Problem[] {
+function listenerProblems({ listeners }: Config, use: ConfigUse): Problem[] {
   const all = clientListeners(listeners);
-  if (all.length === 0) {
+  if (all.length === 0 && use === "command") {
     const message = "all MQTT listeners are off; expected at least one of mqtt, mqtts, ws, wss";
     return [{ path: ["listeners"], message }];
   }
@@ -151,8 +154,10 @@ function accessProblems(acl: RulesConfig, path: readonly string[]): Problem[] {
   ];
 }
 
-function authenticationProblems(config: Config, given: unknown): Problem[] {
-  if (config.auth.enable && namedAuthenticators(config).length === 0) {
+function authenticationProblems(config: Config, given: unknown, use: ConfigUse): Problem[] {
+  // The broker checks at startup that one of the hooks authenticates.
+  const mayHaveHook = use === "embedded" || config.hooks.length > 0;
+  if (config.auth.enable && !mayHaveHook && namedAuthenticators(config).length === 0) {
     const message = "expected a file, because auth.enable is true (or set auth.enable: false to let everyone connect)";
     return [{ path: ["auth", "password_file"], message }];
   }

@@ -48,7 +48,7 @@ export interface Disconnected {
   readonly takenOver: boolean;
 }
 
-/** A message, which before-hooks may change. Valid until the hook returns or its promise settles. */
+/** A message, which before-hooks may change. You may keep it; later assignments do not reach subscribers. */
 export interface Message {
   /** The publisher; null for the server, or if the client has disconnected (a will, a queued message). */
   readonly client: Client | null;
@@ -57,10 +57,10 @@ export interface Message {
   /** The tenant in which the message is published; undefined if there is none. A hook cannot change it. */
   readonly tenant?: string | undefined;
   topic: string;
-  /** A copy, made on first access. A string may be assigned. */
+  /** A copy: to change the message, assign a new payload. A string may be assigned. */
   get payload(): Buffer;
   set payload(value: Uint8Array | string);
-  /** Size of the payload in bytes. Reading it makes no copy. */
+  /** Size of the payload in bytes. */
   readonly payloadBytes: number;
   qos: Qos;
   retain: boolean;

@@ -1,4 +1,4 @@
-import { withSummary } from "../base/mod.ts";
+import { copyBytes, withSummary } from "../base/mod.ts";
 import { decodeForwardedProperties, encodeForwardedProperties } from "../codec/mod.ts";
 import {
   isStoredTopicName,
@@ -16,13 +16,16 @@ import type { Client } from "./hook-client.ts";
 import type { Message } from "./hook-events.ts";
 
 /**
- * The view of a publication that hooks read and modify. The payload is copied and the properties are decoded lazily.
+ * The view of a publication that built-in hooks and rules read and modify. The payload is copied and the properties are
+ * decoded lazily. User code gets a copy instead (`message-data.ts`).
  *
  * The bytes of an incoming publication are valid only during the current turn. The message is therefore sealed when its
  * hooks return, or copied ({@link keep}) if a hook is asynchronous.
  */
 export class HookMessage implements Message {
   readonly client: Client | null;
+  /** The copy that all hooks of user code share; null until such a hook may change the message. */
+  data: { current(): Message } | null = null;
   #source: Publication | null;
   /** The local name that a hook has set. */
   #topic: TopicName | null = null;
@@ -39,7 +42,7 @@ export class HookMessage implements Message {
   #newProperties: Readonly<Properties> | null = null;
   #qos: Qos;
   #retain: boolean;
-  #changed = false;
+  #revision = 0;
   #bodyChanged = false;
 
   constructor(source: Publication, client: Client | null) {
@@ -72,11 +75,15 @@ export class HookMessage implements Message {
       throw withSummary(new TypeError(`not a topic name: ${topic}`.slice(0, 200)), "not a topic name");
     }
     this.#topic = topic;
-    this.#changed = true;
+    this.#revision++;
   }
 
   get payload(): Buffer {
-    this.#payload ??= Buffer.from(this.#newView ?? this.#read.payload);
+    if (this.#payload !== null) return this.#payload;
+    // Copied without a view of the source, which would cost as much as the copy.
+    const { payloadMemory, payloadStart, payloadBytes } = this;
+    this.#payload = Buffer.allocUnsafe(payloadBytes);
+    copyBytes(this.#payload, 0, payloadMemory, payloadStart, payloadStart + payloadBytes);
     return this.#payload;
   }
 
@@ -114,7 +121,7 @@ export class HookMessage implements Message {
     this.#newEnd = payload.length;
     this.#isLent = false;
     this.#payload = null;
-    this.#changed = true;
+    this.#revision++;
     this.#bodyChanged = true;
   }
 
@@ -128,13 +135,14 @@ export class HookMessage implements Message {
     this.#newEnd = end;
     this.#isLent = true;
     this.#payload = null;
-    this.#changed = true;
+    this.#revision++;
     this.#bodyChanged = true;
   }
 
   get payloadBytes(): number {
+    if (this.#newPayload !== null) return this.#newEnd - this.#newStart;
     const source = this.#read;
-    return this.#newPayload === null ? source.payloadEnd - source.payloadStart : this.#newEnd - this.#newStart;
+    return source.payloadEnd - source.payloadStart;
   }
 
   get qos(): Qos {
@@ -145,7 +153,7 @@ export class HookMessage implements Message {
     // Hooks may be plain JavaScript.
     if (!isQos(qos)) throw withSummary(new TypeError(`not a QoS: ${String(qos)}`), "not a QoS");
     this.#qos = qos;
-    this.#changed = true;
+    this.#revision++;
   }
 
   get retain(): boolean {
@@ -155,7 +163,7 @@ export class HookMessage implements Message {
   set retain(retain: boolean) {
     if (typeof retain !== "boolean") throw withSummary(new TypeError("retain must be a boolean"));
     this.#retain = retain;
-    this.#changed = true;
+    this.#revision++;
   }
 
   get properties(): Readonly<Properties> {
@@ -168,13 +176,28 @@ export class HookMessage implements Message {
     encodeForwardedProperties(properties);
     this.#newProperties = Object.freeze({ ...properties });
     this.#properties = null;
-    this.#changed = true;
+    this.#revision++;
     this.#bodyChanged = true;
   }
 
   /** True if a hook has changed something. */
   get changed(): boolean {
-    return this.#changed;
+    return this.#revision > 0;
+  }
+
+  /** Number of changes so far. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** Returns a function that copies the current payload, and that still works after the message is sealed. */
+  payloadLater(): () => Buffer {
+    if (this.#payload === null && this.#newPayload === null) {
+      const kept = this.#read.keep();
+      return () => Buffer.from(kept.payload);
+    }
+    const { payload } = this;
+    return () => payload;
   }
 
   /** Invalidates the message after its hooks have returned. Not called for kept messages. */
@@ -200,7 +223,7 @@ export class HookMessage implements Message {
    * original packet.
    */
   applyTo(live: LivePublication, topic: PublicationTopic): void {
-    if (!this.#changed) return;
+    if (!this.changed) return;
     if (this.#bodyChanged) {
       if (this.#newPayload !== null && this.#newProperties === null && live.propertiesStart === live.propertiesEnd) {
         live.replacePayload(this.#newPayload, this.#newStart, this.#newEnd);
@@ -218,7 +241,7 @@ export class HookMessage implements Message {
   /** The publication with the hooks' changes. */
   result(): Publication {
     const source = this.#read;
-    if (!this.#changed) return source;
+    if (!this.changed) return source;
     const properties = this.#newProperties ?? propertiesOf(source);
     const name = this.routedTopic;
     const result = new Publication({

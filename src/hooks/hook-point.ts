@@ -99,18 +99,3 @@ export class Generation {
     });
   }
 }
-
-/** The hooks of one point, or null if no module implements it. */
-export function hookPoint<Name extends HookPointName>(
-  name: Name,
-  generation: Generation,
-  modules: readonly HookModule[],
-): HookPoint<Name> | null {
-  const calls = modules.flatMap(({ name: module, hooks }): HookCall<Name>[] => {
-    const hook = hooks[name] as HookCall<Name>["run"] | undefined;
-    return hook === undefined
-      ? []
-      : [{ module, run: (hook as (...args: never[]) => unknown).bind(hooks) as HookCall<Name>["run"] }];
-  });
-  return calls.length === 0 ? null : { name, calls, generation };
-}

@@ -7,7 +7,9 @@ import {
   withSummary,
 } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
+import { builtIn } from "./event-data.ts";
 import { brokerInTenant, type HookBroker } from "./hook-broker.ts";
+import { hookPoint } from "./hook-calls.ts";
 import type { Delivery } from "./hook-events.ts";
 import type { HookMessage } from "./hook-message.ts";
 import {
@@ -16,7 +18,6 @@ import {
   Generation,
   type HookModule,
   type HookPoint,
-  hookPoint,
   type HookPointName,
   type ObservingPoint,
   type VerdictOf,
@@ -178,9 +179,12 @@ export class HookRunner {
     return before;
   }
 
-  /** Adds a listener to an observing point, independent of reloads. Returns a function that removes the listener. */
+  /**
+   * Adds a listener to an observing point, independent of reloads. The listener must keep no part of the event.
+   * @returns a function that removes the listener
+   */
   listen<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): () => void {
-    const module: HookModule = { name: `listener of ${point}`, hooks: { [point]: listener } };
+    const module: HookModule = { name: `listener of ${point}`, hooks: builtIn({ [point]: listener }) };
     this.#listeners.add(module);
     this.#fillPoints();
     return () => {

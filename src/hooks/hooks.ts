@@ -62,7 +62,8 @@ export interface Hooks {
    */
   beforeConnect?(attempt: ConnectAttempt, broker: HookBroker): AsyncHookResult<Refused>;
   /**
-   * Authenticates the client. The configured authenticators run only if no hook returns a verdict.
+   * Authenticates the client. The configured authenticators run only if no hook returns a verdict. With
+   * `auth.enable: true` and no authenticator, a client without a verdict is refused.
    * @failure The client is refused with 0x83.
    */
   authenticate?(attempt: Readonly<ConnectAttempt>, broker: HookBroker): AsyncHookResult<Accepted | Refused>;

@@ -35,7 +35,10 @@ export type {
   WillPublished,
 } from "./hook-events.ts";
 export { checkHooks, replaceHooks, startHooks, stopHooks, updateHooks } from "./hook-lifecycle.ts";
+export { builtIn, eventData } from "./event-data.ts";
 export { HookMessage } from "./hook-message.ts";
+export { messageData } from "./message-data.ts";
+export { plainClient } from "./plain-client.ts";
 export {
   type DecidingPoint,
   type EventOf,

@@ -11,6 +11,7 @@ export {
 export { type Admit, finalStage } from "./final-stage.ts";
 export {
   addHandshakes,
+  attachWebSocket,
   checkTlsFiles,
   loadPskFileCheck,
   openChannelListener,

@@ -1,6 +1,7 @@
 import type { Server } from "node:net";
 import type { Logger } from "../base/mod.ts";
 import type { ListeningSocket } from "../transport/mod.ts";
+import type { AttachedWebSocket, AttachOptions } from "./attached-websocket.ts";
 import type { ClientListener, ClientListenerOptions, ListenerOptions } from "./client-listener.ts";
 import type { Admit } from "./final-stage.ts";
 import type { HandshakeOptions } from "./pending-handshakes.ts";
@@ -32,6 +33,18 @@ export async function openChannelListener(
 ): Promise<ListeningSocket> {
   const listener = await import("./client-listener.ts");
   return listener.openChannelListener(options, admit);
+}
+
+/**
+ * Accepts WebSocket connections on an HTTP server of the embedding application.
+ * @throws TypeError if the server already serves MQTT at the path
+ */
+export async function attachWebSocket(
+  server: NodeJS.EventEmitter | null,
+  options: AttachOptions,
+): Promise<AttachedWebSocket> {
+  const attached = await import("./attached-websocket.ts");
+  return new attached.AttachedWebSocket(server, options);
 }
 
 /**

@@ -2,8 +2,8 @@ import type { IncomingMessage } from "node:http";
 
 /** The conditions for accepting a WebSocket upgrade. */
 export interface WebSocketRules {
-  /** The expected path. `/` is also accepted. */
-  readonly path: string;
+  /** The expected path. `/` is also accepted. Null: any path, because the caller has routed the request. */
+  readonly path: string | null;
   /** Origins of web pages that may connect; null: all. */
   readonly allowedOrigins: readonly string[] | null;
 }
@@ -19,8 +19,9 @@ const subProtocols = ["mqtt", "mqttv3.1"];
 
 /** Returns the error for an unacceptable upgrade request, or null. */
 export function refusalOf(request: IncomingMessage, { path, allowedOrigins }: WebSocketRules): UpgradeRefusal | null {
-  const asked = (request.url ?? "").replace(/[?#].*$/, "");
-  if (asked !== path && asked !== "/") return { status: 404, message: `the WebSocket for MQTT is at ${path}` };
+  const asked = pathOf(request);
+  if (path !== null && asked !== path && asked !== "/")
+    return { status: 404, message: `the WebSocket for MQTT is at ${path}` };
   const { origin } = request.headers;
   if (origin !== undefined && allowedOrigins !== null && !allowedOrigins.includes(origin)) {
     return { status: 403, message: "pages of this origin may not connect" };
@@ -30,6 +31,11 @@ export function refusalOf(request: IncomingMessage, { path, allowedOrigins }: We
     return { status: 400, message: "expected the sub-protocol mqtt (Sec-WebSocket-Protocol: mqtt)" };
   }
   return null;
+}
+
+/** Returns the path of a request, without its query. */
+export function pathOf(request: IncomingMessage): string {
+  return (request.url ?? "").replace(/[?#].*$/, "");
 }
 
 /** Returns the preferred subprotocol among the client's offers, or null if none is supported. */
@@ -49,6 +55,7 @@ export function refusalText({ status, message }: UpgradeRefusal): string {
     403: "Forbidden",
     404: "Not Found",
     426: "Upgrade Required",
+    503: "Service Unavailable",
   };
   const body = `${message}\n`;
   return [

@@ -5,12 +5,12 @@ import { ChannelStream } from "./channel-stream.ts";
 import { forwardedFor } from "./forwarded-for.ts";
 import type { FrameLimits } from "./frame-reader.ts";
 import { FramedChannel } from "./framed-channel.ts";
-import type { Stage } from "./incoming-connection.ts";
+import type { IncomingConnection, Stage } from "./incoming-connection.ts";
 import type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
 import type { Admit } from "./final-stage.ts";
 import type { WebSocketRules } from "./upgrade-request.ts";
 import { WebSocketChannel } from "./websocket-channel.ts";
-import { WebSocketUpgrades } from "./websocket-upgrades.ts";
+import { type UpgradeCandidate, WebSocketUpgrades } from "./websocket-upgrades.ts";
 
 /** Options of {@link webSocketStage} and {@link webSocketAdmit}. */
 export interface WebSocketOptions extends WebSocketRules {
@@ -39,16 +39,25 @@ const fragmentsMin = 256;
 /** Upgrades Node.js sockets to WebSockets, with framing by `ws`. */
 export function webSocketStage(options: WebSocketOptions): Stage {
   const upgrades = new WebSocketUpgrades(options, () => limitsOf(options));
-  const { turn, reserveConnectBytes } = options;
-  return ({ socket, peer, handshake }) => {
-    upgrades.take({
-      stream: socket,
-      handshake,
-      onOpen(webSocket, request) {
-        const channel = new WebSocketChannel(webSocket, socket, turn, reserveConnectBytes);
-        if (!open(channel, peerOf(peer, request, options), options)) webSocket.terminate();
-      },
-    });
+  return (connection) => upgrades.take(candidateOf(connection, options));
+}
+
+/** Like {@link webSocketStage}, for sockets whose upgrade request another HTTP server has parsed. */
+export function webSocketUpgrader(
+  options: WebSocketOptions,
+): (connection: IncomingConnection, request: IncomingMessage, head: Buffer) => void {
+  const upgrades = new WebSocketUpgrades(options, () => limitsOf(options));
+  return (connection, request, head) => upgrades.complete(candidateOf(connection, options), request, head);
+}
+
+function candidateOf({ socket, peer, handshake }: IncomingConnection, options: WebSocketOptions): UpgradeCandidate {
+  return {
+    stream: socket,
+    handshake,
+    onOpen(webSocket, request) {
+      const channel = new WebSocketChannel(webSocket, socket, options.turn, options.reserveConnectBytes);
+      if (!open(channel, peerOf(peer, request, options), options)) webSocket.terminate();
+    },
   };
 }
 

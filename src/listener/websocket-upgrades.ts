@@ -55,6 +55,11 @@ export class WebSocketUpgrades {
       stream.destroy();
       return;
     }
+    this.complete(candidate, request, head);
+  }
+
+  /** Responds to an upgrade request that an HTTP server has parsed. */
+  complete(candidate: UpgradeCandidate, request: IncomingMessage, head: Buffer): void {
     const refusal = refusalOf(request, this.#rules);
     if (refusal !== null) {
       refuse(candidate, refusal);
@@ -63,7 +68,7 @@ export class WebSocketUpgrades {
     const { messageBytesMax, fragmentsMax } = this.#limits();
     // `ws` reads each new connection's limits from these options.
     Object.assign(this.#sockets.options, { maxPayload: messageBytesMax, maxFragments: fragmentsMax });
-    this.#sockets.handleUpgrade(request, stream, head, (webSocket) => {
+    this.#sockets.handleUpgrade(request, candidate.stream, head, (webSocket) => {
       candidate.handshake.over();
       candidate.onOpen(webSocket, request);
     });

@@ -1,12 +1,11 @@
 import { hostOf } from "../base/mod.ts";
 import { clientStatusOf, Connection, describeConnection } from "../connection/mod.ts";
-import type { Client } from "../hooks/mod.ts";
+import { type Client, plainClient } from "../hooks/mod.ts";
 import { LocalSession, neverExpires, type Session } from "../session/mod.ts";
 import { clientFields, localName } from "../protocol/mod.ts";
 import { decodeLastConnection, type LastConnection } from "../store/mod.ts";
 import type { OperationShard } from "./operation.ts";
 import type { PagePart, PageArgs } from "./pages.ts";
-import { plainClient } from "./plain-client.ts";
 import { checkedTenant, isSelected, sessionKeyOf, type TenantArgs } from "./tenants.ts";
 
 /** A connected or offline client that has a session. */

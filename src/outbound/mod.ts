@@ -2,8 +2,10 @@
 export { type DatabaseLogin, databaseLogin, databaseProblem, type DatabaseSettings } from "./database-login.ts";
 export { databasePassword, type DatabaseType } from "./database-url.ts";
 export { missingPackage, missingPackageText, optionalLibrary } from "./installed-packages.ts";
+/** @internal Left out of the published declarations, because its types need the optional `mysql2` package. */
 export { connectMysql, type MysqlConnection, type MysqlSettings } from "./mysql-connection.ts";
 export { isMysqlDataError, mysqlNumberOf, mysqlSetupErrorOr } from "./mysql-errors.ts";
+/** @internal Left out of the published declarations, because its types need the optional `pg` package. */
 export { connectPostgresql } from "./postgresql-connection.ts";
 export { isPostgresqlDataError, postgresqlCodeOf, postgresqlSetupErrorOr } from "./postgresql-errors.ts";
 export { type SecretSources, withSecrets } from "./secrets.ts";

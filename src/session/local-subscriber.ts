@@ -1,4 +1,4 @@
-import { HookMessage, type HookRunner, type ReadonlyMessage } from "../hooks/mod.ts";
+import { HookMessage, type HookRunner, messageData, type ReadonlyMessage } from "../hooks/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { messageMemoryBytes, type Publication } from "../store/mod.ts";
 import { dropMessage } from "./drop-message.ts";
@@ -74,7 +74,7 @@ export class LocalSubscriber implements Receiver {
       message.retain = retain;
       this.#count(-memoryBytesOf(publication));
       try {
-        this.#dependencies.receive(message);
+        this.#dependencies.receive(messageData(message));
       } catch (error) {
         this.#dependencies.onFailure(error);
       }

@@ -7,6 +7,7 @@ import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
 import { loadModules } from "./hook-set.ts";
 import { Authenticators, type ReconnectReport } from "./authenticators.ts";
+import { requireAuthentication } from "./require-authentication.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 
 /**
@@ -23,6 +24,7 @@ export async function problemsInFiles(
 ): Promise<readonly AkasaError[]> {
   const services = { clock: systemClock, logger };
   const modules: HookModule[] = [];
+  const problems: AkasaError[] = [];
   const checks: readonly (() => unknown)[] = [
     async () => {
       const authenticators = await Authenticators.open(config, { ...services, counters: new AuthenticationCounters() });
@@ -38,8 +40,13 @@ export async function problemsInFiles(
     }),
     () => typeof config.acme?.ca_file === "string" && readPemFile(config.acme.ca_file),
     ...allHooksOf(config).map((module) => async () => modules.push(...(await loadModules([module])))),
+    () =>
+      problems.length === 0 &&
+      requireAuthentication(
+        config,
+        modules.map(({ hooks }) => hooks),
+      ),
   ];
-  const problems: AkasaError[] = [];
   for (const check of checks) {
     try {
       await check();

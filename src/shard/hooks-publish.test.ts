@@ -145,12 +145,20 @@ describe("a beforePublish hook", () => {
     assert.deepEqual(publisher.words(), ["disconnect 0x98"]);
   });
 
-  it("keeps no message beyond its call, and says so", async (t) => {
+  it("may keep its message, whose later changes reach no subscriber", async (t) => {
     const kept: Message[] = [];
-    const { broker, publisher } = await sceneOf(t, { beforePublish: (message) => void kept.push(message) });
+    const { broker, publisher, subscriber } = await sceneOf(t, { beforePublish: (message) => void kept.push(message) });
     publisher.publish("a", "x");
+    publisher.publish("b", "y");
     await broker.settled();
-    assert.throws(() => kept[0]?.payload, /after its hook returned/);
+    assert.deepEqual(
+      kept.map(({ topic, payload }) => `${topic} ${payload.toString()}`),
+      ["a x", "b y"],
+    );
+    for (const message of kept) message.payload = "later";
+    publisher.publish("c", "z");
+    await broker.settled();
+    assert.deepEqual(payloads(subscriber), ["a x", "b y", "c z"]);
   });
 });
 

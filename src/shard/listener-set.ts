@@ -1,13 +1,19 @@
 import { type RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
-import type { Clock, Logger } from "../base/mod.ts";
+import { AkasaError, type Clock, type Logger } from "../base/mod.ts";
 import { type AcmeFiles, type ClientListener, clientListeners, type Config } from "../config/mod.ts";
 import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
 import type { Transport } from "../transport/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
-import { type OpenListener, openListener } from "./open-listeners.ts";
+import { attachListener, type ListenerDependencies, type OpenListener, openListener } from "./open-listeners.ts";
 import type { Shard } from "./shard.ts";
 import { namespaceOf } from "./listener-limits.ts";
+import {
+  attachedListenerOf,
+  type UpgradeServer,
+  type WebSocketAttachment,
+  type WebSocketSettings,
+} from "./websocket-attachment.ts";
 
 /** Dependencies of a {@link ListenerSet}. */
 export interface ListenerSetDependencies {
@@ -32,6 +38,8 @@ export class ListenerSet {
   readonly open: OpenListener[] = [];
   readonly #dependencies: ListenerSetDependencies;
   readonly #entries = new Map<string, Entry>();
+  /** The listeners on the application's servers, which no configuration names. */
+  readonly #attached = new Set<ClientListener>();
   /** Includes closed listeners, whose connections may still be open. */
   readonly #gates = new Map<string, ListenerGate>();
   /** Serializes configuration changes. */
@@ -59,19 +67,60 @@ export class ListenerSet {
 
   async #apply(config: Config): Promise<void> {
     if (this.#closed) return;
-    const wanted = clientListeners(config.listeners);
-    for (const [name, { client, open }] of this.#entries) {
-      if (wanted.some((other) => reopenKeyOf(other) === reopenKeyOf(client))) continue;
-      this.#entries.delete(name);
-      this.open.splice(this.open.indexOf(open), 1);
-      this.#dependencies.shard.context.listeners.delete(name);
-      await open.listener.close();
-      this.#dependencies.logger.info("listener closed", { listener: name });
+    const attached = [...this.#attached];
+    const configured = clientListeners(config.listeners).filter(({ name }) => {
+      if (attached.every((other) => other.name !== name)) return true;
+      const problem = "an attached listener has this name";
+      this.#dependencies.logger.error("listener failed to open", { listener: name, problem });
+      return false;
+    });
+    const wanted = [...configured, ...attached];
+    for (const entry of this.#entries.values()) {
+      if (!wanted.some((other) => reopenKeyOf(other) === reopenKeyOf(entry.client))) await this.#remove(entry);
     }
     const { shard } = this.#dependencies;
     for (const { name, settings } of wanted) this.#gates.get(name)?.renew(config, settings.limits, shard.turn.now);
     renewClientLimits(shard.context);
-    for (const client of wanted) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
+    for (const client of configured) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
+  }
+
+  /** See `Broker.attachWebSocket`. */
+  attach(server: UpgradeServer | null, settings: WebSocketSettings, config: Config): Promise<WebSocketAttachment> {
+    const attached = this.#last.then(() => this.#attach(server, settings, config));
+    this.#last = attached.then(
+      () => {},
+      () => {},
+    );
+    return attached;
+  }
+
+  async #attach(server: UpgradeServer | null, own: WebSocketSettings, config: Config): Promise<WebSocketAttachment> {
+    if (this.#closed) throw new AkasaError("usage", "the broker has stopped");
+    if (server !== null && typeof server.address !== "function") {
+      throw new TypeError("expected an HTTP server, such as the result of app.listen(), or null");
+    }
+    const { shard, logger } = this.#dependencies;
+    const client = attachedListenerOf(config, own, [...this.#entries.keys()]);
+    const { name } = client;
+    // A detached listener of this name leaves its limits behind.
+    this.#gates.get(name)?.renew(config, client.settings.limits, shard.turn.now);
+    const open = await this.#openWith(client, config, (dependencies) => attachListener(server, client, dependencies));
+    this.#attached.add(client);
+    if (!config.auth.enable) {
+      logger.warn("authentication is disabled; any client that reaches the server may connect", { listener: name });
+    }
+    const detach = (): void => {
+      if (this.#attached.delete(client)) void this.#remove({ client, open });
+    };
+    return { name, handleUpgrade: open.handleUpgrade, detach, [Symbol.dispose]: detach };
+  }
+
+  async #remove({ client: { name }, open }: Entry): Promise<void> {
+    this.#entries.delete(name);
+    this.open.splice(this.open.indexOf(open), 1);
+    this.#dependencies.shard.context.listeners.delete(name);
+    await open.listener.close();
+    this.#dependencies.logger.info("listener closed", { listener: name });
   }
 
   async close(): Promise<void> {
@@ -90,7 +139,15 @@ export class ListenerSet {
     }
   }
 
-  async #open(client: ClientListener, config: Config): Promise<OpenListener> {
+  #open(client: ClientListener, config: Config): Promise<OpenListener> {
+    return this.#openWith(client, config, (dependencies) => openListener(client, dependencies));
+  }
+
+  async #openWith<Open extends OpenListener>(
+    client: ClientListener,
+    config: Config,
+    listen: (dependencies: ListenerDependencies) => Promise<Open>,
+  ): Promise<Open> {
     const { shard, authenticators, authorizer, ...others } = this.#dependencies;
     const { name } = client;
     const { acl } = client.settings;
@@ -107,7 +164,7 @@ export class ListenerSet {
       clientIds: clientIdRulesOf(client, config),
       ...namespaceOf(client),
     };
-    const open = await openListener(client, {
+    const open = await listen({
       ...others,
       turn: shard.turn,
       denials: shard.context.denials,

@@ -52,3 +52,10 @@ export type { ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "./cl
 export type { ConfigurationDrift } from "./cluster-reading.ts";
 export type { ShardNode } from "./cluster-flows.ts";
 export type { AcmeStats, CertificateService, CertificateStats } from "./certificate-service.ts";
+export { requireAuthentication } from "./require-authentication.ts";
+export {
+  noAttachment,
+  type UpgradeServer,
+  type WebSocketAttachment,
+  type WebSocketSettings,
+} from "./websocket-attachment.ts";

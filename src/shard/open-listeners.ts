@@ -8,6 +8,7 @@ import {
   tlsConfigOf,
 } from "../config/mod.ts";
 import {
+  attachWebSocket,
   type CertificateStatus,
   type IdentityPart,
   type ListenerOptions,
@@ -19,6 +20,7 @@ import {
 } from "../listener/mod.ts";
 import type { ListenerGate } from "./listener-gate.ts";
 import type { Accept, ListenAddress, ListeningSocket, Transport, Turn } from "../transport/mod.ts";
+import type { AttachedListener, UpgradeServer, WebSocketAttachment } from "./websocket-attachment.ts";
 
 /** Dependencies of {@link openListener}, apart from the listener's settings. */
 export interface ListenerDependencies {
@@ -84,6 +86,39 @@ export async function openListener(client: ClientListener, dependencies: Listene
     ...first,
     listener: { address: first.listener.address, port: first.listener.port, close },
     reload: async () => void (await Promise.all(opened.map((one) => one.reload()))),
+  };
+}
+
+/** Opens a WebSocket listener on the application's server, whose address it reports once the server listens. */
+export async function attachListener(
+  server: UpgradeServer | null,
+  client: AttachedListener,
+  dependencies: ListenerDependencies,
+): Promise<OpenListener & Pick<WebSocketAttachment, "handleUpgrade">> {
+  const options = listenerOptions(client, dependencies);
+  const { webSocket } = beforeMqtt(client, dependencies);
+  assert(webSocket !== null, "a ws listener has WebSocket settings");
+  const { path } = client.settings;
+  const attached = await attachWebSocket(server, { ...options, ...dependencies, ...webSocket, path });
+  const listener: ListeningSocket = {
+    get address() {
+      const bound = server?.address() ?? null;
+      if (bound === null || typeof bound === "string") return bound === null ? "" : `unix:${bound}`;
+      return bound.family === "IPv6" ? `[${bound.address}]:${bound.port}` : `${bound.address}:${bound.port}`;
+    },
+    get port() {
+      const bound = server?.address() ?? null;
+      return bound === null || typeof bound === "string" ? 0 : bound.port;
+    },
+    close: () => Promise.resolve(attached.close()),
+  };
+  return {
+    name: options.name,
+    counters: options.counters,
+    listener,
+    certificates: () => [],
+    reload: () => Promise.resolve(),
+    handleUpgrade: (request, socket, head) => attached.handleUpgrade(request, socket, head),
   };
 }
 

@@ -1,5 +1,5 @@
 import { type Config, completeConfig } from "../config/mod.ts";
-import type { HookBroker, HookRunner } from "../hooks/mod.ts";
+import { eventData, type HookBroker, type HookRunner } from "../hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import type { TransportChoice } from "../transport/mod.ts";
 import { drainShard } from "./drain-shard.ts";
@@ -20,6 +20,7 @@ import { readShard, type ShardDependencies } from "./read-shard.ts";
 /** The components of a {@link RunningShard}. */
 export interface RunningShardDependencies {
   readonly applyConfig: (config: Config) => Promise<void>;
+  readonly attachWebSocket: Broker["attachWebSocket"];
   readonly actions: BrokerActions;
   readonly lifetime: Lifetime;
   readonly sources: ShardDependencies;
@@ -83,6 +84,8 @@ export class RunningShard extends BrokerMethods implements OneShard {
     return this.listeners;
   };
 
+  readonly attachWebSocket: Broker["attachWebSocket"] = (...args) => this.#dependencies.attachWebSocket(...args);
+
   readonly publish: HookBroker["publish"] = (message) => this.#dependencies.actions.publish(message);
 
   readonly subscribe: HookBroker["subscribe"] = (...args) => this.#dependencies.actions.subscribe(...args);
@@ -106,7 +109,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
     Promise.resolve(readShard(this.#dependencies.sources, noneQueued));
 
   readonly on: Broker["on"] = (point, listener) => ({
-    [Symbol.dispose]: this.#dependencies.hooks.listen(point, listener),
+    [Symbol.dispose]: this.#dependencies.hooks.listen(point, (event) => listener(eventData(point, event))),
   });
 
   readonly reloadHooks: Broker["reloadHooks"] = (modules) => this.#dependencies.hookSet.reload(modules);

@@ -42,6 +42,7 @@ import { openJournal } from "./open-journal.ts";
 import { StreamsLoader } from "./open-streams.ts";
 import { countQueued } from "./queued-totals.ts";
 import { gaugesOf } from "./read-shard.ts";
+import { requireAuthentication } from "./require-authentication.ts";
 import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
 import { RunningShard } from "./running-shard.ts";
 import { settingsOf } from "./settings.ts";
@@ -52,6 +53,7 @@ import { type LocalClient, type LocalClientOptions, placementsClientId } from ".
 import { formatFile, StoreTime } from "../store/mod.ts";
 import { Shard } from "./shard.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
+import type { UpgradeServer, WebSocketAttachment, WebSocketSettings } from "./websocket-attachment.ts";
 
 /** Optional dependencies of a broker. */
 export interface BrokerServices {
@@ -153,6 +155,14 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * queue. Ends and throws like {@link Broker.readStream}.
    */
   readonly consumeQueue: (name: string, options?: ConsumeQueueOptions) => AsyncIterableIterator<QueueMessage>;
+  /**
+   * Serves MQTT over WebSocket on the application's HTTP server, at `settings.path` (default `/mqtt`). The server's
+   * other requests and upgrades are left to the application. Stopping the broker leaves the server running.
+   * @param server null if the application passes each upgrade to `handleUpgrade` itself
+   * @throws AkasaError `config_invalid` for invalid settings; `usage` if the broker has stopped, has several shards or
+   * is a cluster node. TypeError if the server already serves MQTT at that path.
+   */
+  attachWebSocket(server: UpgradeServer | null, settings?: WebSocketSettings): Promise<WebSocketAttachment>;
   /** Calls `listener` with the events of a hook point. Dispose of the result to stop listening. */
   on<Name extends ObservingPoint>(point: Name, listener: (event: EventOf<Name>) => void): Disposable;
   /**
@@ -264,6 +274,10 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await streams.start(config);
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
     await hookSet.start(config, clock);
+    requireAuthentication(
+      config,
+      hooks.modules.map((module) => module.hooks),
+    );
     if (warns) {
       await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
         // The flows report an unreadable folder themselves, and it does not prevent the start.
@@ -304,7 +318,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
     return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
   const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans, streams };
-  return new RunningShard({ ...parts, certificates, applyConfig, reloadFiles });
+  const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
+  return new RunningShard({ ...parts, certificates, applyConfig, reloadFiles, attachWebSocket });
 }
 
 /** Every cluster node reports client events, even a node without the flows directory. */

@@ -1,5 +1,4 @@
-import type { Client, EventOf, ObservingPoint, ReadonlyMessage } from "../hooks/mod.ts";
-import { plainClient } from "../operations/mod.ts";
+import { type Client, type EventOf, type ObservingPoint, type ReadonlyMessage, plainClient } from "../hooks/mod.ts";
 import { type PlainMessage, plainMessage, readMessage } from "./plain-message.ts";
 
 /** An observer event as plain values that can be posted to another thread. */

@@ -1,6 +1,5 @@
-import type { Client, OutgoingMessage, ReadonlyMessage } from "../hooks/mod.ts";
+import { type Client, type OutgoingMessage, type ReadonlyMessage, plainClient } from "../hooks/mod.ts";
 import type { Properties, Qos } from "../protocol/mod.ts";
-import { plainClient } from "../operations/mod.ts";
 
 /** A message as plain values that can be posted to another thread. */
 export interface PlainMessage {
@@ -34,7 +33,7 @@ export function plainMessage(message: ReadonlyMessage): PlainMessage {
 export function readMessage(message: PlainMessage): ReadonlyMessage {
   const { buffer, byteOffset, byteLength } = message.payload;
   const payload = Buffer.from(buffer as ArrayBuffer, byteOffset, byteLength);
-  return Object.freeze({ ...message, payload, payloadBytes: byteLength });
+  return { ...message, payload, payloadBytes: byteLength };
 }
 
 /** Converts a message to be published to plain values. */

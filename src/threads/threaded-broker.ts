@@ -24,6 +24,7 @@ import {
   type EmbeddedStats,
   Lifetime,
   type ClusterFiles,
+  noAttachment,
   noCluster,
   openSystemTopics,
   subscriptionTargets,
@@ -103,6 +104,8 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
   changeClusterBans(change: BanChange): Promise<boolean> {
     return this.#peers === null ? noCluster() : this.#peers.bans.change(change);
   }
+
+  readonly attachWebSocket: Broker["attachWebSocket"] = noAttachment;
 
   readonly changeDrain: Broker["changeDrain"] = (change) => this.#peers?.changeDrain(change) ?? noCluster();
 

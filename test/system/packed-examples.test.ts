@@ -107,6 +107,15 @@ describe("from the packed package, in an empty folder", () => {
     return Promise.resolve();
   }
 
+  it("the declarations compile without the optional packages and without the DOM library", (t) =>
+    example(t, "check-types.mts", async (file) => {
+      assert.ok(!existsSync(join(file, "../node_modules/pg")) && !existsSync(join(file, "../node_modules/mysql2")));
+      writeFileSync(file, 'import { createBroker } from "akasa";\ncreateBroker().state satisfies string;\n');
+      const compilerOptions = { noEmit: true, strict: true, module: "nodenext", lib: ["esnext"], types: ["node"] };
+      writeFileSync(`${file}.json`, JSON.stringify({ compilerOptions, files: [file] }));
+      await succeeds(process.execPath, [join(root, "node_modules/typescript/bin/tsc"), "-p", `${file}.json`]);
+    }));
+
   /** Runs a test that needs a tool, which is linked into the project as if it had been installed there. */
   function withTool(
     t: TestContext,

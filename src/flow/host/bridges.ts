@@ -1,7 +1,6 @@
 // The shard side of bridges. It knows all flows at all times, so it decides which bridges run, what they subscribe to,
 // and which queues get a message. A bridge therefore never depends on the order in which its flows open or restart.
 import { inAllTenants, type TopicFilter } from "../../protocol/mod.ts";
-import type { RetainedStore } from "../../store/mod.ts";
 import { readBatch } from "../batch.ts";
 import type { BridgeEvent } from "../bridge/bridge.ts";
 import { bridgeOf, isBridge, publisherIdOf, sourceBridgeOf } from "../bridge/mqtt-settings.ts";
@@ -16,15 +15,6 @@ import type { FlowsDependencies } from "./flows.ts";
 import { RetainedReplay, type RetainedReplayOptions } from "./retained-replay.ts";
 import { SessionRecords } from "./session-records.ts";
 import { StateTopics } from "./state-topics.ts";
-
-/** The parts of the shard's store that only bridges use. */
-export interface BridgeStorage {
-  readonly retained: RetainedStore;
-  /** Returns the check for one replay of retained messages; null if all may be replayed. */
-  readonly retainedSourceCheck?: () => RetainedReplayOptions["sources"];
-  /** Runs `work` in a turn. Resolves with true when its changes are committed, or with false if that fails. */
-  readonly commit: (work: () => void) => Promise<boolean>;
-}
 
 /** Dependencies of {@link Bridges}. */
 export interface BridgesDependencies extends FlowsDependencies {

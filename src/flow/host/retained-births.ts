@@ -3,7 +3,7 @@ import { inAllTenants, localName, qualified, tenantOf, type TopicFilter } from "
 import { certificatesPrefix, sparkplugTopicOf } from "../../rules/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
-import type { BridgeStorage } from "./bridges.ts";
+import type { BridgeStorage } from "./bridge-storage.ts";
 
 /** The retained messages of a shard. */
 export type RetainedAccess = Pick<BridgeStorage, "retained" | "retainedSourceCheck">;

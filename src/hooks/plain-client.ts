@@ -1,18 +1,10 @@
-import type { Client } from "../hooks/mod.ts";
+import type { Client } from "./hook-client.ts";
 
 /** Copies a client to plain values that can be sent to another shard or thread. */
 export function plainClient(client: Client): Client {
   const { id, tenant, userName, groups, listener, remoteAddress, protocolVersion } = client;
   const { address, port, proxy, tls, certificate, identity } = client.peer;
   const peer = { address, port, proxy, tls, certificate, identity };
-  return {
-    id,
-    ...(tenant === undefined ? {} : { tenant }),
-    userName,
-    groups,
-    listener,
-    peer,
-    remoteAddress,
-    protocolVersion,
-  };
+  const plain = { id, userName, groups, listener, peer, remoteAddress, protocolVersion };
+  return tenant === undefined ? plain : { ...plain, tenant };
 }

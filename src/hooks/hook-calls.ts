@@ -1,0 +1,19 @@
+import { eventData, isBuiltIn } from "./event-data.ts";
+import type { Generation, HookCall, HookModule, HookPoint, HookPointName } from "./hook-point.ts";
+import { isRuleHooks } from "./hook-statistics.ts";
+
+/** The hooks of one point, or null if no module implements it. Hooks of user code get their events as plain data. */
+export function hookPoint<Name extends HookPointName>(
+  name: Name,
+  generation: Generation,
+  modules: readonly HookModule[],
+): HookPoint<Name> | null {
+  const calls = modules.flatMap(({ name: module, hooks }): HookCall<Name>[] => {
+    const hook = hooks[name] as HookCall<Name>["run"] | undefined;
+    if (hook === undefined) return [];
+    const run = (hook as (...args: never[]) => unknown).bind(hooks) as HookCall<Name>["run"];
+    if (isRuleHooks(hooks) || isBuiltIn(hook)) return [{ module, run }];
+    return [{ module, run: (event, broker) => run(eventData(name, event), broker) }];
+  });
+  return calls.length === 0 ? null : { name, calls, generation };
+}
