@@ -3,7 +3,14 @@ import { Type } from "typebox";
 import { Compile } from "typebox/schema";
 import { AkasaError } from "../base/mod.ts";
 import { queueKeys, streamKeys } from "../config/mod.ts";
-import type { DeliveryFailure, QueueDefinition, QueueTotals, StreamDefinition } from "../store/mod.ts";
+import {
+  type DeliveryFailure,
+  type QueueDefinition,
+  type QueueTotals,
+  recordKinds,
+  type StateRecord,
+  type StreamDefinition,
+} from "../store/mod.ts";
 import type { MessageLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
 
@@ -35,6 +42,21 @@ export interface SubscriptionLine {
   readonly options: number;
   /** Subscription Identifier; 0: none. */
   readonly identifier: number;
+}
+
+/** A filter by which a flow's queue gets its messages. */
+export interface FlowFilterLine {
+  readonly kind: "flow-filter";
+  readonly clientId: string;
+  readonly filter: string;
+}
+
+/** A part of the state of a flow or bridge. */
+export interface RecordLine {
+  readonly kind: "record";
+  readonly clientId: string;
+  readonly of: StateRecord["kind"];
+  readonly value: object;
 }
 
 export interface WillLine {
@@ -108,7 +130,17 @@ export interface StreamMessageLine {
   readonly offset: number;
   /** Milliseconds since 1970. Never before the message's arrival or the previous message's timestamp. */
   readonly timestamp: number;
+  /** Milliseconds to add to the line's times to get times of today's clock, which has stepped since. Default: 0. */
+  readonly clockShift?: number;
   readonly message: MessageLine;
+}
+
+/** A step of the clock: see `ClockStep`. `from` is a time of today's clock. Follows all streams and queues. */
+export interface ClockStepLine {
+  readonly kind: "clock-step";
+  readonly from: number;
+  readonly shift: number;
+  readonly floors: readonly (readonly [stream: string, timestamp: number])[];
 }
 
 /** The position of a session's subscription in a stream. */
@@ -128,6 +160,8 @@ export interface QueueMessageLine {
   readonly offset: number;
   /** Failed deliveries. A delivery that was in flight does not count, as after a restart. */
   readonly attempts: number;
+  /** As in a stream message, for the message's arrival. */
+  readonly clockShift?: number;
   readonly message: MessageLine;
 }
 
@@ -136,6 +170,8 @@ export interface DeadLetterLine extends Omit<QueueMessageLine, "kind"> {
   readonly failure: DeliveryFailure;
   /** Milliseconds since 1970. */
   readonly failedAt: number;
+  /** Like `clockShift`, for `failedAt`. */
+  readonly failureClockShift?: number;
 }
 
 /** A line about a stream or queue. The stream's or queue's own line comes first, and offsets ascend. */
@@ -145,7 +181,8 @@ export type DestinationLine =
   | CursorLine
   | QueueLine
   | QueueMessageLine
-  | DeadLetterLine;
+  | DeadLetterLine
+  | ClockStepLine;
 
 /** The first line. */
 export interface HeadLine {
@@ -165,6 +202,8 @@ export type ArchiveLine =
   | HeadLine
   | SessionLine
   | SubscriptionLine
+  | FlowFilterLine
+  | RecordLine
   | WillLine
   | ReceivedLine
   | QueuedLine
@@ -220,8 +259,9 @@ const place = Type.Object(
 );
 
 /** Offsets and times are stored in six bytes. The limit leaves room for further messages. */
-const offset = Type.Integer({ minimum: 0, maximum: 2 ** 47 });
-const time = offset;
+const offset = Type.Integer({ minimum: 0, maximum: 2 ** 48 - 2 ** 40 });
+const time = Type.Integer({ minimum: 0, maximum: 2 ** 47 });
+const shift = Type.Integer({ minimum: -(2 ** 46), maximum: 2 ** 46 });
 
 const rangeOf = ({ minimum, maximum }: { readonly minimum: number; readonly maximum: number }): Type.TInteger =>
   Type.Integer({ minimum, maximum });
@@ -244,6 +284,7 @@ const queueMessageFields = {
   queue: Type.String(),
   offset,
   attempts: rangeOf({ ...queueKeys.max_attempts, minimum: 0 }),
+  clockShift: Type.Optional(shift),
   message: destinationMessage,
 };
 
@@ -280,6 +321,11 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
     },
     exact,
   ),
+  "flow-filter": Type.Object({ kind: Type.String(), clientId, filter: Type.String({ minLength: 1 }) }, exact),
+  record: Type.Object(
+    { kind: Type.String(), clientId, of: Type.Enum([...recordKinds]), value: Type.Object({}) },
+    exact,
+  ),
   will: Type.Object({ kind: Type.String(), clientId, delaySeconds: uint32, message }, exact),
   received: Type.Object({ kind: Type.String(), clientId, packetId }, exact),
   queued: Type.Object(
@@ -294,7 +340,14 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
   delayed: Type.Object({ kind: Type.String(), due: count, message }, exact),
   stream: Type.Object({ ...destinationFields, ageSecondsMax: orNull(rangeOf(streamKeys.max_age_seconds)) }, exact),
   "stream-message": Type.Object(
-    { kind: Type.String(), stream: Type.String(), offset, timestamp: time, message: destinationMessage },
+    {
+      kind: Type.String(),
+      stream: Type.String(),
+      offset,
+      timestamp: time,
+      clockShift: Type.Optional(shift),
+      message: destinationMessage,
+    },
     exact,
   ),
   cursor: Type.Object(
@@ -313,7 +366,16 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
   ),
   "queue-message": Type.Object(queueMessageFields, exact),
   "dead-letter": Type.Object(
-    { ...queueMessageFields, failure: Type.Enum(["rejected", "timeout", "disconnected"]), failedAt: time },
+    {
+      ...queueMessageFields,
+      failure: Type.Enum(["rejected", "timeout", "disconnected"]),
+      failedAt: time,
+      failureClockShift: Type.Optional(shift),
+    },
+    exact,
+  ),
+  "clock-step": Type.Object(
+    { kind: Type.String(), from: time, shift, floors: Type.Array(Type.Tuple([Type.String(), time])) },
     exact,
   ),
   end: Type.Object({ kind: Type.String(), missing: Type.Optional(Type.Array(missingMessages)) }, exact),

@@ -1,5 +1,5 @@
-import { LastTopic, type LocalJournal, type ReadStreams, readMessage } from "../store/mod.ts";
-import type { DestinationLine } from "./archive-line.ts";
+import { LastTopic, type LocalJournal, type ReadStreams, readMessage, timestampAt } from "../store/mod.ts";
+import type { ClockStepLine, DestinationLine } from "./archive-line.ts";
 import { type MessageLine, messageToLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
 import { type FoundDestination, queueEntries, readDestinations, streamPages } from "./read-destinations.ts";
@@ -14,8 +14,9 @@ export interface DestinationExport {
 
 interface Source extends DestinationExport {
   readonly read: ReadStreams;
-  /** Converts store time to wall clock milliseconds. */
-  readonly wallOf: (stored: number) => number;
+  /** Converts store time to the timestamp that readers see, and to its `clockShift`. */
+  readonly timeOf: (stored: number, stream?: number) => { readonly timestamp: number; readonly shift: number };
+  /** The result's `arrived` is store time. */
   readonly messageOf: (bytes: Uint8Array) => MessageLine;
 }
 
@@ -24,14 +25,17 @@ export async function* destinationLines(
   journal: LocalJournal,
   options: DestinationExport,
 ): AsyncGenerator<readonly DestinationLine[]> {
-  const { time } = journal.log;
-  // A broker converts timestamps in the same way, so readers see the same timestamps after an import.
-  const wallOf = (stored: number): number => Math.max(0, Math.round(time.wallOf(time.monotonicOf(stored))));
-  const reading = { monotonicOf: wallOf, topics: new LastTopic() };
+  const { steps, shift: today } = journal.log.time;
+  const timeOf: Source["timeOf"] = (stored, stream) => {
+    const timestamp = timestampAt(steps, stored, stream);
+    return { timestamp, shift: Math.max(0, stored - today) - timestamp };
+  };
+  const reading = { monotonicOf: (stored: number) => stored, topics: new LastTopic() };
   const messageOf = ({ buffer, byteOffset, length }: Uint8Array): MessageLine =>
     messageToLine(readMessage(Buffer.from(buffer, byteOffset, length), 0, length, reading));
-  const source = { ...options, read: journal.readStreamsOnce, wallOf, messageOf };
-  for (const found of await readDestinations(source.read)) {
+  const source = { ...options, read: journal.readStreamsOnce, timeOf, messageOf };
+  const all = await readDestinations(source.read);
+  for (const found of all) {
     const { definition, next: nextOffset, queue } = found;
     if (definition.kind === "stream") {
       yield [{ ...definition, source: found.source, nextOffset }];
@@ -42,6 +46,13 @@ export async function* destinationLines(
       yield* queueLines(found, source);
     }
   }
+  if (all.length === 0 || steps.every(({ shift }) => shift === today)) return;
+  yield steps.map(({ from, shift, floors = {} }): ClockStepLine => ({
+    kind: "clock-step",
+    from: Math.max(0, from - today),
+    shift: shift - today,
+    floors: all.flatMap(({ id, definition }) => (floors[id] === undefined ? [] : [[definition.name, floors[id]]])),
+  }));
 }
 
 async function* streamLines(found: FoundDestination, source: Source): AsyncGenerator<readonly DestinationLine[]> {
@@ -53,13 +64,18 @@ async function* streamLines(found: FoundDestination, source: Source): AsyncGener
       gaps.lastOffset = start - 1;
       gaps.messages += lost;
     }
-    yield Array.from(timestamps, (timestamp, index) => ({
-      kind: "stream-message",
-      stream,
-      offset: start + index,
-      timestamp: source.wallOf(timestamp),
-      message: source.messageOf(bytes.subarray(bounds[index * 2], bounds[index * 2 + 1])),
-    }));
+    yield Array.from(timestamps, (stored, index) => {
+      const { timestamp, shift } = source.timeOf(stored, found.id);
+      const message = source.messageOf(bytes.subarray(bounds[index * 2], bounds[index * 2 + 1]));
+      return {
+        kind: "stream-message",
+        stream,
+        offset: start + index,
+        timestamp,
+        ...(shift === 0 ? {} : { clockShift: shift }),
+        message: { ...message, arrived: Math.max(0, timestamp - (stored - message.arrived)) },
+      };
+    });
   }
   if (gaps.messages > 0) source.onMissing({ from: "stream", name: stream, ...gaps });
   const { cursors } = await source.read({ kind: "cursorsOfStream", id: found.id, limit: Infinity });
@@ -76,12 +92,16 @@ async function* queueLines(found: FoundDestination, source: Source): AsyncGenera
     if (entry.message === null) continue;
     left--;
     const { offset } = entry;
-    const message = source.messageOf(entry.message);
+    const stored = source.messageOf(entry.message);
+    const { timestamp: arrived, shift } = source.timeOf(stored.arrived);
+    const content = { ...(shift === 0 ? {} : { clockShift: shift }), message: { ...stored, arrived } };
     if ("failure" in entry) {
-      const { attempts, failure, failedAt } = entry;
-      yield [{ kind: "dead-letter", queue, offset, attempts, failure, failedAt: source.wallOf(failedAt), message }];
+      const { attempts, failure } = entry;
+      const failed = source.timeOf(entry.failedAt);
+      const times = { failedAt: failed.timestamp, ...(failed.shift === 0 ? {} : { failureClockShift: failed.shift }) };
+      yield [{ kind: "dead-letter", queue, offset, attempts, failure, ...times, ...content }];
     } else {
-      yield [{ kind: "queue-message", queue, offset, attempts: entry.failedAttempts, message }];
+      yield [{ kind: "queue-message", queue, offset, attempts: entry.failedAttempts, ...content }];
     }
   }
   if (left > 0) source.onMissing({ from: "queue", name: queue, messages: left });

@@ -1,6 +1,15 @@
 import { TransformStream } from "node:stream/web";
 import { AkasaError } from "../base/mod.ts";
-import type { Publication, QueuedMessage, StoredDelayed, StoredMessage, StoreView } from "../store/mod.ts";
+import {
+  isFlowSession,
+  type Publication,
+  type QueuedMessage,
+  recordOfFilter,
+  type StateRecord,
+  type StoredDelayed,
+  type StoredMessage,
+  type StoreView,
+} from "../store/mod.ts";
 import { type ArchiveLine, archiveVersion, type QueueEntryLine, type SessionLine } from "./archive-line.ts";
 import { destinationLines } from "./export-destinations.ts";
 import { messageToLine } from "./message-line.ts";
@@ -156,7 +165,16 @@ class LineCollector implements FolderVisitor {
   }
 
   subscription(session: number, filter: string, options: number, identifier: number): void {
-    this.#add(session, (clientId) => ({ kind: "subscription", clientId, filter, options, identifier }));
+    if (!isFlowSession(this.clientId(session))) {
+      return this.#add(session, (clientId) => ({ kind: "subscription", clientId, filter, options, identifier }));
+    }
+    const record = recordOfFilter(filter);
+    if (record !== null) return this.record(session, record);
+    return this.#add(session, (clientId) => ({ kind: "flow-filter", clientId, filter }));
+  }
+
+  record(session: number, { kind, value }: StateRecord): void {
+    this.#add(session, (clientId) => ({ kind: "record", clientId, of: kind, value: JSON.parse(value) as object }));
   }
 
   will(session: number, publication: Publication, delaySeconds: number): void {

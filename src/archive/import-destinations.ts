@@ -1,8 +1,15 @@
 import { isTenantName } from "../base/mod.ts";
 import { destinationFilterProblem, destinationNameProblem, destinationsMax } from "../config/mod.ts";
 import { localName, tenantOf, type TopicFilter } from "../protocol/mod.ts";
-import type { DestinationDefinition, EventLog, StreamCommand } from "../store/mod.ts";
+import {
+  type ClockStep,
+  clockStepsMax,
+  type DestinationDefinition,
+  type EventLog,
+  type StreamCommand,
+} from "../store/mod.ts";
 import type {
+  ClockStepLine,
   CursorLine,
   DeadLetterLine,
   DestinationLine,
@@ -40,6 +47,7 @@ export class DestinationImporter {
   readonly #counts: DestinationCounts;
   readonly #sessionOf: (clientId: string) => number;
   readonly #known = { stream: new Map<string, Imported>(), queue: new Map<string, Imported>() };
+  readonly #steps: ClockStep[] = [];
 
   /** @param sessionOf returns the number of an imported session, or throws */
   constructor(log: EventLog, counts: DestinationCounts, sessionOf: (clientId: string) => number) {
@@ -60,6 +68,8 @@ export class DestinationImporter {
       case "queue-message":
       case "dead-letter":
         return this.#queueMessage(line);
+      case "clock-step":
+        return this.#clockStep(line);
     }
   }
 
@@ -68,6 +78,14 @@ export class DestinationImporter {
     for (const { id, end } of [...this.#known.stream.values(), ...this.#known.queue.values()]) {
       this.#record({ kind: "advance", id, offset: end, timestamp: 0 });
     }
+    if (this.#steps.length > 0) this.#record({ kind: "clockSteps", steps: this.#steps });
+  }
+
+  #clockStep({ from, shift, floors }: ClockStepLine): void {
+    if (this.#steps.length === clockStepsMax) throw new Error(`expected at most ${clockStepsMax} clock steps`);
+    if (from < (this.#steps.at(-1)?.from ?? 0)) throw new Error("the clock step is before the previous step");
+    const byId = floors.map(([stream, timestamp]) => [this.#find("stream", stream).id, timestamp] as const);
+    this.#steps.push({ from, shift, floors: Object.fromEntries(byId) });
   }
 
   #define(line: StreamLine | QueueLine): void {
@@ -85,9 +103,10 @@ export class DestinationImporter {
 
   #streamMessage(line: StreamMessageLine): void {
     const stream = this.#find("stream", line.stream);
-    if (line.timestamp < stream.timestamp) throw new Error("the timestamp is before the previous message's timestamp");
+    const timestamp = shifted(line.timestamp, line.clockShift);
+    if (timestamp < stream.timestamp) throw new Error("the timestamp is before the previous message's timestamp");
     if (line.timestamp < line.message.arrived) throw new Error("the timestamp is before the message's arrival");
-    this.#append(stream, line, line.timestamp);
+    this.#append(stream, line, timestamp);
     this.#counts.streamMessages++;
   }
 
@@ -95,17 +114,20 @@ export class DestinationImporter {
     const queue = this.#find("queue", line.queue);
     this.#append(queue, line, 0);
     const attempted = { kind: "attempted", id: queue.id, offset: line.offset, attempts: line.attempts } as const;
-    if (line.kind === "dead-letter") this.#record({ ...attempted, failure: line.failure, failedAt: line.failedAt });
+    if (line.kind === "dead-letter")
+      this.#record({ ...attempted, failure: line.failure, failedAt: shifted(line.failedAt, line.failureClockShift) });
     else if (line.attempts > 0) this.#record({ ...attempted, failure: null, failedAt: 0 });
     this.#counts[line.kind === "dead-letter" ? "deadLetters" : "queueMessages"]++;
   }
 
   #append(
     target: Imported,
-    { offset, message }: Pick<StreamMessageLine, "offset" | "message">,
+    line: Pick<StreamMessageLine, "offset" | "message" | "clockShift">,
     timestamp: number,
   ): void {
     const { id, next, end } = target;
+    const { offset } = line;
+    const message = { ...line.message, arrived: shifted(line.message.arrived, line.clockShift) };
     if (offset < next) throw new Error(`offset ${offset} is not above the previous message's offset, ${next - 1}`);
     if (offset >= end) throw new Error(`offset ${offset} is not below nextOffset, ${end}`);
     if (offset > next || timestamp > Math.max(target.timestamp, message.arrived)) {
@@ -131,6 +153,10 @@ export class DestinationImporter {
   #record(command: StreamCommand): void {
     this.#log.streamCommand(command, "prompt");
   }
+}
+
+function shifted(time: number, shift = 0): number {
+  return Math.max(0, time + shift);
 }
 
 /** Validates the name and the filter by the rules of the configuration. */

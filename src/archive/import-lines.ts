@@ -1,9 +1,25 @@
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { AkasaError, unpredictableRandom } from "../base/mod.ts";
+import { AkasaError } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
-import type { EventLog, LocalJournal } from "../store/mod.ts";
-import { type ArchiveLine, archiveVersion, badLine, LineParser, type QueuedLine } from "./archive-line.ts";
+import {
+  type EventLog,
+  isFlowSession,
+  type LocalJournal,
+  localSubscriptionOptions,
+  recordBytesMax,
+  recordOfFilter,
+  type StateRecord,
+  withSkippedNumbers,
+} from "../store/mod.ts";
+import {
+  type ArchiveLine,
+  archiveVersion,
+  badLine,
+  LineParser,
+  type QueuedLine,
+  type SubscriptionLine,
+} from "./archive-line.ts";
 import { type DestinationCounts, DestinationImporter } from "./import-destinations.ts";
 import { messageFromLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
@@ -96,14 +112,6 @@ async function commit(journal: LocalJournal, path: string): Promise<void> {
   throw new AkasaError("file_unwritable", `${path}: cannot be written (${reason})`);
 }
 
-/**
- * Returns how many message numbers a session skips. A flow may have written more rows after the export, also in an
- * earlier import of it. If new messages reused their numbers, a unique key would discard them as duplicates.
- */
-function skippedNumbers(clientId: string): number {
-  return /^\$(?:flow|bridge)\//.test(clientId) ? 2 ** 34 + unpredictableRandom().below(2 ** 22) * 2 ** 15 : 0;
-}
-
 class LineImporter {
   readonly counts: ImportedCounts = {
     sessions: 0,
@@ -145,15 +153,20 @@ class LineImporter {
         log.session(session, line.clientId, line.expirySeconds);
         log.presenceOf(session, {
           ...line,
-          sentTo: line.sentTo + skippedNumbers(line.clientId),
+          sentTo: isFlowSession(line.clientId) ? withSkippedNumbers(line.sentTo, line.offlineSince) : line.sentTo,
           quota: line.receiveMaximum,
         });
         this.counts.sessions++;
         return;
       }
       case "subscription":
-        log.subscribed(this.#of(line.clientId), line.filter, line.options, line.identifier);
-        this.counts.subscriptions++;
+        this.#subscription(line);
+        return;
+      case "flow-filter":
+        log.subscribed(this.#ofFlow(line.clientId), line.filter, localSubscriptionOptions, 0);
+        return;
+      case "record":
+        this.#record(line.clientId, { kind: line.of, value: JSON.stringify(line.value) });
         return;
       case "will":
         log.will(this.#of(line.clientId), messageFromLine(line.message), line.delaySeconds);
@@ -176,6 +189,27 @@ class LineImporter {
       default:
         this.#destinations.line(line);
     }
+  }
+
+  /** Older exports have the filters and records of flows as subscriptions. */
+  #subscription({ clientId, filter, options, identifier }: SubscriptionLine): void {
+    const record = isFlowSession(clientId) ? recordOfFilter(filter) : null;
+    if (record !== null) return this.#record(clientId, record);
+    this.#log.subscribed(this.#of(clientId), filter, options, identifier);
+    if (!isFlowSession(clientId)) this.counts.subscriptions++;
+  }
+
+  #record(clientId: string, record: StateRecord): void {
+    const value: unknown = JSON.parse(record.value);
+    if (typeof value !== "object" || value === null || Buffer.byteLength(record.value) > recordBytesMax) {
+      throw new Error(`expected a record whose value is an object of at most ${recordBytesMax} bytes`);
+    }
+    this.#log.stateRecord(this.#ofFlow(clientId), record, "recorded");
+  }
+
+  #ofFlow(clientId: string): number {
+    if (!isFlowSession(clientId)) throw new Error(`"${clientId}" is not the session of a flow or bridge`);
+    return this.#of(clientId);
   }
 
   #queued({ message, places }: QueuedLine): void {

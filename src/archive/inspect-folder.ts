@@ -1,4 +1,4 @@
-import type { Publication, StoredDelayed, StoredQueue } from "../store/mod.ts";
+import { isFlowSession, type Publication, type StoredDelayed, type StoredQueue } from "../store/mod.ts";
 import { type DestinationSummaries, summarizeDestinations } from "./inspect-destinations.ts";
 import { type FolderReports, type FolderVisitor, readView, viewFolder } from "./open-folder.ts";
 
@@ -92,7 +92,8 @@ class FolderTotals implements FolderVisitor {
   }
 
   subscription(session: number): void {
-    this.#of(session).subscriptions++;
+    const of = this.#of(session);
+    if (!isFlowSession(of.clientId)) of.subscriptions++;
   }
 
   will(session: number): void {

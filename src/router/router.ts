@@ -66,8 +66,8 @@ export class Router {
   readonly #matched: LocalNode[] = [];
   #mark = 0;
   #subscriptionCount = 0;
-  /** Subscriptions that repeat another subscription for all tenants, and how many of them are shared. */
-  #spanningCount = 0;
+  /** Subscriptions that are internal or repeat a subscription for all tenants, and the shared repetitions. */
+  #uncounted = 0;
   #spanningSharedCount = 0;
   #sharedCount = 0;
   #sharedBytes = 0;
@@ -85,9 +85,9 @@ export class Router {
     return { reasonCode: ReasonCode.topicNameInvalid, reason };
   }
 
-  /** Subscriptions of all sessions, shared ones included. A filter that applies in all tenants counts once. */
+  /** Subscriptions of all clients, shared ones included. A filter that applies in all tenants counts once. */
   get subscriptionCount(): number {
-    return this.#subscriptionCount - this.#spanningCount;
+    return this.#subscriptionCount - this.#uncounted;
   }
 
   /** Members of all shared groups. */
@@ -192,9 +192,9 @@ export class Router {
   #count({ subscriber, node, group }: Subscription, change: 1 | -1): void {
     this.#subscriptionCount += change;
     if (subscriber.tenant) subscriber.tenant.subscriptions += change;
-    if (!spansTenants(node.filter)) return;
-    this.#spanningCount += change;
-    if (group !== null) this.#spanningSharedCount += change;
+    const isSpanning = spansTenants(node.filter);
+    if (isSpanning || subscriber.isInternal === true) this.#uncounted += change;
+    if (isSpanning && group !== null) this.#spanningSharedCount += change;
   }
 
   #obtainGroup(node: LocalNode, shareName: string): SharedGroup {

@@ -1,7 +1,7 @@
 import type { Random } from "../base/mod.ts";
 import { parseFilter, type Qos, type TopicFilter } from "../protocol/mod.ts";
 import type { DeliveryOptions, Router } from "../router/mod.ts";
-import type { Journal, Publication } from "../store/mod.ts";
+import { firstFlowNumber, type Journal, type Publication, type StateRecord } from "../store/mod.ts";
 import type { LocalSession } from "./local-session.ts";
 import { type ClientWriter, SendResult } from "./client-writer.ts";
 import type { SessionRegistry } from "./registry.ts";
@@ -42,14 +42,6 @@ export interface LocalClientOptions {
 }
 
 /**
- * Picks the base for a new session's message numbers: one of 2^31 values, 32,768 apart. A sink that uses the numbers as
- * a table key may already hold numbers from other sessions, or from a session of the same name in another store.
- */
-function randomNumberBase(random: Random): number {
-  return random.below(2 ** 31) * 2 ** 15;
-}
-
-/**
  * An in-process client with a persistent session. It behaves like a network client that subscribes at QoS 1: messages
  * are queued in the store while it is offline or slow, and are redelivered until it acknowledges them.
  */
@@ -80,7 +72,7 @@ export class LocalClient implements ClientWriter {
     this.#bytes = new Float64Array(windowMessages);
     this.#receivedAt = new Float64Array(windowMessages);
     this.#numbers = new Float64Array(windowMessages);
-    const numberBase = randomNumberBase(dependencies.random);
+    const numberBase = firstFlowNumber(dependencies.random);
     // Used if there is no store to provide sequence numbers.
     this.#lastNumber = numberBase;
     dependencies.beginTurn();
@@ -138,6 +130,13 @@ export class LocalClient implements ClientWriter {
       const target = parseFilter(filter);
       if (target !== null) subscribeSession(this.session, router, { target, options, identifier: 0 });
     }
+  }
+
+  /** Replaces the session's state records. The change is committed at the end of the turn. */
+  replaceRecords(records: readonly StateRecord[]): void {
+    this.#dependencies.beginTurn();
+    this.#dependencies.journal.begin();
+    this.session.replaceRecords(records);
   }
 
   /** Starts delivery, beginning with the queued messages. */

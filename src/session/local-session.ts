@@ -1,6 +1,6 @@
 import { eventTopicOf, isEventRoute, type Qos, qualified, tenantOf } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
-import { MessageSlab, Publication } from "../store/mod.ts";
+import { MessageSlab, Publication, type StateRecord } from "../store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
 import { Session } from "./session.ts";
 import type { QueueLimits } from "./settings.ts";
@@ -37,6 +37,7 @@ export class LocalSession extends Session {
     return false;
   }
 
+  readonly isInternal: boolean = true;
   /** Number of dropped messages, by {@link DropReason}. */
   readonly dropped: Float64Array = new Float64Array(dropReasonNames.length);
   /** True to reject a message that does not fit, instead of dropping it. */
@@ -45,6 +46,8 @@ export class LocalSession extends Session {
   filtersOut: (publication: Publication) => boolean = () => false;
   /** Returns true for messages that are queued even if the queue or the store is full. */
   mustKeep: ((publication: Publication) => boolean) | null = null;
+  /** By {@link keyOf}. */
+  #records = new Map<string, StateRecord>();
   readonly #slab = new MessageSlab();
   #isFull = false;
   readonly #noteFull: SessionContext["noteFull"];
@@ -55,6 +58,30 @@ export class LocalSession extends Session {
     // After a restart, other shards deliver acknowledged messages before the client has set its limits. With the
     // default limits for network clients, a long queue would drop all of them.
     this.queueLimits = noLimits;
+  }
+
+  /** The state that a flow or bridge keeps in this session. */
+  get records(): readonly StateRecord[] {
+    return [...this.#records.values()];
+  }
+
+  /** Adds a record that is already stored. */
+  restoreRecord(record: StateRecord): void {
+    this.#records.set(keyOf(record), record);
+  }
+
+  /** Replaces all records, and stores the changes. */
+  replaceRecords(records: readonly StateRecord[]): void {
+    const { durable } = this;
+    const before = this.#records;
+    this.#records = new Map(records.map((record) => [keyOf(record), record]));
+    if (durable === null) return;
+    for (const [key, record] of before) {
+      if (!this.#records.has(key)) durable.log.stateRecord(durable.session, record, "unrecorded");
+    }
+    for (const [key, record] of this.#records) {
+      if (!before.has(key)) durable.log.stateRecord(durable.session, record, "recorded");
+    }
   }
 
   /** Prepares a handoff. The queue accepts all messages until its client sets the limits on the new shard. */
@@ -170,6 +197,10 @@ export class LocalSession extends Session {
     this.queueLimits = queueLimits;
     if (this.refusesWhenFull) this.noteRoom();
   }
+}
+
+function keyOf({ kind, value }: StateRecord): string {
+  return `${kind} ${value}`;
 }
 
 /** Returns a copy of a routed client event with the topic that flows see. */

@@ -2,6 +2,7 @@
 import type { SubscriptionOptions } from "../protocol/mod.ts";
 import type { DeliveryOptions, Router, Subscription } from "../router/mod.ts";
 import { durableHandle } from "../store/mod.ts";
+import { LocalSession } from "./local-session.ts";
 import { Outbox, OutState } from "./outbox.ts";
 import type { Session } from "./session.ts";
 import type { SavedMessage, SavedSubscription, SavedDeliveryOptions, SessionState } from "./session-state.ts";
@@ -61,6 +62,7 @@ export function saveSession(session: Session, now: number): SessionState {
     lastConnection: session.lastConnection,
     received: session.unreleasedIds(),
     subscriptions: subscriptions.map(saveSubscription),
+    records: session instanceof LocalSession ? session.records : [],
     options,
     messages,
     nextPacketId: outbox?.nextPacketId ?? 1,
@@ -74,6 +76,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
   session.waitFor(now + state.endsIn, now + state.willIn);
   session.will = state.will;
   session.lastConnection = state.lastConnection;
+  if (session instanceof LocalSession) for (const record of state.records) session.restoreRecord(record);
   const subscriptions = state.subscriptions.map((saved) => {
     const subscription = router.subscribe(session, saved, saved.options, saved.identifier);
     session.subscriptions.add(subscription);

@@ -6,9 +6,11 @@ import {
   type EventLog,
   type Publication,
   type PublicationTopic,
+  recordOfFilter,
   type RetainedStore,
   sequenceGap,
   type SessionMark,
+  type StateRecord,
   type StoredDelayed,
   type StoredQueue,
   type StoreVisitor,
@@ -73,6 +75,9 @@ export class SessionRestorer implements StoreVisitor {
   readonly #moves = new Map<number, SessionMark[]>();
   /** Stored queue summaries by session. */
   readonly #queues = new Map<number, StoredQueue>();
+
+  /** Records that are stored as subscriptions, with the numbers of their sessions. */
+  readonly #oldRecords: (readonly [number, StateRecord])[] = [];
 
   constructor(dependencies: RestorerDependencies) {
     this.#dependencies = dependencies;
@@ -233,6 +238,12 @@ export class SessionRestorer implements StoreVisitor {
     const restored = this.#sessions.get(session)?.session;
     const target = parseFilter(filter);
     if (restored === undefined) return;
+    const record = restored instanceof LocalSession ? recordOfFilter(filter) : null;
+    if (record !== null) {
+      this.record(session, record);
+      this.#oldRecords.push([session, record]);
+      return;
+    }
     if (target === null || restored.subscriptions.get(target) !== null) {
       this.refused++;
       return;
@@ -242,6 +253,11 @@ export class SessionRestorer implements StoreVisitor {
     const [noLocal, retainAsPublished] = [(options & 4) !== 0, (options & 8) !== 0];
     const subscriptionOptions = { qos, noLocal, retainAsPublished, retainHandling: 0 } as const;
     restored.subscriptions.add(router.subscribe(restored, target, subscriptionOptions, identifier));
+  }
+
+  record(session: number, record: StateRecord): void {
+    const restored = this.find(session);
+    if (restored instanceof LocalSession) restored.restoreRecord(record);
   }
 
   will(session: number, publication: Publication, delaySeconds: number): void {
@@ -311,8 +327,11 @@ export class SessionRestorer implements StoreVisitor {
     return false;
   }
 
-  /** Starts the timers of all restored sessions. Expired sessions end immediately. */
+  /** Converts old records, and starts the timers of all restored sessions. Expired sessions end immediately. */
   finish(): void {
+    for (const [session, record] of this.#oldRecords.splice(0)) {
+      this.find(session)?.durable?.log.stateRecord(session, record, "recorded");
+    }
     for (const { session, offlineSince } of this.#sessions.values()) {
       this.#dependencies.registry.resume(session, offlineSince);
     }

@@ -1,5 +1,5 @@
 import type { Qos, SubscriptionOptions, TopicFilter } from "../protocol/mod.ts";
-import type { Publication } from "../store/mod.ts";
+import type { Publication, StateRecord } from "../store/mod.ts";
 import type { OutState } from "./outbox.ts";
 import type { ArmedWill } from "./will.ts";
 
@@ -68,6 +68,8 @@ export interface SessionState {
   /** Packet identifiers of QoS 2 messages from the client that wait for their PUBREL. */
   readonly received: readonly number[];
   readonly subscriptions: readonly SavedSubscription[];
+  /** Only the session of a flow or bridge has records. */
+  readonly records: readonly StateRecord[];
   readonly options: readonly SavedDeliveryOptions[];
   /** In sending order. */
   readonly messages: readonly SavedMessage[];

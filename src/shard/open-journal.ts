@@ -11,6 +11,7 @@ import {
   MemoryJournal,
   SharedJournal,
   loadStoreServer,
+  skipFlowNumbersIfCopied,
   type StoreServer,
   StoreWriter,
   ThreadPort,
@@ -31,12 +32,16 @@ function flushPolicyOf(config: Config): FlushPolicy | null {
   };
 }
 
-function openStore({ data_dir }: Config, logger: Logger): Promise<DiskStore> {
-  return DiskStore.open(data_dir, {
+async function openStore({ data_dir }: Config, logger: Logger): Promise<DiskStore> {
+  const store = await DiskStore.open(data_dir, {
     logger,
     // A torn write is not corruption: it was never acknowledged.
     onInterrupted: (write) => logger.warn("store ignored an incomplete last write", { ...write }),
   });
+  await skipFlowNumbersIfCopied(store).catch(() => {
+    // The restore reports corruption, and the first commit a failing disk. The next start checks again.
+  });
+  return store;
 }
 
 /**

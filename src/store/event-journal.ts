@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
+import { BodyNumbers, type NumberRange } from "./body-numbers.ts";
 import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
 import type { FlushPolicy } from "./flush-policy.ts";
@@ -37,6 +38,7 @@ export class EventJournal implements Journal {
   onCommitted: () => void = () => {};
   // The store responds to each kind of request with the type that `ReadStreams` names.
   readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest);
+  protected readonly bodyNumbers: BodyNumbers;
   readonly #sink: EventSink;
   readonly #pace: Clock;
   /** Null if every write is durable. */
@@ -69,6 +71,9 @@ export class EventJournal implements Journal {
     this.#sink = sink;
     this.#pace = pace;
     this.log = new EventLog(clock, time);
+    // A search starts in the middle of a write, which `settled` must not start again.
+    const findFree = (): Promise<NumberRange> => Promise.resolve().then(() => this.findFreeBodies());
+    this.bodyNumbers = new BodyNumbers({ log: this.log, findFree });
     sink.listener = {
       written: () => this.#written(),
       failing: () => {
@@ -140,6 +145,12 @@ export class EventJournal implements Journal {
     if (this.#buffers) await this.attempted();
     const values = await this.#sink.readQueue(request);
     return new StoredPage(values, this.#monotonicOf, () => this.#sink.recycle(values));
+  }
+
+  /** Returns a large range of body numbers that none of the entries recorded so far has. Scans the whole store. */
+  async findFreeBodies(): Promise<NumberRange> {
+    await this.settled();
+    return this.#sink.findFreeBodies();
   }
 
   settled(): Promise<void> {
@@ -227,6 +238,7 @@ export class EventJournal implements Journal {
   }
 
   #write(): void {
+    this.bodyNumbers.check();
     const fsync = this.#needsFsync();
     if (fsync) {
       this.#flushTimer?.cancel();

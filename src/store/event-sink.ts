@@ -1,3 +1,4 @@
+import type { NumberRange } from "./body-numbers.ts";
 import type { JournalStatistics } from "./journal.ts";
 import type { StoreListener } from "./writer/store-writer.ts";
 import type { PackedValues } from "./packed-values.ts";
@@ -38,4 +39,6 @@ export interface EventSink {
   /** Releases a result of {@link readQueue} for reuse. */
   recycle(values: PackedValues): void;
   close(): Promise<void>;
+  /** Scans the store for a large range of body numbers that no committed entry has. */
+  findFreeBodies(): Promise<NumberRange>;
 }

@@ -99,3 +99,20 @@ export type {
   StreamRequest,
   StreamResponse,
 } from "./streams/stream-request.ts";
+export { type ClockStep, clockStepsMax, timestampAt } from "./clock-steps.ts";
+export {
+  filterOfRecord,
+  isFlowSession,
+  localSubscriptionOptions,
+  recordBytesMax,
+  recordKinds,
+  recordOfFilter,
+  type StateRecord,
+  withRecordsAsSubscriptions,
+} from "./events/state-record.ts";
+export {
+  firstFlowNumber,
+  skipFlowNumbers,
+  skipFlowNumbersIfCopied,
+  withSkippedNumbers,
+} from "./folder/flow-numbers.ts";

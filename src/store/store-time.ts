@@ -1,4 +1,5 @@
 import type { Clock, MachineUptime } from "../base/mod.ts";
+import { type ClockSteps, initialSteps } from "./clock-steps.ts";
 
 /** The last recorded relation between store time and the wall clock. */
 export interface TimeMark {
@@ -8,7 +9,16 @@ export interface TimeMark {
   readonly wall: number;
   /** The machine's uptime at that instant; null if unknown. */
   readonly uptime: MachineUptime | null;
+  readonly steps: ClockSteps;
+  /** The store time of the latest message of a stream or queue, which a crash can leave after `stored`. Default: 0. */
+  readonly latest?: number;
 }
+
+/** Interval at which the time record is rewritten. */
+export const timeRecordMilliseconds = 3_600_000;
+
+/** Error of new timestamps beyond which a step of the wall clock is recorded. */
+const stepMillisecondsMin = 750;
 
 /** Drift beyond which the wall clock is considered to have jumped. */
 const toleratedMilliseconds = 2000;
@@ -22,9 +32,15 @@ const firstValidTime = 1_672_531_200_000;
  * until it reaches a time server.
  */
 export class StoreTime {
+  /** The store's thread appends to this history, and sends it to the shards on other threads. */
+  steps: ClockSteps = initialSteps(0);
+  /** The last store time at which the previous run is known to have been running; Infinity if there was none. */
+  stoppedAt: number = Infinity;
   readonly #clock: Clock;
   /** Store time at which the monotonic clock was zero. */
   #epoch: number;
+  /** The value of {@link ahead} at the last step that {@link separateStep} has noticed. */
+  #separatedAhead = 0;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -57,8 +73,8 @@ export class StoreTime {
   }
 
   /**
-   * Converts the monotonic clock to wall clock milliseconds, accurate to half a second. A stored timestamp gives the
-   * same result on every call, even in a later run, so the result can be part of an identifier.
+   * Converts the monotonic clock to wall clock milliseconds, accurate to half a second. Until the wall clock steps, a
+   * stored timestamp gives the same result on every call, even in a later run.
    */
   wallOf(monotonic: number): number {
     return this.storedOf(monotonic) - Math.round(this.ahead / 1000) * 1000;
@@ -71,16 +87,38 @@ export class StoreTime {
 
   set ahead(milliseconds: number) {
     this.#epoch = this.#clock.wallTime() + milliseconds - this.#clock.now();
+    this.#separatedAhead = milliseconds;
+  }
+
+  /** The shift of new timestamps. It differs from that of the last step if the wall clock has stepped since. */
+  get shift(): number {
+    const last = this.steps.at(-1)?.shift ?? 0;
+    // The thread may be suspended between reading the two clocks, so a step must show twice.
+    if (Math.abs(this.ahead - last) < stepMillisecondsMin) return last;
+    const { ahead } = this;
+    return Math.abs(ahead - last) < stepMillisecondsMin ? last : Math.round(ahead);
+  }
+
+  /** Skips a millisecond after a step of the wall clock, so that the messages on its two sides differ in store time. */
+  separateStep(): void {
+    if (Math.abs(this.ahead - this.#separatedAhead) < stepMillisecondsMin) return;
+    this.#epoch++;
+    this.#separatedAhead = this.ahead;
   }
 
   /** Resumes from the time record of an earlier run. */
   resume(mark: TimeMark): void {
-    this.#epoch = mark.stored + this.#passedSince(mark) - this.#clock.now();
+    // The limit applies to messages from the future, which an import or another node can bring.
+    this.stoppedAt = Math.max(mark.stored, Math.min(mark.latest ?? 0, mark.stored + timeRecordMilliseconds));
+    this.#epoch = Math.max(mark.stored + this.#passedSince(mark), this.stoppedAt) - this.#clock.now();
+    this.steps = mark.steps;
+    this.#separatedAhead = mark.stored - mark.wall;
   }
 
   /** Returns the time record from which the next run resumes. */
   mark(): TimeMark {
-    return { stored: this.now(), wall: this.#clock.wallTime(), uptime: this.#clock.uptime?.() ?? null };
+    const { steps } = this;
+    return { stored: this.now(), wall: this.#clock.wallTime(), uptime: this.#clock.uptime?.() ?? null, steps };
   }
 
   /** Returns true if the wall clock has jumped since the record. */

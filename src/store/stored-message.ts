@@ -1,4 +1,5 @@
 import type { Qos } from "../protocol/mod.ts";
+import type { StateRecord } from "./events/state-record.ts";
 import type { Publication } from "./publication.ts";
 
 /** A queued message read from the store. */
@@ -111,4 +112,6 @@ export interface StoreVisitor {
   delayed?(delayed: StoredDelayed): void;
   /** Receives the will of a connected client without a stored session. `due` is its grace period in milliseconds. */
   lastWill?(will: StoredDelayed): void;
+  /** Older data passes its records to {@link subscription} instead: see `recordOfFilter`. */
+  record?(session: number, record: StateRecord): void;
 }

@@ -19,12 +19,14 @@ export function parsePosition(text: string, now: number): PositionResult {
   if (kind === undefined) return invalid("expected earliest, latest, offset:N, last:N or since:TIME");
   if (kind === "since") {
     const time = parseTime(value, now);
-    if (time !== null) return { ok: true, position: { kind, time } };
+    // An age is measured in store time, like the age limit of a stream.
+    const timestamp = time !== null && timePattern.test(value) ? { timestamp: time } : {};
+    if (time !== null) return { ok: true, position: { kind, time, ...timestamp } };
     return invalid(
       "since: expects a time with a zone, such as 2026-01-01T00:00:00Z, or an age, such as 15m (s, m, h, d)",
     );
   }
-  if (!/^\d{1,14}$/.test(value)) return invalid(`${kind}: expects an integer of at most 14 digits`);
+  if (!/^\d{1,15}$/.test(value)) return invalid(`${kind}: expects an integer of at most 15 digits`);
   const number = Number(value);
   return { ok: true, position: kind === "last" ? { kind, count: number } : { kind: "offset", offset: number } };
 }
@@ -32,7 +34,8 @@ export function parsePosition(text: string, now: number): PositionResult {
 /** Parses the user property `stream-offset`, in which a bare number is a Unix time in microseconds. */
 export function parseOffsetProperty(text: string, now: number): PositionResult {
   if (!/^\d{1,19}$/.test(text)) return parsePosition(text, now);
-  return { ok: true, position: { kind: "since", time: Number(BigInt(text) / 1000n) } };
+  const time = Number(BigInt(text) / 1000n);
+  return { ok: true, position: { kind: "since", time, timestamp: time } };
 }
 
 function parseTime(text: string, now: number): number | null {

@@ -173,7 +173,7 @@ export class ClientSubscriptions implements StreamSubscriptions {
       right: new SubscriptionRight(connection, target),
       room: () => consumers.roomOf(consumer),
       onRoundEnd: () => consumers.wakeYielded(),
-      wallOf: (monotonic) => access.log.time.wallOf(monotonic),
+      arrivalOf: (publication) => access.arrivalOf(publication),
       onSent: (packetId, offset, claim) => consumers.sent(subscription, packetId, { consumer, offset, claim }),
     });
     const consumer: Consumer = { id, output, reader: null, worker: null };

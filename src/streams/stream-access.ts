@@ -7,6 +7,7 @@ import {
   type ReadStreams,
   SharedJournal,
   type StreamCommand,
+  timestampAt,
 } from "../store/mod.ts";
 import { RecentTopics } from "./recent-topics.ts";
 
@@ -56,14 +57,14 @@ export class StreamAccess {
     return Math.floor(this.log.time.now());
   }
 
-  /** Converts store time to wall clock milliseconds. */
-  wallOf(stored: number): number {
-    return stored - Math.round(this.log.time.ahead / 1000) * 1000;
+  /** Converts a store time that the store has returned to a timestamp, which never changes. See `timestampAt`. */
+  timestampOf(stored: number, stream = 0): number {
+    return timestampAt(this.log.time.steps, stored, stream);
   }
 
-  /** Converts wall clock milliseconds to store time. */
-  storedOf(wall: number): number {
-    return wall - this.wallOf(0);
+  /** Returns the timestamp of a queue message from {@link decode}. */
+  arrivalOf({ receivedAt }: Publication): number {
+    return this.timestampOf(Math.round(this.log.time.storedOf(receivedAt)));
   }
 
   /** Decodes a stored message. The result references `bytes`. @throws AkasaError `store_damaged` */

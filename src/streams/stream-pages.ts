@@ -34,11 +34,12 @@ export class SharedPage {
   /** Readers that have not released the page. */
   readers: number;
   readonly #access: StreamAccess;
+  readonly #stream: number;
   #page: (StreamPage & { readonly bytes: Buffer }) | null;
   /** Null for a single reader. Several readers share the decoded messages, so that each is encoded once. */
   #messages: (StreamMessage | undefined)[] | null;
 
-  constructor(page: StreamPage, readers: number, access: StreamAccess) {
+  constructor(stream: number, page: StreamPage, readers: number, access: StreamAccess) {
     const { bytes, timestamps } = page;
     this.start = page.start;
     this.end = page.start + timestamps.length;
@@ -47,6 +48,7 @@ export class SharedPage {
     this.memoryBytes =
       overheadBytes + (readers > 1 ? bytes.length * 2 + timestamps.length * overheadBytes : bytes.length);
     this.#access = access;
+    this.#stream = stream;
     this.#page = { ...page, bytes: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length) };
     this.#messages = readers > 1 ? [] : null;
   }
@@ -72,7 +74,7 @@ export class SharedPage {
     }
     const message = this.#messages?.[index] ?? {
       offset,
-      timestamp: this.#access.wallOf(timestamps[index] as number),
+      timestamp: this.#access.timestampOf(timestamps[index] as number, this.#stream),
       publication: this.#access.decode(bytes, start, bounds[index * 2 + 1]),
       annotated: null,
     };
@@ -120,7 +122,7 @@ export class StreamPages {
       void (isLive ? read() : this.#historyReads.run(read)).then(
         (page) => {
           this.#reading.delete(key);
-          const shared = page === null ? null : this.#hold(new SharedPage(page, consumers.length, this.#access));
+          const shared = page === null ? null : this.#hold(new SharedPage(id, page, consumers.length, this.#access));
           for (const each of consumers) each(shared);
         },
         (error: unknown) => this.#access.retryLater(error, attempt),

@@ -47,6 +47,7 @@ export class Streams {
   #declared: readonly DestinationDefinition[] = [];
   /** By queue name: the dead letters that have not been logged yet. */
   readonly #newDeadLetters = new Map<string, number>();
+  #hasDeclared = false;
   #ticks = 0;
   #timer: Timer | null = null;
 
@@ -91,13 +92,15 @@ export class Streams {
     const own = [...this.destinations.all.values()]
       .map(({ destination }) => destination)
       .filter(({ declaredBy }) => isOwn(declaredBy));
+    const time = { now: this.access.now(), ...(node === "" && !this.#hasDeclared ? { isStartup: true } : {}) };
     this.#declared = definitions;
+    this.#hasDeclared = true;
     const isStored = own.every(
       ({ definition, declaredBy }) => wanted.has(JSON.stringify(definition)) && declaredBy?.includes(node),
     );
     if (isStored && own.length === wanted.size) return;
     this.#warnOfConflicts(definitions);
-    const isCommitted = await this.access.commit({ kind: "declare", node, definitions });
+    const isCommitted = await this.access.commit({ kind: "declare", node, definitions, ...time });
     if (isCommitted) await this.destinations.refresh("own");
     else this.#defined();
     for (const { definition } of own) {
@@ -117,7 +120,8 @@ export class Streams {
   keepDeclarationsOf(members: readonly string[]): void {
     const nodes = new Set([...this.destinations.all.values()].flatMap((known) => known.destination.declaredBy ?? []));
     for (const node of nodes) {
-      if (node !== "" && !members.includes(node)) this.access.record({ kind: "declare", node, definitions: [] });
+      if (node === "" || members.includes(node)) continue;
+      this.access.record({ kind: "declare", node, definitions: [], now: this.access.now() });
     }
   }
 
@@ -146,7 +150,8 @@ export class Streams {
 
   /** Resolves a position whose `since` is wall clock time. Returns null if the stream is gone. */
   seek(id: number, position: StreamPosition, filter: TopicFilter | null): Promise<StreamResponse<"seek">> {
-    const stored = position.kind === "since" ? { ...position, time: this.access.storedOf(position.time) } : position;
+    const stored =
+      position.kind === "since" ? { ...position, time: position.time + this.access.log.time.shift } : position;
     return this.access.read({ kind: "seek", id, position: stored, filter, consistency: "all" });
   }
 

@@ -25,7 +25,7 @@ export interface OutputOptions {
   /** See {@link QueueOutput.onRoundEnd}. */
   readonly onRoundEnd: () => void;
   /** Converts the monotonic clock to wall clock milliseconds. */
-  readonly wallOf: (monotonic: number) => number;
+  readonly arrivalOf: (publication: Publication) => number;
   /** Called for each message that awaits a PUBACK. `claim` is 0 for a stream. */
   readonly onSent: (packetId: number, offset: number, claim: number) => void;
 }
@@ -109,11 +109,11 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
   }
 
   send({ offset, claim, attempt, publication }: QueueDelivery): "sent" | "done" | "refused" {
-    const { connection, wallOf } = this.#options;
+    const { connection, arrivalOf } = this.#options;
     const sent = this.#hooked(publication);
     if (sent === null) return "refused";
     if (connection.version !== 5) return this.#send(sent, offset, claim);
-    return this.#send(annotated(sent, offset, wallOf(publication.receivedAt), attempt), offset, claim);
+    return this.#send(annotated(sent, offset, arrivalOf(publication), attempt), offset, claim);
   }
 
   #hooked(publication: Publication): Publication | null {

@@ -19,11 +19,13 @@ export function addRepair(program: Command): void {
     .option("--force", "also repair if the whole database is unreadable, or if it belongs to a cluster node")
     .addHelpText("after", help)
     .action(async (folder: string, { force }: { readonly force?: true }) => {
-      const { losses, orphanedSessions, originals } = await repairFolder(folder, { force: force === true });
+      const { losses, orphanedSessions, renamed, originals } = await repairFolder(folder, { force: force === true });
       const lines = losses.map((loss) =>
         describeLoss(loss.kind === "log" ? { ...loss, file: basename(loss.file) } : loss),
       );
       if (orphanedSessions > 0) lines.push(`the subscriptions and messages of ${orphanedSessions} lost sessions`);
+      for (const { kind, name } of renamed)
+        lines.push(`the name and settings of a ${kind}; its messages are in ${name}`);
       const list = lines.length === 0 ? "Nothing was lost.\n" : `Lost:\n${lines.map((line) => `  ${line}\n`).join("")}`;
       process.stdout.write(`${folder}: repaired. The previous files are in ${originals}.\n${list}`);
     });

@@ -1,6 +1,7 @@
 // The encodings of every supported version. Nodes work with the newest form of frames and records, and an encoding
 // translates between that form and the bytes of one version. See docs/internals/protocol-versions.md.
 import { wireFormat } from "../../base/mod.ts";
+import { withRecordsAsSubscriptions } from "../../store/mod.ts";
 import { type NodeRecord, readRecord, recordVersion, writeRecord } from "../log/record-bytes.ts";
 import type { Frame } from "../peer/frame.ts";
 import type { PerProtocol, SupportedVersions, VersionRange } from "./version-negotiation.ts";
@@ -33,10 +34,22 @@ const newestFrames: FrameEncoding = {
   read: (_, body) => body,
 };
 
+/** Log version 1 has subscription events in place of the events of state records. Shards accept both forms. */
+const firstRecords: RecordEncoding = {
+  write(record) {
+    const segments = record.segments.map((each) => ({ ...each, events: withRecordsAsSubscriptions(each.events) }));
+    return writeRecord({ ...record, segments }).fill(1, 0, 1);
+  },
+  read: readRecord,
+};
+
 /** The encodings of this release. A release that adds a version keeps the previous version. */
 export const encodings: Encodings = {
   wire: new Map([[wireFormat, newestFrames]]),
-  log: new Map([[recordVersion, { write: writeRecord, read: readRecord }]]),
+  log: new Map([
+    [1, firstRecords],
+    [recordVersion, { write: writeRecord, read: readRecord }],
+  ]),
 };
 
 /** The versions that a set of encodings supports. */

@@ -10,7 +10,15 @@ import { homesOf } from "../node/slot-homes.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
 import { etcdUrls, nodeName } from "../../config/mod.ts";
-import { formatFile, isDataFolder, DiskStore, type LogPosition, noEntries, StoreWriter } from "../../store/mod.ts";
+import {
+  formatFile,
+  isDataFolder,
+  DiskStore,
+  type LogPosition,
+  noEntries,
+  StoreWriter,
+  skipFlowNumbers,
+} from "../../store/mod.ts";
 import { ownName, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
@@ -142,6 +150,8 @@ export class ClusterRecovery {
     const position = await replaceNodeList(this.#client, { log: `${log}`, nodes, homes });
     const store = await DiskStore.open(path);
     try {
+      // The lost part of the log may have reserved numbers that flows have used.
+      await skipFlowNumbers(store.database);
       await store.moveTo({ log, position });
     } finally {
       await store.close();

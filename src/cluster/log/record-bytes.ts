@@ -25,8 +25,8 @@ export interface NodeRecord {
   readonly segments: readonly TurnEvents[];
 }
 
-/** Format version, stored in the first byte. */
-export const recordVersion = 1;
+/** Format version, stored in the first byte. Version 2 has added the events of state records. */
+export const recordVersion = 2;
 
 /** Size of the header of each segment: slot (2), length (4). */
 const segmentHeaderBytes = 6;

@@ -144,6 +144,7 @@ function requestIdOf(message: FromStore): number | null {
       return RequestId.forwardedMessages;
     case "queue":
     case "streams":
+    case "freeBodies":
     case "failed":
       return message.id;
     default:

@@ -2,8 +2,8 @@
 // The connection is read meanwhile, because it also carries the acknowledgements for the outgoing flows.
 import { hash } from "node:crypto";
 import type { IPublishPacket, MqttClient } from "mqtt";
-import { type Clock, nextTurn } from "../../base/mod.ts";
-import type { Publication } from "../../store/mod.ts";
+import { type Clock, nextTurn, unpredictableRandom } from "../../base/mod.ts";
+import { firstFlowNumber, type Publication } from "../../store/mod.ts";
 import { BatchWriter } from "../batch.ts";
 import { incomingPublication } from "./incoming-publication.ts";
 import { sendControl } from "./mqtt-link.ts";
@@ -56,7 +56,8 @@ export class Inbox {
   readonly #batch = new BatchWriter();
   #entries: Entry[] = [];
   #bytes = 0;
-  #received = 0;
+  /** The number of the last message, which is its `id` in a flow. */
+  #received = firstFlowNumber(unpredictableRandom());
   #state: "idle" | "storing" | "closed" = "idle";
   /** Resumes the connections whose reading is paused. */
   readonly #paused: (() => void)[] = [];

@@ -1,38 +1,22 @@
-// Stores the record of each remote MQTT session. A record is kept as the subscriptions of an in-process session, so it
-// is replicated, backed up and restored with the queues that it belongs to.
-import type { TopicFilter } from "../../protocol/mod.ts";
-import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
+// Stores the record of each remote MQTT session, as the state records of an in-process session.
 import type { RecordedFilter, RecordedSubscription, SessionRecord } from "../bridge/remote-subscriptions.ts";
-
-/** Dependencies of {@link SessionRecords}. */
-export interface SessionRecordsDependencies {
-  readonly sessions: ReadonlyMap<string, LocalSession>;
-  readonly openClient: (options: LocalClientOptions) => LocalClient;
-}
+import { StoredValues, type StoredValuesDependencies } from "./stored-values.ts";
 
 const sessionPrefix = "$bridge/";
 
-/** Precedes an entry as JSON in base64. Clients cannot publish below `$SYS`, so the subscriptions match nothing. */
-const filterPrefix = "$SYS/bridge-record/";
-
-const filterBytesMax = 0xffff;
-
-const queueLimits = { queuedMessagesMax: 0, storedMessagesMax: 0, queuedBytesMax: 0 };
-
 /** The records of remote sessions, by key. */
 export class SessionRecords {
-  readonly #dependencies: SessionRecordsDependencies;
+  readonly #dependencies: StoredValuesDependencies;
+  readonly #values: StoredValues<RecordedFilter | RecordedSubscription>;
 
-  constructor(dependencies: SessionRecordsDependencies) {
+  constructor(dependencies: StoredValuesDependencies) {
     this.#dependencies = dependencies;
+    this.#values = new StoredValues("bridge", dependencies);
   }
 
   /** Returns an empty record for an unknown key. */
   read(key: string): SessionRecord {
-    const entries = this.#storedFilters(key).map((filter): RecordedFilter | RecordedSubscription => {
-      const json = Buffer.from(filter.slice(filterPrefix.length), "base64url").toString();
-      return JSON.parse(json) as RecordedFilter | RecordedSubscription;
-    });
+    const entries = this.#values.read(sessionPrefix + key);
     return {
       filters: entries.filter((entry) => "flow" in entry),
       subscriptions: entries.filter((entry) => "session" in entry),
@@ -41,14 +25,7 @@ export class SessionRecords {
 
   /** The record is committed at the end of the turn. */
   write(key: string, { filters, subscriptions }: SessionRecord): void {
-    const encoded = [...filters, ...subscriptions]
-      .map((entry) => (filterPrefix + Buffer.from(JSON.stringify(entry)).toString("base64url")) as TopicFilter)
-      .filter((filter) => filter.length <= filterBytesMax);
-    if (encoded.toSorted().join() === this.#storedFilters(key).toSorted().join()) return;
-    const options = { clientId: sessionPrefix + key, queueLimits, windowMessages: 1, windowBytes: 1 };
-    const client = this.#dependencies.openClient({ ...options, receive: () => {} });
-    client.subscribe(encoded);
-    client.close();
+    this.#values.write(sessionPrefix + key, [...filters, ...subscriptions]);
   }
 
   /**
@@ -85,12 +62,5 @@ export class SessionRecords {
   #keys(): readonly string[] {
     const clientIds = [...this.#dependencies.sessions.keys()].filter((clientId) => clientId.startsWith(sessionPrefix));
     return clientIds.map((clientId) => clientId.slice(sessionPrefix.length));
-  }
-
-  #storedFilters(key: string): readonly string[] {
-    const session = this.#dependencies.sessions.get(sessionPrefix + key);
-    return Array.from(session?.subscriptions ?? [], ({ node }) => node.filter).filter((one) =>
-      one.startsWith(filterPrefix),
-    );
   }
 }

@@ -298,7 +298,8 @@ export class StreamSources {
       else {
         this.#hasUncommitted = true;
         // The stream's timestamp is the arrival time, corrected so that it never decreases.
-        const receivedAt = access.log.time.monotonicOf(access.storedOf(timestamp));
+        const { time } = access.log;
+        const receivedAt = time.monotonicOf(timestamp + Math.round(time.ahead / 1000) * 1000);
         session.deliverUnlimited(copyOf(publication, receivedAt), subscription);
       }
       return "done";
@@ -361,7 +362,10 @@ function narrowingOf(stream: KnownDestination, { filter }: Address): TopicFilter
 
 /** Copies a message out of its page, which it would otherwise keep in memory until the sink has stored it. */
 function copyOf(source: Publication, receivedAt: number): Publication {
-  const { topic, payload, qos, retain, messageExpiryInterval, publisherId, userName } = source;
+  const { topic, payload, qos, retain, messageExpiryInterval: interval, publisherId, userName } = source;
+  // After a step of the clock, the timestamp is far from the arrival. The message must not expire earlier for that.
+  const earlierSeconds = Math.max(0, Math.round((source.receivedAt - receivedAt) / 1000));
+  const messageExpiryInterval = interval < 0 ? interval : Math.min(interval + earlierSeconds, 0xffff_ffff);
   const properties = source.bytes.subarray(source.propertiesStart, source.propertiesEnd);
   const head = { topic, qos, retain, messageExpiryInterval, receivedAt, publisherId, userName };
   return new Publication({ ...head, properties, payload });

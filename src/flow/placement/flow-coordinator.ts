@@ -9,7 +9,7 @@ import { type Candidate, type GroupMove, planMoves } from "./balance.ts";
 import { type FlowGroup, groupFlows, sessionsOfFlow, writesFiles } from "./flow-groups.ts";
 import type { FlowAssignment, FlowShare, PlacementDependencies, SlotReport } from "./flow-share.ts";
 import { StoredPauses } from "./stored-pauses.ts";
-import { StoredValues } from "./stored-values.ts";
+import { StoredValues } from "../host/stored-values.ts";
 
 /** Dependencies of a {@link FlowCoordinator}. */
 export interface CoordinatorDependencies extends PlacementDependencies {
@@ -85,7 +85,7 @@ export class FlowCoordinator implements FlowShare {
     this.#dependencies = dependencies;
     this.node = dependencies.node;
     this.pauses = new StoredPauses(dependencies);
-    this.#stored = new StoredValues(dependencies);
+    this.#stored = new StoredValues("flow", dependencies);
     this.#placements = new Map(this.#stored.read(placementsClientId).map((placement) => [placement.flow, placement]));
     this.flows = new Flows({ ...dependencies, share: this });
     this.#timer = dependencies.clock.after(movingMilliseconds, () => void this.#reconcile());

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
 import type { FlowsDependencies } from "../host/flows.ts";
-import { StoredValues } from "./stored-values.ts";
+import { StoredValues } from "../host/stored-values.ts";
 
 /** A pause state that differs from the flow's file. */
 interface StoredPause {
@@ -25,7 +25,7 @@ export class StoredPauses {
 
   constructor(dependencies: Pick<FlowsDependencies, "sessions" | "openClient">) {
     this.#sessions = dependencies.sessions;
-    this.#values = new StoredValues(dependencies);
+    this.#values = new StoredValues("flow", dependencies);
   }
 
   /** Returns why the flow is paused, null if it was resumed, or undefined if its file decides. */

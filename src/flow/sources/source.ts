@@ -1,5 +1,5 @@
-import type { Clock, Logger } from "../../base/mod.ts";
-import type { Publication } from "../../store/mod.ts";
+import { type Clock, type Logger, unpredictableRandom } from "../../base/mod.ts";
+import { firstFlowNumber, type Publication } from "../../store/mod.ts";
 import { BatchWriter } from "../batch.ts";
 import type { RecordStore } from "../bridge/remote-subscriptions.ts";
 import type { WriterUpdate } from "../worker/flow-writer.ts";
@@ -34,10 +34,10 @@ export interface SourceOptions<Settings> {
   readonly logger?: Logger;
 }
 
-/** Batches incoming messages, and numbers them consecutively. */
+/** Batches incoming messages, and numbers them consecutively from a start that differs in each run. */
 export class IncomingBatch {
   readonly #writer = new BatchWriter();
-  #last = 0;
+  #last = firstFlowNumber(unpredictableRandom());
 
   get messages(): number {
     return this.#writer.messages;

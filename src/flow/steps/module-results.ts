@@ -48,6 +48,9 @@ export function partOf(
 /** First id for derived messages. Received messages have smaller ids, and all ids fit in 63 bits. */
 const firstDerivedId = 2n ** 62n;
 
+/** That range has room for half of all message numbers. */
+const derivedNumbers = 2 ** 47;
+
 /**
  * The range above has no room for more than {@link derivedMessagesMax} ids per message. Further parts get ids between
  * 2^60 and 2^62, which contain the message number modulo `numbers`.
@@ -62,10 +65,10 @@ export const overflowIds: { readonly first: bigint; readonly numbers: number; re
 export function derivedId(number: number, count: number): bigint {
   const { first, numbers, stride } = overflowIds;
   if (count > derivedMessagesMax) return first + BigInt(number % numbers) * stride + BigInt(count);
-  return firstDerivedId + BigInt(number) * BigInt(derivedMessagesMax + 1) + BigInt(count);
+  return firstDerivedId + BigInt(number % derivedNumbers) * BigInt(derivedMessagesMax + 1) + BigInt(count);
 }
 
-/** The inverse of {@link derivedId}, except for the modulo of an overflow id. A received message has the count 0. */
+/** The inverse of {@link derivedId}, except for its modulo. A received message has the count 0. */
 export function originOf(id: number | bigint): { readonly number: number; readonly count: number } {
   if (id < overflowIds.first) return { number: Number(id), count: 0 };
   const { first, stride } =

@@ -9,6 +9,7 @@ import type {
   SessionState,
   StoredPart,
 } from "../../session/mod.ts";
+import { filterOfRecord, isFlowSession, recordOfFilter, type StateRecord } from "../../store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
 import { type MessageReader, writeMessage } from "../routing/message-record.ts";
@@ -67,7 +68,7 @@ export function writeState(writer: BatchWriter, state: SessionState, now: number
   }
   writer.word(state.received.length);
   for (const packetId of state.received) writer.short(packetId);
-  writeSubscriptions(writer, state.subscriptions);
+  writeSubscriptions(writer, [...state.subscriptions, ...state.records.map(subscriptionOf)]);
   writer.word(state.options.length);
   for (const options of state.options) writeDeliveryOptions(writer, options);
   writer.short(state.nextPacketId);
@@ -92,13 +93,21 @@ export function readState(clientId: string, reader: BatchReader, messages: Messa
   const lastConnection = reader.data().toString();
   const will = reader.byte() === 0 ? null : readWill(reader, messages, now);
   const received = list(reader, () => reader.short());
-  const subscriptions = readSubscriptions(reader);
+  const all = readSubscriptions(reader);
+  const records = isFlowSession(clientId) ? all.flatMap(({ filter }) => recordOfFilter(filter) ?? []) : [];
+  const subscriptions = records.length === 0 ? all : all.filter(({ filter }) => recordOfFilter(filter) === null);
   const options = list(reader, () => readDeliveryOptions(reader));
   const nextPacketId = reader.short();
   const stored = reader.byte() === 0 ? null : readStored(reader);
   const saved = list(reader, () => readSaved(reader, messages, { now, isNamed: stored !== null }));
   const head = { clientId, expirySeconds, endsIn, willIn, lastConnection };
-  return { ...head, will, received, subscriptions, options, nextPacketId, stored, messages: saved };
+  return { ...head, will, received, subscriptions, records, options, nextPacketId, stored, messages: saved };
+}
+
+/** Records travel in the list of subscriptions, which is where older nodes expect them. */
+function subscriptionOf(record: StateRecord): SavedSubscription {
+  const options = { qos: 1, noLocal: false, retainAsPublished: true, retainHandling: 2 } as const;
+  return { filter: filterOfRecord(record) as TopicFilter, shareName: null, options, identifier: 0 };
 }
 
 function readWill(reader: BatchReader, messages: MessageReader, now: number): ArmedWill {

@@ -119,7 +119,8 @@ export class DestinationChanges {
     }
     const condition = checkQuota(streams, definition, args.settings);
     // Lower limits are the way to free space in a store that is full.
-    await lookup.commit(streams, { kind: "define", definition, ...condition }, { freesSpace: before !== null });
+    const command = { kind: "define", definition, ...condition, now: streams.access.now() } as const;
+    await lookup.commit(streams, command, { freesSpace: before !== null });
     if (condition.othersBytesMax !== undefined) {
       await lookup.within(streams.destinations.refresh("own"));
       const stored = streams.destinations.find(kind, definition.name)?.destination.definition;

@@ -48,7 +48,7 @@ export class DestinationMessages {
     const hasRoom = (): boolean => offset < end && items.length < limit && bytes < payloadBytesMax;
     for (let reads = 0; reads < readsMax && hasRoom(); reads++) {
       const stored = await this.#lookup.read(found, access.read({ kind: "read", id: found.id, from: offset, filter }));
-      const page = new SharedPage(stored, 1, access);
+      const page = new SharedPage(found.id, stored, 1, access);
       // A stateless node may read from a replica that lags.
       if (page.end <= offset) break;
       skipped += Math.min(page.lost, end - offset);
@@ -56,7 +56,7 @@ export class DestinationMessages {
         const message = page.message(offset, filterBytes);
         if (message === null || isExpired(access, message.publication)) continue;
         const report = storedReport(access, message, args.payloads);
-        items.push({ ...report, time: message.timestamp });
+        items.push(report);
         bytes += sizeOf(message.publication, report);
       }
       await nextTurn();
@@ -89,7 +89,7 @@ export class DestinationMessages {
     const items = page.messages.flatMap(({ offset, message, attempts, failure, failedAt }) => {
       if (message === null || offset >= end) return [];
       const report = storedReport(access, { offset, publication: access.decode(message) }, args.payloads);
-      return [{ ...report, attempts, failure, failureTime: access.wallOf(failedAt) }];
+      return [{ ...report, attempts, failure, failureTime: access.timestampOf(failedAt) }];
     });
     return { items, next: page.isLast ? null : cursorOf({ from: page.to, end }) };
   }
@@ -164,12 +164,16 @@ export function isExpired(access: StreamAccess, publication: Publication): boole
 /** Copies a message of a stream or queue. */
 export function storedReport(
   access: StreamAccess,
-  { offset, publication }: { readonly offset: number; readonly publication: Publication },
+  {
+    offset,
+    publication,
+    timestamp,
+  }: { readonly offset: number; readonly publication: Publication; readonly timestamp?: number },
   withPayload = true,
 ): StoredMessageReport {
   const { time } = access.log;
   const report = messageReport(publication, time.monotonicOf(access.now()), withPayload);
-  return { offset, time: Math.round(time.wallOf(publication.receivedAt)), ...report };
+  return { offset, time: timestamp ?? access.arrivalOf(publication), ...report };
 }
 
 /** The approximate size of a report. */

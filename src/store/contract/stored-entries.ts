@@ -10,7 +10,7 @@ export { offsetKey } from "../streams/stream-values.ts";
 
 /** Returns true for the batch of the time record, which is not a commit. */
 export function isTimeRecord(batch: EntryList): boolean {
-  return batch.count === 1 && keyAt(batch.bytes, 0)[0] === KeySpace.time;
+  return batch.count > 0 && keyAt(batch.bytes, 0)[0] === KeySpace.time;
 }
 
 /** Returns the entries of a range, by default all. */

@@ -12,6 +12,7 @@ import {
   forwardedLayout,
 } from "./event-type.ts";
 import type { Redirects } from "./redirects.ts";
+import { filterOfRecord, readStateRecord, recordKinds, recordOfFilter } from "./state-record.ts";
 import { eventEnd, forwardedContent } from "./stored-event.ts";
 import { KeySpace, markKey } from "./store-keys.ts";
 
@@ -65,6 +66,8 @@ export function applyEvents(bytes: Buffer, target: EventTarget): void {
   }
 }
 
+const dollarSign = 0x24;
+
 interface Application {
   readonly target: EventTarget;
   readonly keys: KeyScratch;
@@ -97,8 +100,10 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.subscribed:
       return target.put(keys.joined(KeySpace.subscription, bytes, rest, { from: rest + 11, to: end }), bytes, at, end);
     case EventType.unsubscribed:
-      target.streamEvent?.("cursor");
-      return target.delete(keys.joined(KeySpace.subscription, bytes, rest, { from: rest + 6, to: end }));
+      return applyUnsubscribed(bytes, at, end, { target, keys });
+    case EventType.recorded:
+    case EventType.unrecorded:
+      return applyRecord(bytes, at, end, { target, keys });
     case EventType.finished:
       target.delete(ofSession(KeySpace.queued, numberBytes));
       return release(bytes, rest, { target, keys });
@@ -151,6 +156,29 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       return target.put(keys.copied(KeySpace.position, bytes, at, 0), bytes, at, end);
     default:
   }
+}
+
+/** In log version 1, this event also stands for the deletion of a record, which a restore may have imported. */
+function applyUnsubscribed(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+  const [rest, from] = [at + eventHead, at + eventHead + numberBytes];
+  target.streamEvent?.("cursor");
+  target.delete(keys.joined(KeySpace.subscription, bytes, rest, { from, to: end }));
+  const record = bytes[from] === dollarSign ? recordOfFilter(bytes.toString("utf8", from, end)) : null;
+  if (record === null) return;
+  const kind = Buffer.of(recordKinds.indexOf(record.kind));
+  target.delete(
+    Buffer.concat([keys.copied(KeySpace.record, bytes, rest, numberBytes), kind, Buffer.from(record.value)]),
+  );
+}
+
+/** Both events delete the subscription that stands for the record in older data, which converts that data. */
+function applyRecord(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
+  const rest = at + eventHead;
+  const filter = Buffer.from(filterOfRecord(readStateRecord(bytes, at, end)));
+  target.delete(Buffer.concat([keys.copied(KeySpace.subscription, bytes, rest, numberBytes), filter]));
+  const key = keys.copied(KeySpace.record, bytes, rest, end - rest);
+  if (bytes[at] === EventType.recorded) target.put(key, bytes, at, end);
+  else target.delete(key);
 }
 
 /** Stores the event once per receiving shard, numbered in commit order. Returns the last number. */

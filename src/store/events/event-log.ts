@@ -20,6 +20,7 @@ import {
 } from "./event-type.ts";
 import { LiveEntries, LiveEntry, type StoredFields } from "./live-entries.ts";
 import { messageBytesMax, writeMessage } from "./message-bytes.ts";
+import { recordKinds, type StateRecord } from "./state-record.ts";
 
 /** The input of {@link EventLog.queued}: one message for one session. The object is reused. */
 export class QueuedEntry {
@@ -249,6 +250,20 @@ export class EventLog {
     this.#wait();
   }
 
+  /** Adds a state record to a session, or deletes it. */
+  stateRecord(session: number, { kind, value }: StateRecord, change: "recorded" | "unrecorded"): void {
+    const { bytes, at } = this.#begin(EventType[change], 7 + value.length * 3);
+    bytes[this.#buffer.number(session, at)] = recordKinds.indexOf(kind);
+    this.#buffer.end(at + 7 + bytes.write(value, at + 7, "utf8"));
+    this.#wait();
+  }
+
+  /** Continues the body numbers after `last`; see `BodyNumbers`. */
+  continueBodiesAfter(last: number): void {
+    this.lastBody = last;
+    this.#source = null;
+  }
+
   /**
    * Records {@link entry} for the publication. Afterwards {@link lastBody} is the number of its body.
    * @param kept the form of the publication that the caller keeps, if any
@@ -456,6 +471,7 @@ export class EventLog {
 
   /** Records a message for streams and queues. Returns its stored size. */
   appended(ids: readonly number[], publication: Publication): number {
+    if (!this.isPrompt) this.time.separateStep();
     const messageAt = appendedLayout.ids + ids.length * 4;
     const at = this.#message(EventType.appended, publication, messageAt, 0);
     const { bytes, used } = this.#buffer;

@@ -43,6 +43,8 @@
  *                    here
  *     appended       number of streams and queues (2), their identifiers (4 each), message. Since format 3
  *     streamCommand  a `StreamCommand` as JSON. Since format 3
+ *     recorded       session, kind (1), value: adds a `StateRecord`. Since format 4 and log version 2
+ *     unrecorded     like recorded: deletes it
  *
  *     message        bits (1), expiry interval (4), wall clock ms of its arrival (6), length of topic (2), of publisher
  *                    (2), of properties (4); topic, publisher, properties, payload. If the `renamed` bit is set (since
@@ -83,6 +85,8 @@ export const EventType = {
   expired: 26,
   appended: 27,
   streamCommand: 28,
+  recorded: 29,
+  unrecorded: 30,
 } as const;
 
 /** One of {@link EventType}'s values. */

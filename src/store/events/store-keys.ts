@@ -13,7 +13,7 @@ import { numberBytes } from "./event-type.ts";
  *     mark                        session, timestamp (8), index of the sending shard
  *     forwarded                   shard index, number of the forwarded message
  *     delayed                     shard index, number of the delayed message
- *     time                        (single key)
+ *     time                        nothing for the time record, or one of {@link TimeKey}
  *     lastWill                    shard index, number of the will
  *     position                    (single key)
  *
@@ -23,9 +23,15 @@ import { numberBytes } from "./event-type.ts";
  *     cursor                      session, filter
  *     delivery | queueMessage     identifier, offset
  *     delivery, of a stream       identifier, 0; holds the offset before which blocks were deleted
+ *     delivery, of a stream       identifier, 1; holds a copy of the definition
+ *     piece, of a queue           identifier, 0; holds a copy of the definition
  *     deadLetter                  identifier, offset
  *     piece                       identifier, first offset
  *     blockIndex | block          identifier, offset after the block
+ *
+ * Startup reads the last space too.
+ *
+ *     record                      session, kind, value
  */
 export const KeySpace = {
   session: 1,
@@ -50,10 +56,17 @@ export const KeySpace = {
   piece: 20,
   blockIndex: 21,
   block: 22,
+  record: 23,
 } as const;
 
 /** One of {@link KeySpace}'s values. */
 export type KeySpace = (typeof KeySpace)[keyof typeof KeySpace];
+
+/** Keys of the `time` space, whose entries describe one node and differ between replicas. */
+export const TimeKey: { readonly clockSteps: Buffer; readonly origin: Buffer } = {
+  clockSteps: Buffer.of(KeySpace.time, 1),
+  origin: Buffer.of(KeySpace.time, 2),
+};
 
 /** Returns the name of a key space, for messages. */
 export function spaceName(space: number): string {

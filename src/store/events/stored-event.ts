@@ -11,6 +11,7 @@ import {
   queuedLayout,
   forwardedLayout,
 } from "./event-type.ts";
+import { readStateRecord, type StateRecord } from "./state-record.ts";
 
 /** A decoded event. Messages stay encoded; decode them with `readMessage`. */
 export type StoredEvent =
@@ -43,6 +44,7 @@ export type StoredEvent =
       readonly filter: string;
     }
   | { readonly kind: "unsubscribed"; readonly session: number; readonly filter: string }
+  | { readonly kind: "recorded" | "unrecorded"; readonly session: number; readonly record: StateRecord }
   | { readonly kind: "body"; readonly body: number; readonly references: number; readonly message: Buffer }
   | {
       readonly kind: "queued";
@@ -99,7 +101,7 @@ export type StoredEvent =
 
 /** Minimum data length of each event type, indexed by type. */
 const restMin: readonly number[] = [
-  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2,
+  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7,
 ];
 
 const keyedKinds = {
@@ -160,6 +162,9 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
     }
     case EventType.unsubscribed:
       return { kind: "unsubscribed", session: numberAt(bytes, rest), filter: bytes.toString("utf8", rest + 6, end) };
+    case EventType.recorded:
+    case EventType.unrecorded:
+      return readRecorded(bytes, at, end);
     case EventType.body: {
       const references = bytes.readUInt32BE(at + bodyLayout.references);
       return {
@@ -236,6 +241,11 @@ function readForwarded(bytes: Buffer, at: number, end: number): StoredEvent {
   const message = bytes.subarray(messageAt, end);
   const kind = bytes[at] === EventType.mark ? "mark" : "forwarded";
   return { kind, from, shardIndexes, what: bytes[contentAt] as number, header, message };
+}
+
+function readRecorded(bytes: Buffer, at: number, end: number): StoredEvent {
+  const kind = bytes[at] === EventType.recorded ? "recorded" : "unrecorded";
+  return { kind, session: numberAt(bytes, at + eventHead), record: readStateRecord(bytes, at, end) };
 }
 
 function readPresence(bytes: Buffer, rest: number, end: number): StoredEvent {

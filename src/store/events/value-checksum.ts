@@ -81,6 +81,7 @@ const ownKeys: Readonly<Partial<Record<number, readonly [space: KeySpace, length
   [EventType.subscribed]: [KeySpace.subscription, numberBytes],
   [EventType.will]: [KeySpace.will, numberBytes],
   [EventType.taken]: [KeySpace.received, numberBytes + 2],
+  [EventType.recorded]: [KeySpace.record, numberBytes],
 };
 
 /** Four tables of 256 entries: table N has the CRC of a byte that N zero bytes follow. */
@@ -111,6 +112,7 @@ export function openOfSession(bytes: Buffer, start: number, end: number): number
   const ownAt = start + eventHead;
   let sum = addBytes(addByte(0, space), bytes, ownAt, ownAt + length);
   if (type === EventType.subscribed) sum = addBytes(sum, bytes, start + filterAt, valueEnd);
+  if (type === EventType.recorded) sum = addBytes(sum, bytes, ownAt + length, valueEnd);
   const isValid = crcOf(bytes, start, valueEnd, sum) === bytes.readUInt32BE(valueEnd);
   if (!isValid) throw damaged("checksum mismatch in an entry");
   return valueEnd;

@@ -21,6 +21,8 @@ export function visitEntry(event: StoredEvent, visitor: StoreVisitor, monotonicO
       return visitor.shardIndex?.(event.session, event.shardIndex);
     case "subscribed":
       return visitor.subscription(event.session, event.filter, event.options, event.identifier);
+    case "recorded":
+      return visitor.record?.(event.session, event.record);
     case "will":
       return visitor.will(event.session, messageOf(event.message, monotonicOf), event.delaySeconds);
     case "taken":

@@ -67,9 +67,9 @@ export class DiskStore implements JournalDatabase {
     }
   }
 
-  /** Returns true if the store has no data. The time record does not count. */
+  /** Returns true if the store has no data. The `time` key space does not count. */
   async isEmpty(): Promise<boolean> {
-    const entries = await readEntries(this.database, { ...allKeys, limit: 2, keysOnly: true });
+    const entries = await readEntries(this.database, { ...allKeys, limit: 4, keysOnly: true });
     return entries.every(([key]) => key[0] === KeySpace.time);
   }
 

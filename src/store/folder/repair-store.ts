@@ -6,7 +6,8 @@ import { AkasaError, silentLogger, syncDirectory, systemClock } from "../../base
 import { EntryList } from "../engine/entries.ts";
 import { salvage, type StoreLoss } from "../engine/salvage.ts";
 import { formatVersion } from "../events/event-type.ts";
-import { restoreCatalogHead } from "../streams/catalog.ts";
+import type { DestinationDefinition } from "../streams/destination.ts";
+import { repairCatalog } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
 import { formatFile, prepareDataFolder, storeFolder } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
@@ -20,6 +21,8 @@ export interface RepairResult {
   readonly losses: readonly StoreLoss[];
   /** Sessions that had lost their own entry. Their subscriptions and messages are deleted. */
   readonly orphanedSessions: number;
+  /** Streams and queues that have lost both copies of their definition, and now have another name. */
+  readonly renamed: readonly DestinationDefinition[];
   /** The directory with the damaged files. */
   readonly originals: string;
 }
@@ -77,11 +80,11 @@ async function rebuild(path: string, { force }: { readonly force: boolean }): Pr
       const advice = "move the directory away, and the node copies the data from its peers. If it has the last copy";
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }
-    await restoreCatalogHead(store.database);
+    const renamed = await repairCatalog(store.database);
     // This proves that a broker can start on the result.
     const { orphans } = await writer.restore();
     await store.flush();
-    return { losses, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
+    return { losses, renamed, orphanedSessions: losses.length === 0 ? 0 : orphans.size };
   } finally {
     await writer.close();
   }

@@ -52,6 +52,10 @@ export class ManualSink implements EventSink {
     return request.after < 0 ? Promise.resolve({ version: 0, destinations, statuses: [] }) : new Promise(() => {});
   }
 
+  findFreeBodies(): Promise<never> {
+    return Promise.reject(new Error("this sink has no store"));
+  }
+
   recycle(): void {}
 
   close(): Promise<void> {

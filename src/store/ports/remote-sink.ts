@@ -1,5 +1,6 @@
 import { AkasaError } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
+import type { NumberRange } from "../body-numbers.ts";
 import type { EventSink, SinkListener } from "../event-sink.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { noListener } from "../writer/store-writer.ts";
@@ -18,7 +19,7 @@ export class RemoteSink implements EventSink {
   isAlmostFull = false;
   listener: SinkListener = noListener;
   readonly #port: StorePort<ToStore, FromStore>;
-  readonly #reads = new PendingCalls<PackedValues | StreamResponse>();
+  readonly #reads = new PendingCalls<PackedValues | StreamResponse | NumberRange>();
   readonly #closed = Promise.withResolvers<void>();
   #writtenBytes = 0;
   #closing = false;
@@ -41,8 +42,12 @@ export class RemoteSink implements EventSink {
     return this.#read((id) => ({ kind: "streams", id, request })) as Promise<StreamResponse>;
   }
 
+  findFreeBodies(): Promise<NumberRange> {
+    return this.#read((id) => ({ kind: "freeBodies", id })) as Promise<NumberRange>;
+  }
+
   /** All reads share one range of identifiers, because a failure names only the identifier. */
-  #read(request: (id: number) => ToStore): Promise<PackedValues | StreamResponse> {
+  #read(request: (id: number) => ToStore): Promise<PackedValues | StreamResponse | NumberRange> {
     if (this.#closing) return Promise.reject(new Error("the store is closed"));
     return this.#reads.call((id) => this.#port.send(request(id)));
   }
@@ -77,6 +82,8 @@ export class RemoteSink implements EventSink {
         return this.#reads.resolve(message.id, message.values);
       case "streams":
         return this.#reads.resolve(message.id, message.response);
+      case "freeBodies":
+        return this.#reads.resolve(message.id, message.range);
       case "failed":
         return this.#reads.reject(message.id, errorOf(message));
       case "closed":

@@ -1,5 +1,7 @@
 import type { Lease } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
+import { numberBefore } from "../body-numbers.ts";
+import { initialSteps } from "../clock-steps.ts";
 import { EventJournal, type JournalClocks } from "../event-journal.ts";
 import { LastTopic } from "../events/message-bytes.ts";
 import { readSingleEvent } from "../events/queue-entry.ts";
@@ -55,6 +57,7 @@ export class SharedJournal extends EventJournal {
   #batches: { readonly last: number; readonly count: number }[] = [];
   /** True while a page is requested. Also true initially, so that no page arrives before the shard is ready. */
   #asking = true;
+  #hasSteps = false;
 
   constructor({ port, shardIndex, lease = null, flushPolicy = null, ...clocks }: SharedJournalDependencies) {
     const sink = new RemoteSink(port);
@@ -103,7 +106,7 @@ export class SharedJournal extends EventJournal {
   async restore(visitor: StoreVisitor): Promise<void> {
     this.#visitor = visitor;
     this.#port.send({ kind: "restore" });
-    const { lastSession, lastBody, lastForwarded, shardCount, indexCount } = await this.#restored.promise;
+    const { lastSession, lastBody, freeBodies, lastForwarded, shardCount, indexCount } = await this.#restored.promise;
     this.#taken = Math.max(this.#taken, lastForwarded);
     this.#visitor = null;
     this.shardCount = shardCount;
@@ -111,6 +114,7 @@ export class SharedJournal extends EventJournal {
     this.log.stride = shardCount;
     this.log.lastSession = numberBefore(lastSession, this.log.shardIndex ?? 0, shardCount);
     this.log.lastBody = numberBefore(lastBody, this.log.shardIndex ?? 0, shardCount);
+    this.bodyNumbers.restored(freeBodies);
   }
 
   /** True while nothing is in flight to or from the store. */
@@ -137,6 +141,11 @@ export class SharedJournal extends EventJournal {
         return this.#takePart(message);
       case "time":
         this.log.time.ahead = message.ahead;
+        if (!this.#hasSteps) this.log.time.steps = initialSteps(message.ahead);
+        return undefined;
+      case "clockSteps":
+        this.#hasSteps = true;
+        this.log.time.steps = message.steps;
         return undefined;
       case "restored":
         return this.#restored.resolve(message);
@@ -203,9 +212,4 @@ export class SharedJournal extends EventJournal {
     if (this.#asking || this.#waiting <= this.#taken) return;
     this.takeForwarded();
   }
-}
-
-/** Returns the number in the round after `last` from which steps of `shardCount` yield this shard's numbers. */
-function numberBefore(last: number, shardIndex: number, shardCount: number): number {
-  return (Math.floor(last / shardCount) + 1) * shardCount + shardIndex;
 }

@@ -1,4 +1,6 @@
 import type { AkasaErrorCode } from "../../base/mod.ts";
+import type { NumberRange } from "../body-numbers.ts";
+import type { ClockSteps } from "../clock-steps.ts";
 import type { JournalStatistics } from "../journal.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { QueueRequest, SessionMark, StoredQueue } from "../stored-message.ts";
@@ -37,6 +39,8 @@ export type ToStore =
   | { readonly kind: "write"; readonly events: Uint8Array<ArrayBuffer>; readonly fsync?: boolean }
   | { readonly kind: "queue"; readonly id: number; readonly request: QueueRequest }
   | { readonly kind: "streams"; readonly id: number; readonly request: StreamRequest }
+  /** Requests a range of unused body numbers. Older nodes do not respond. */
+  | { readonly kind: "freeBodies"; readonly id: number }
   /** Requests the messages forwarded to the shard. */
   | { readonly kind: "forwardedMessages"; readonly after: number }
   /** Requests more pages of the retained feed. */
@@ -56,10 +60,14 @@ export type FromStore =
     }
   /** Precedes the first part: the milliseconds by which store time is ahead of the wall clock. */
   | { readonly kind: "time"; readonly ahead: number }
+  /** Precedes the first response about streams or queues that needs this history. Older nodes never send it. */
+  | { readonly kind: "clockSteps"; readonly steps: ClockSteps }
   | {
       readonly kind: "restored";
       readonly lastSession: number;
       readonly lastBody: number;
+      /** Absent in the messages of older nodes. */
+      readonly freeBodies?: NumberRange;
       readonly lastForwarded: number;
       /** A shard's number modulo this value is its index. */
       readonly shardCount: number;
@@ -80,6 +88,7 @@ export type FromStore =
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }
   | { readonly kind: "streams"; readonly id: number; readonly response: StreamResponse }
+  | { readonly kind: "freeBodies"; readonly id: number; readonly range: NumberRange }
   /** A batch has forwarded `count` messages to the shard; `last` is the number of the last one. */
   | { readonly kind: "waiting"; readonly last: number; readonly count: number }
   | { readonly kind: "forwardedMessages"; readonly page: ForwardedPage }

@@ -1,6 +1,8 @@
 import { AkasaError, type Lease } from "../../base/mod.ts";
+import type { NumberRange } from "../body-numbers.ts";
+import type { ClockSteps } from "../clock-steps.ts";
 import type { ForwardedEntry } from "../writer/read-forwarded.ts";
-import type { EntryVisitor, LastNumbers } from "../writer/restore.ts";
+import { type EntryVisitor, type LastNumbers, noEntries } from "../writer/restore.ts";
 import type { SessionConflict } from "../writer/session-directory.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
@@ -26,6 +28,8 @@ interface Client {
   isGone: boolean;
   /** Null in a cluster, where a shard on another node may take over the slot and consume its inbox. */
   readonly recent: RecentPages | null;
+  /** The history that the shard has, if any. */
+  steps?: ClockSteps;
 }
 
 /** A segment that a shard has sent. */
@@ -202,6 +206,8 @@ export class StoreServer implements SharedStore {
         return void this.#readQueue(client, message.id, message.request);
       case "streams":
         return void this.#readStreams(client, message);
+      case "freeBodies":
+        return void this.#findFreeBodies(client, message.id);
       case "forwardedMessages":
         return void this.#readForwardedPage(client, message.after);
       case "retainedChanges":
@@ -294,12 +300,24 @@ export class StoreServer implements SharedStore {
     }
   }
 
+  async #findFreeBodies({ port }: Client, id: number): Promise<void> {
+    try {
+      port.send({ kind: "freeBodies", id, range: (await this.#writer.scan(noEntries, () => {})).freeBodies });
+    } catch (error) {
+      port.send(failure(id, error));
+    }
+  }
+
   async #readStreams(client: Client, { id, request }: Extract<ToStore, { kind: "streams" }>): Promise<void> {
     // A commit of another node's shard may not have been applied here yet.
     const isBehind = request.consistency === "own" && this.#readers.has(client);
     try {
       const response = await this.#writer.readStreams(isBehind ? { ...request, consistency: "all" } : request);
-      if (!client.isGone) client.port.send({ kind: "streams", id, response });
+      if (client.isGone) return;
+      const { steps } = this.#writer.time;
+      if (client.steps !== steps) client.port.send({ kind: "clockSteps", steps });
+      client.steps = steps;
+      client.port.send({ kind: "streams", id, response });
     } catch (error) {
       if (!client.isGone) client.port.send(failure(id, error));
     }
@@ -336,7 +354,7 @@ export class StoreServer implements SharedStore {
       this.#owners.found(found);
       this.#lastForwarded = Math.max(this.#lastForwarded, found.lastForwarded);
       await flush(parts);
-      for (const { port } of this.#asked) port.send(this.#restored(found.lastForwarded));
+      for (const { port } of this.#asked) port.send(this.#restored(found.lastForwarded, found.freeBodies));
     } catch (error) {
       for (const { port } of this.#asked) port.send(failure(0, error));
     }
@@ -362,9 +380,9 @@ export class StoreServer implements SharedStore {
       // Include the previous shards' last events and the messages that other shards forwarded to them.
       await this.#settled();
       for (const client of clients) this.#sendTime(client);
-      await this.#writer.scan(this.#spread(parts), () => flush(parts));
+      const { freeBodies } = await this.#writer.scan(this.#spread(parts), () => flush(parts));
       await flush(parts);
-      for (const { port } of clients) port.send(this.#restored(0));
+      for (const { port } of clients) port.send(this.#restored(0, freeBodies));
     } catch (error) {
       for (const { port } of clients) port.send(failure(0, error));
     }
@@ -375,10 +393,10 @@ export class StoreServer implements SharedStore {
   }
 
   /** @param lastForwarded the restore has included all forwarded messages up to this number; 0 for a later shard */
-  #restored(lastForwarded: number): FromStore {
+  #restored(lastForwarded: number, freeBodies: NumberRange): FromStore {
     const { lastSession, lastBody } = this.#owners;
     const counts = { shardCount: this.#shardCount, indexCount: this.#indexCount() };
-    return { kind: "restored", lastSession, lastBody, lastForwarded, ...counts };
+    return { kind: "restored", lastSession, lastBody, freeBodies, lastForwarded, ...counts };
   }
 
   /** Returns a visitor that routes each session to its shard, and retained messages to all shards. */

@@ -1,29 +1,32 @@
 import { tenantOf } from "../../protocol/mod.ts";
-import { type Database, firstKey, readEntries } from "../engine/database.ts";
-import { EntryList } from "../engine/entries.ts";
+import { readEntries } from "../engine/database.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
 import type { Destination, DestinationDefinition, DestinationStatus } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters, StoredWorkQueue } from "./stored-queue.ts";
 import { StoredStream } from "./stored-stream.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import type { StreamChanges } from "./stream-request.ts";
 import type { StreamCounters } from "./stream-tail.ts";
-import { idKey, jsonValue, type KeyChanges, readJson } from "./stream-values.ts";
+import { definitionCopyKey, idKey, jsonValue, type KeyChanges, readJson } from "./stream-values.ts";
 
 /** The value under identifier 0. */
-interface CatalogHead {
+export interface CatalogHead {
   /** Incremented by each event that changes a destination. */
   version: number;
   /** The version at which a definition last changed. */
   definedAt: number;
   lastId: number;
+  /** The latest store time that a message or dead letter has. Absent in formats 1 to 3. */
+  latest?: number;
 }
 
 /** The value under a destination's identifier. A deleted destination keeps a marker until its data is gone. */
-type CatalogValue =
+export type CatalogValue =
   | (Destination & { readonly changedAt: number; readonly counters: StreamCounters | StoredQueueCounters })
   | { readonly isDeleted: true };
+
+/** A second copy of a definition, from which a repair rebuilds a lost {@link CatalogValue}. */
+export type DefinitionCopy = Destination & Pick<StreamCounters, "removedTo">;
 
 /** A destination and its messages. */
 export interface CatalogEntry {
@@ -42,6 +45,8 @@ export class Catalog {
   #head: CatalogHead = { version: 0, definedAt: 0, lastId: 0 };
   /** The identifiers that the current commit has changed. */
   readonly #changed = new Set<number>();
+  /** The destinations whose {@link DefinitionCopy} this run has not written since their last definition. */
+  readonly #uncopied = new Set<number>();
   #committedHead: CatalogHead = { ...this.#head };
   readonly #committed = new Map<number, CatalogEntry>();
 
@@ -65,6 +70,7 @@ export class Catalog {
       const data = this.#dataOf(id, counters);
       configure(data, destination);
       await data.load(database);
+      this.#uncopied.add(id);
       this.#entries.set(id, { destination, data, changedAt });
     }
     this.commit();
@@ -78,6 +84,16 @@ export class Catalog {
   /** The committed destinations. */
   get committed(): ReadonlyMap<number, CatalogEntry> {
     return this.#committed;
+  }
+
+  /** See {@link CatalogHead.latest}. */
+  get latest(): number {
+    return this.#head.latest ?? 0;
+  }
+
+  /** Notes a store time that the current commit stores. */
+  noteTime(stored: number): void {
+    if (stored > this.latest) this.#head.latest = stored;
   }
 
   has(id: number): boolean {
@@ -112,10 +128,15 @@ export class Catalog {
     return entry.data;
   }
 
-  /** Creates or updates a destination. @param declaredBy computes the new list from the old list, which may be null */
+  /**
+   * Creates or updates a destination.
+   * @param declaredBy computes the new list from the old list, which may be null
+   * @param now the store time until which the previous limits apply
+   */
   define(
     definition: DestinationDefinition,
     declaredBy: (before: Destination["declaredBy"]) => Destination["declaredBy"],
+    now: number,
   ): void {
     const known = [...this.#entries.values()].find(({ destination }) => isSame(destination.definition, definition));
     const id = known?.destination.id ?? ++this.#head.lastId;
@@ -124,25 +145,30 @@ export class Catalog {
     const destination = { id, definition, declaredBy: declaredBy(known?.destination.declaredBy ?? null) };
     const data = known?.data ?? this.#dataOf(id, counters);
     this.#entries.set(id, { destination, data, changedAt: 0 });
+    if (known?.data instanceof StoredStream) known.data.keepRemoved(now);
+    this.#uncopied.add(id);
     configure(data, destination);
     this.change(id);
     this.#head.definedAt = this.#head.version;
   }
 
   /** Replaces the destinations that a node declares. A standalone broker and a cluster supersede each other. */
-  declare(node: string, definitions: readonly DestinationDefinition[]): void {
+  declare(node: string, definitions: readonly DestinationDefinition[], now: number): void {
     const others = (nodes: Destination["declaredBy"]): string[] =>
       (nodes ?? []).filter((other) => node !== "" && other !== "" && other !== node);
     for (const { destination } of Array.from(this.#entries.values())) {
       const { definition, declaredBy } = destination;
       if (declaredBy === null || definitions.some((each) => isSame(each, definition))) continue;
-      if (others(declaredBy).length < declaredBy.length) this.define(definition, others);
+      if (others(declaredBy).length < declaredBy.length) this.define(definition, others, now);
     }
-    for (const definition of definitions) this.define(definition, (before) => [...others(before), node].toSorted());
+    for (const definition of definitions)
+      this.define(definition, (before) => [...others(before), node].toSorted(), now);
   }
 
-  delete(id: number): void {
-    if (this.change(id) === null) return;
+  delete(id: number, changes: KeyChanges): void {
+    const data = this.change(id);
+    if (data === null) return;
+    changes.push([definitionCopyKey(data instanceof StoredStream ? "stream" : "queue", id), null]);
     this.#entries.delete(id);
     this.#head.definedAt = this.#head.version;
   }
@@ -154,6 +180,8 @@ export class Catalog {
       const entry = this.#entries.get(id);
       if (entry?.data instanceof StoredStream) entry.data.tail.flush(changes);
       changes.push([idKey(KeySpace.destination, id), jsonValue(valueOf(entry))]);
+      if (!this.#uncopied.delete(id) || entry === undefined) continue;
+      changes.push([definitionCopyKey(entry.destination.definition.kind, id), jsonValue(copyOf(entry))]);
     }
   }
 
@@ -194,24 +222,6 @@ export class Catalog {
   }
 }
 
-/** Rebuilds a head that a repair has lost, so that no identifier of stored data is used again. */
-export async function restoreCatalogHead(database: Database): Promise<void> {
-  const key = idKey(KeySpace.destination, 0);
-  const entries = await readEntries(database, spaceRange(KeySpace.destination));
-  if (entries[0]?.[0].equals(key) === true) return;
-  const values = entries.map((entry) => readJson(...entry) as CatalogValue);
-  const version = values.reduce((last, value) => Math.max(last, "changedAt" in value ? value.changedAt : 0), 0) + 1;
-  let lastId = entries.at(-1)?.[0].readUInt32BE(1) ?? 0;
-  for (const space of Object.values(KeySpace).filter((each) => each >= KeySpace.delivery)) {
-    const nextKey = (): Promise<Buffer | null> =>
-      firstKey(database, { ...spaceRange(space), gte: idKey(space, lastId + 1) });
-    for (let next = await nextKey(); next !== null; next = await nextKey()) lastId = next.readUInt32BE(1);
-  }
-  if (lastId === 0) return;
-  const head: CatalogHead = { version, definedAt: version, lastId };
-  await database.write(new EntryList().put(key, new ValueChecksummer().seal(key, jsonValue(head))), "later");
-}
-
 function isSame(one: DestinationDefinition, other: DestinationDefinition): boolean {
   return one.kind === other.kind && one.name === other.name;
 }
@@ -228,6 +238,11 @@ function valueOf(entry: CatalogEntry | undefined): CatalogValue {
   if (entry === undefined) return { isDeleted: true };
   const { destination, data, changedAt } = entry;
   return { ...destination, changedAt, counters: data instanceof StoredStream ? data.tail.counters : data.counters };
+}
+
+function copyOf({ destination, data }: CatalogEntry): DefinitionCopy {
+  const removedTo = data instanceof StoredStream ? data.tail.counters.removedTo : undefined;
+  return removedTo === undefined ? destination : { ...destination, removedTo };
 }
 
 function statusOf({ data }: CatalogEntry): DestinationStatus {

@@ -1,7 +1,14 @@
 import { KeySpace } from "../events/store-keys.ts";
 import type { Database } from "../engine/database.ts";
 import type { StreamCommand } from "./stream-command.ts";
-import { contentOf, type KeyChanges, offsetKey, placeholderValue, taggedValue } from "./stream-values.ts";
+import {
+  contentOf,
+  type KeyChanges,
+  offsetKey,
+  placeholderValue,
+  taggedValue,
+  valueOverhead,
+} from "./stream-values.ts";
 
 /** A queue message or dead letter. */
 interface StoredValue {
@@ -9,9 +16,6 @@ interface StoredValue {
   readonly content: Buffer | null;
   readonly size: number;
 }
-
-/** Bytes of a stored value's tag and checksum. */
-const valueOverhead = 5;
 
 /**
  * The queue messages and dead letters that one commit touches. They are read before the commit, so that its commands

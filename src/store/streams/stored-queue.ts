@@ -6,7 +6,7 @@ import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals, SlotWork
 import type { QueueBatch } from "./queue-batch.ts";
 import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
 import type { AvailableMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
-import { contentOf, jsonValue, offsetKey, offsetOf, rangeOf, readJson } from "./stream-values.ts";
+import { contentOf, jsonValue, type KeyChanges, offsetKey, offsetOf, rangeOf, readJson } from "./stream-values.ts";
 
 /** The state of a message that has been claimed at least once. Other messages have no state. */
 interface Delivery {
@@ -26,13 +26,19 @@ const claimGraceMilliseconds = 10_000;
 const pageBytes = 1024 * 1024;
 
 /** A dead letter is its attempts (4), its failure (1), the time of the failure (6) and the message. */
-const deadLetterHead = 11;
+export const deadLetterHead = 11;
 const failures: readonly DeliveryFailure[] = ["rejected", "timeout", "disconnected"];
 
 /** The stored counters of a queue. */
 export interface StoredQueueCounters extends QueueCounters {
   next: number;
 }
+
+/** The counters that describe the stored messages and dead letters. */
+export const sizeNames = ["messages", "bytes", "deadLetters", "deadLetterBytes"] as const;
+
+/** The values of {@link sizeNames}. */
+export type QueueSizes = Pick<QueueCounters, (typeof sizeNames)[number]>;
 
 /** Returns the counters of a new queue. */
 export function newQueueCounters(): StoredQueueCounters {
@@ -144,6 +150,23 @@ export class StoredWorkQueue {
       this.#add(message, letter.size - deadLetterHead);
       counters.retries++;
       this.#head = Math.min(this.#head, offset);
+    }
+  }
+
+  /** Corrects the counters by the difference between the stored messages and the counters of the same instant. */
+  correct(found: QueueSizes, counted: QueueSizes): void {
+    for (const name of sizeNames) this.counters[name] += found[name] - counted[name];
+  }
+
+  /** The offsets of the messages that have been claimed at least once. */
+  get claimedOffsets(): readonly number[] {
+    return [...this.#deliveries.keys()];
+  }
+
+  /** Deletes the delivery state of messages that are lost. */
+  forgetClaims(offsets: readonly number[], changes: KeyChanges): void {
+    for (const offset of offsets) {
+      if (this.#deliveries.delete(offset)) changes.push([this.#key(KeySpace.delivery, offset), null]);
     }
   }
 

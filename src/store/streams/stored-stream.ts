@@ -1,6 +1,7 @@
 import { localName, tenantField, type TopicFilter, topicBytesMatch } from "../../protocol/mod.ts";
+import { timestampAt } from "../clock-steps.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { type Database, getValue, readEntries } from "../engine/database.ts";
+import { type Database, type Entry, getValue, readEntries } from "../engine/database.ts";
 import type { StreamDefinition } from "./destination.ts";
 import {
   type Block,
@@ -64,9 +65,8 @@ export class StoredStream {
   name = "";
   /** Retention has deleted the messages before this offset, or an import lacked them. Any later gap is a loss. */
   trimmedTo = 0;
-  #retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
-  /** Earlier limits have removed the messages before this offset and this position. */
-  #removedTo = { offset: 0, position: 0 };
+  /** Call {@link keepRemoved} before changing the limits of a stream that is in use. */
+  retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
   readonly #dependencies: StreamStoreDependencies;
   /** The first record that was retained at the last check. The timestamp is -Infinity if there was no such record. */
   #first: RecordPlace = { offset: 0, timestamp: -Infinity, position: 0 };
@@ -79,19 +79,12 @@ export class StoredStream {
     this.#dependencies = dependencies;
   }
 
-  get retention(): Retention {
-    return this.#retention;
-  }
-
-  /** Changes the limits. Messages beyond the old limits stay removed, although their block may still be stored. */
-  set retention(limits: Retention) {
-    const { messagesMax, bytesMax } = this.#retention;
-    const { next, position } = this.tail.counters;
-    this.#removedTo = {
-      offset: Math.max(this.#removedTo.offset, next - (messagesMax ?? Infinity)),
-      position: Math.max(this.#removedTo.position, position - (bytesMax ?? Infinity)),
-    };
-    this.#retention = limits;
+  /** Makes the messages that are beyond the limits at a store time stay removed, whatever the limits become. */
+  keepRemoved(now: number): void {
+    const { counters } = this.tail;
+    const place = this.#retainedFrom(counters, now);
+    // Later messages stay, even if `now` comes from a node whose clock is ahead.
+    counters.removedTo = { ...place, timestamp: Math.min(place.timestamp, counters.lastTimestamp + 1) };
   }
 
   /** Reads the open block. */
@@ -145,7 +138,11 @@ export class StoredStream {
     const { offset: first } = await this.first();
     const end = this.tail.committed;
     if (position.kind === "since") {
-      return (await this.#search(end, ({ offset, timestamp }) => offset >= first && timestamp >= position.time)).offset;
+      const { steps } = this.#dependencies.time;
+      const { time, timestamp: wanted } = position;
+      const isLate = (stored: number): boolean =>
+        wanted === undefined ? stored >= time : timestampAt(steps, stored, this.id) >= wanted;
+      return (await this.#search(end, ({ offset, timestamp }) => offset >= first && isLate(timestamp))).offset;
     }
     if (position.kind !== "last") return first;
     if (filter === null || position.count === 0) return Math.max(first, end.next - position.count);
@@ -170,7 +167,7 @@ export class StoredStream {
   async summariesFrom(offset: number, limit: number): Promise<BlockSummary[]> {
     const range = { ...rangeOf(KeySpace.blockIndex, this.id, offset + 1), limit };
     const entries = (await readEntries(this.#dependencies.database, range)).filter(hasOffset);
-    const summaries = entries.flatMap(([key, stored]) => readSummary(key, stored) ?? []);
+    const summaries = this.#summariesOf(entries);
     const last = entries.at(-1)?.[0];
     if (last === undefined || summaries.length > 0) return summaries;
     return this.summariesFrom(Math.max(offset + 1, offsetOf(last)), limit);
@@ -214,12 +211,25 @@ export class StoredStream {
   }
 
   #retentionTest(end: StreamEnd): RecordTest {
-    const { messagesMax, bytesMax, ageSecondsMax } = this.retention;
-    const offsetMin = Math.max(this.#first.offset, this.#removedTo.offset, end.next - (messagesMax ?? Infinity));
-    const positionMin = Math.max(this.#removedTo.position, end.position - (bytesMax ?? Infinity));
-    const timestampMin = this.#dependencies.time.now() - (ageSecondsMax ?? Infinity) * 1000;
+    const from = this.#retainedFrom(end, this.#dependencies.time.now());
+    const offsetMin = Math.max(this.#first.offset, from.offset);
     return ({ offset, position, timestamp }) =>
-      offset >= offsetMin && position >= positionMin && timestamp >= timestampMin;
+      offset >= offsetMin && position >= from.position && timestamp >= from.timestamp;
+  }
+
+  /** Returns the lower bounds that the present and the earlier limits set. */
+  #retainedFrom({ next, position }: Readonly<StreamCounters>, now: number): RecordPlace {
+    const { messagesMax, bytesMax, ageSecondsMax } = this.retention;
+    const { removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.tail.counters;
+    return {
+      offset: Math.max(removedTo.offset, next - (messagesMax ?? Infinity)),
+      position: Math.max(removedTo.position, position - (bytesMax ?? Infinity)),
+      timestamp: Math.max(removedTo.timestamp, now - (ageSecondsMax ?? Infinity) * 1000),
+    };
+  }
+
+  #summariesOf(entries: readonly Entry[]): BlockSummary[] {
+    return entries.flatMap(([key, stored]) => readSummary(key, stored, this.tail.counters.position) ?? []);
   }
 
   /** Extends a stream's start over missing blocks that may be within its limits, so that readers see the loss. */
@@ -325,7 +335,7 @@ export class StoredStream {
       const from = Math.max(this.#first.offset, to - window);
       const [gte, lt] = [from, to].map((offset) => offsetKey(KeySpace.blockIndex, this.id, offset + 1));
       const entries = await readEntries(this.#dependencies.database, { gte: gte as Buffer, lt: lt as Buffer });
-      yield* entries.flatMap(([key, stored]) => readSummary(key, stored) ?? []).toReversed();
+      yield* this.#summariesOf(entries).toReversed();
       to = from;
       window = entries.length < summariesPerRead ? Math.min(window * 2, windowOffsetsMax) : Math.ceil(window / 2);
     }

@@ -3,13 +3,17 @@
 //
 //     count (4), position (6), size (4), last timestamp (6), Bloom filter of the topics and their prefixes (256)
 //
-// A record's position is the size of all records that were ever appended before it.
+// A record's position is the size of all records that were ever appended before it. The index has its low
+// 48 bits.
 import type { TopicFilter } from "../../protocol/mod.ts";
 import { messageLayout } from "../events/event-type.ts";
 import { contentOf, offsetOf, taggedValue } from "./stream-values.ts";
 
 /** Bytes of a record before its message. */
 export const recordHead = 10;
+
+/** The number of positions that an index entry can tell apart. */
+export const positionRange: number = 2 ** 48;
 
 const bloomAt = 20;
 const bloomBytes = 256;
@@ -88,21 +92,22 @@ export function summarize({ position, records }: Block): Buffer {
     last = at;
   }
   entry.writeUInt32BE(count, 0);
-  entry.writeUIntBE(position, 4, 6);
+  entry.writeUIntBE(position % positionRange, 4, 6);
   entry.writeUInt32BE(records.length, 10);
   entry.writeUIntBE(timestampOf(records, last), 14, 6);
   return taggedValue(entry);
 }
 
-/** Decodes an index entry. Returns null if it is corrupt. */
-export function readSummary(key: Buffer, stored: Buffer): BlockSummary | null {
+/** Decodes an index entry. Returns null if it is corrupt. @param endPosition the position of the stream's end */
+export function readSummary(key: Buffer, stored: Buffer, endPosition: number): BlockSummary | null {
   const entry = contentOf(key, stored);
   if (entry === null) return null;
   const end = offsetOf(key);
+  const low = entry.readUIntBE(4, 6);
   return {
     start: end - entry.readUInt32BE(0),
     end,
-    position: entry.readUIntBE(4, 6),
+    position: low + Math.max(0, Math.floor((endPosition - low) / positionRange)) * positionRange,
     size: entry.readUInt32BE(10),
     lastTimestamp: entry.readUIntBE(14, 6),
     bloom: entry.subarray(bloomAt),

@@ -1,3 +1,4 @@
+import type { ClockSteps } from "../clock-steps.ts";
 import type { DestinationDefinition, QueueTotals, SlotWorkers, StreamCursor } from "./destination.ts";
 
 /** Why the delivery of a queue message has failed. */
@@ -26,9 +27,19 @@ export type StreamCommand =
       readonly declaredBy?: readonly string[];
       /** The command has no effect if the tenant's other destinations reserve more bytes. */
       readonly othersBytesMax?: number;
+      /** The time until which the previous age limit applies. Default: the time of the store's latest message. */
+      readonly now?: number;
     }
   /** Replaces the destinations that a node's configuration declares. */
-  | { readonly kind: "declare"; readonly node: string; readonly definitions: readonly DestinationDefinition[] }
+  | {
+      readonly kind: "declare";
+      readonly node: string;
+      readonly definitions: readonly DestinationDefinition[];
+      /** As in `define`. */
+      readonly now?: number;
+      /** True when a standalone broker starts. The new limits then cover its downtime, in which nothing was removed. */
+      readonly isStartup?: boolean;
+    }
   /** With `ifNext`, has no effect unless that is still the destination's next offset. */
   | { readonly kind: "delete"; readonly id: number; readonly ifNext?: number }
   | { readonly kind: "cursor"; readonly cursor: StreamCursor }
@@ -60,6 +71,8 @@ export type StreamCommand =
   | { readonly kind: "retry" | "discard" | "complete"; readonly id: number; readonly offsets: readonly number[] }
   /** For an import: raises the offset of the next message, and in a stream the lower bound of its timestamp. */
   | { readonly kind: "advance"; readonly id: number; readonly offset: number; readonly timestamp: number }
+  /** For an import: replaces the history of the clock. */
+  | { readonly kind: "clockSteps"; readonly steps: ClockSteps }
   /** For an import: sets the totals of a queue. */
   | { readonly kind: "totals"; readonly id: number; readonly totals: QueueTotals }
   /** For an import: sets the failed attempts of a queue message. With a `failure`, it becomes a dead letter. */

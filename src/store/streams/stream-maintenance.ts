@@ -4,9 +4,10 @@ import { EntryList } from "../engine/entries.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { ValueChecksummer } from "../events/value-checksum.ts";
 import type { Catalog } from "./catalog.ts";
+import type { QueueAudit } from "./queue-audit.ts";
 import { type RetentionRecord, StoredStream } from "./stored-stream.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
-import { idKey, jsonValue, offsetKey, rangeOf, trimmedKey } from "./stream-values.ts";
+import { dataSpaces, idKey, jsonValue, offsetKey, rangeOf, trimmedKey } from "./stream-values.ts";
 
 /** Milliseconds between passes: after a commit, and otherwise. */
 const busyMilliseconds = 100;
@@ -22,16 +23,6 @@ const stallMillisecondsMax = 1000;
 const verifiedPerSecond = 64;
 const verifyPauseMilliseconds = 86_400_000;
 
-/** The key spaces that hold a destination's data. */
-const dataSpaces: readonly KeySpace[] = [
-  KeySpace.delivery,
-  KeySpace.queueMessage,
-  KeySpace.deadLetter,
-  KeySpace.piece,
-  KeySpace.blockIndex,
-  KeySpace.block,
-];
-
 const blockSpaces: readonly KeySpace[] = [KeySpace.block, KeySpace.blockIndex];
 
 /** The maintenance of one stream on this node. Times are monotonic milliseconds. */
@@ -45,11 +36,14 @@ interface Progress {
   verifyAt: number;
 }
 
-/** Frees the disk space of expired blocks and deleted destinations, and verifies blocks in the background. */
+/** Frees the disk space of expired blocks and deleted destinations, and verifies data in the background. */
 export class StreamMaintenance {
   readonly #catalog: Catalog;
   readonly #dependencies: StreamStoreDependencies;
   readonly #progress = new WeakMap<StoredStream, Progress>();
+  readonly #audit: QueueAudit;
+  /** An audit can take seconds, so retention does not wait for it. */
+  #isAuditing = false;
   #isStarted = false;
   #isEnabled = false;
   /** The running pass. */
@@ -61,7 +55,8 @@ export class StreamMaintenance {
   /** Bytes that appends have pushed beyond the size limits since the last pass began. */
   #expiredBytes = 0;
 
-  constructor(catalog: Catalog, dependencies: StreamStoreDependencies) {
+  constructor(catalog: Catalog, dependencies: StreamStoreDependencies, audit: QueueAudit) {
+    this.#audit = audit;
     this.#catalog = catalog;
     this.#dependencies = dependencies;
   }
@@ -123,6 +118,7 @@ export class StreamMaintenance {
     this.#timer = null;
     this.#expiredBytes = 0;
     this.#isBusy = false;
+    if (!this.#isAuditing) void this.#runAudit();
     try {
       for (const id of this.#catalog.deleted) await this.#clear(id);
       const streams = [...this.#catalog.committed.values()].flatMap(({ data }) =>
@@ -133,6 +129,12 @@ export class StreamMaintenance {
     } catch (error) {
       this.#dependencies.onMaintenanceFailed(error);
     }
+  }
+
+  async #runAudit(): Promise<void> {
+    this.#isAuditing = true;
+    await this.#audit.run().catch(this.#dependencies.onMaintenanceFailed);
+    this.#isAuditing = false;
   }
 
   async #clear(id: number): Promise<void> {

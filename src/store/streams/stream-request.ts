@@ -8,8 +8,8 @@ export type StreamPosition =
   | { readonly kind: "earliest" | "latest" }
   | { readonly kind: "offset"; readonly offset: number }
   | { readonly kind: "last"; readonly count: number }
-  /** Store time in milliseconds. */
-  | { readonly kind: "since"; readonly time: number };
+  /** `time` is store time in milliseconds. With `timestamp`, the messages' timestamps decide instead. */
+  | { readonly kind: "since"; readonly time: number; readonly timestamp?: number };
 
 /** The changes since a version. Versions count events, so they are the same on every node. */
 export interface StreamChanges {

@@ -1,7 +1,12 @@
-import { appendedLayout, eventHead, EventType, numberBytes } from "../events/event-type.ts";
+import { timestampAt, withStep } from "../clock-steps.ts";
+import { EntryList } from "../engine/entries.ts";
+import { appendedLayout, eventHead, EventType, messageLayout, numberBytes } from "../events/event-type.ts";
+import { TimeKey } from "../events/store-keys.ts";
 import { eventEnd } from "../events/stored-event.ts";
+import { ValueChecksummer } from "../events/value-checksum.ts";
 import type { TurnEvents } from "../writer/store-writer.ts";
 import { Catalog } from "./catalog.ts";
+import { QueueAudit } from "./queue-audit.ts";
 import { QueueBatch } from "./queue-batch.ts";
 import { StoredWorkQueue } from "./stored-queue.ts";
 import { StoredStream } from "./stored-stream.ts";
@@ -10,7 +15,7 @@ import { StreamCursors } from "./stream-cursors.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import { StreamMaintenance } from "./stream-maintenance.ts";
 import type { StreamChanges, StreamRequest, StreamResponse } from "./stream-request.ts";
-import type { KeyChanges } from "./stream-values.ts";
+import { jsonValue, type KeyChanges } from "./stream-values.ts";
 
 /**
  * The streams and queues of a store: a state machine that applies their events in commit order. Offsets are assigned
@@ -23,12 +28,20 @@ export class StreamStore {
   readonly #maintenance: StreamMaintenance;
   /** Resolves with the next commit that changes a destination. */
   #nextChange = Promise.withResolvers<void>();
+  /** Functions that wait for the end of the current commit; null if no commit is in progress. */
+  #afterCommit: (() => void)[] | null = null;
+  /** The store time at which this run began. A step of the clock that it notices came later. */
+  #startedAt = 0;
   #isClosed = false;
 
   private constructor(dependencies: StreamStoreDependencies) {
     this.#dependencies = dependencies;
     this.#catalog = new Catalog(dependencies);
-    this.#maintenance = new StreamMaintenance(this.#catalog, dependencies);
+    const audit = new QueueAudit(this.#catalog, dependencies, {
+      between: (run) => this.#betweenCommits(run),
+      write: (changes) => this.#writeOwn(changes),
+    });
+    this.#maintenance = new StreamMaintenance(this.#catalog, dependencies, audit);
   }
 
   /** Reads the definitions, the open blocks and the cursors, but no closed block. @throws AkasaError `store_damaged` */
@@ -46,12 +59,14 @@ export class StreamStore {
 
   /** Allows retention, which needs the store's time base. */
   start(): void {
+    this.#startedAt = Math.floor(this.#dependencies.time.now());
     this.#maintenance.start();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#maintenance.stop();
+    this.#endCommit();
     this.#nextChange.resolve();
   }
 
@@ -60,9 +75,11 @@ export class StreamStore {
    * Otherwise the caller must retry the writes until they succeed, and then call {@link commit}.
    */
   async apply(segments: readonly TurnEvents[]): Promise<KeyChanges> {
+    this.#afterCommit ??= [];
     if (this.#maintenance.isBehind) await this.#maintenance.catchUp();
     const commands = segments.flatMap(({ events }) => commandsIn(events));
     const batch = await QueueBatch.read(this.#dependencies.database, commands);
+    this.#followClock(batch.changes);
     let nextCommand = 0;
     for (const { events, shardIndex } of segments) {
       for (let at = 0, end = 0; at < events.length; at = end) {
@@ -80,6 +97,59 @@ export class StreamStore {
 
   /** Makes the changes of {@link apply} visible to readers. */
   commit(): void {
+    this.#publish();
+    this.#endCommit();
+  }
+
+  #endCommit(): void {
+    const waiting = this.#afterCommit ?? [];
+    this.#afterCommit = null;
+    for (const run of waiting) run();
+  }
+
+  #betweenCommits<Result>(run: () => Result | Promise<Result>): Promise<Result> {
+    const checked = async (): Promise<Result> => {
+      if (this.#isClosed) throw closedError();
+      return run();
+    };
+    return new Promise((resolve) => {
+      const attempt = (): void => resolve(checked());
+      if (this.#afterCommit === null) attempt();
+      else this.#afterCommit.push(attempt);
+    });
+  }
+
+  /** If the write fails, the next commit that changes the same destination stores its counters. */
+  #writeOwn(changes: KeyChanges): Promise<void> {
+    this.#catalog.flush(changes);
+    const [batch, checksummer] = [new EntryList(), new ValueChecksummer()];
+    for (const [key, value] of changes) {
+      if (value === null) batch.delete(key);
+      else batch.put(key, checksummer.seal(key, value));
+    }
+    this.#publish();
+    return this.#dependencies.database.write(batch, "later");
+  }
+
+  /** Records a step of the wall clock. It applies after all stored messages, in the commit of the first new message. */
+  #followClock(changes: KeyChanges): void {
+    const { time } = this.#dependencies;
+    const { steps, shift } = time;
+    const last = steps.at(-1);
+    if (shift === last?.shift) return;
+    const from = Math.max(this.#catalog.latest + 1, this.#startedAt, last?.from ?? 0);
+    const floors: Record<number, number> = {};
+    for (const { data } of this.#catalog.entries) {
+      if (!(data instanceof StoredStream) || data.tail.counters.next === 0) continue;
+      const timestamp = timestampAt(steps, data.tail.counters.lastTimestamp, data.id);
+      if (timestamp > from - shift) floors[data.id] = timestamp;
+    }
+    // No message belongs to a step that ends where it begins.
+    time.steps = withStep(from === last?.from ? steps.slice(0, -1) : steps, { from, shift, floors });
+    changes.push([TimeKey.clockSteps, jsonValue(time.steps)]);
+  }
+
+  #publish(): void {
     if (!this.#catalog.commit()) return;
     this.#nextChange.resolve();
     this.#nextChange = Promise.withResolvers();
@@ -118,7 +188,7 @@ export class StreamStore {
     // Only a running broker waits for changes. Tools that open a data directory must not delete anything.
     if (after >= 0) this.#maintenance.enable();
     for (;;) {
-      if (this.#isClosed) throw new Error("the store is closed");
+      if (this.#isClosed) throw closedError();
       const changes = this.#catalog.changesAfter(after);
       if (changes !== null) return changes;
       await this.#nextChange.promise;
@@ -127,6 +197,7 @@ export class StreamStore {
 
   #append(event: Buffer, slot: number, batch: QueueBatch): void {
     const messageAt = appendedLayout.ids + event.readUInt16BE(appendedLayout.count) * 4;
+    this.#catalog.noteTime(event.readUIntBE(messageAt + messageLayout.arrived, 6));
     for (let at = appendedLayout.ids; at < messageAt; at += 4) {
       const data = this.#catalog.change(event.readUInt32BE(at));
       if (data instanceof StoredStream) {
@@ -140,13 +211,21 @@ export class StreamStore {
 
   #run(command: StreamCommand, slot: number, batch: QueueBatch): void {
     const catalog = this.#catalog;
+    if (command.kind === "claim" || command.kind === "settle") catalog.noteTime(command.now);
     switch (command.kind) {
       case "define":
         if (catalog.reservedByOthers(command.definition) > (command.othersBytesMax ?? Infinity)) return undefined;
         // An inactive destination now belongs to the API.
-        return catalog.define(command.definition, (nodes) => command.declaredBy ?? (nodes?.length ? nodes : null));
+        return catalog.define(
+          command.definition,
+          (nodes) => command.declaredBy ?? (nodes?.length ? nodes : null),
+          command.now ?? catalog.latest,
+        );
       case "declare":
-        return catalog.declare(command.node, command.definitions);
+        return this.#declare(command);
+      case "clockSteps":
+        this.#dependencies.time.steps = command.steps;
+        return void batch.changes.push([TimeKey.clockSteps, jsonValue(command.steps)]);
       case "delete":
         if (command.ifNext !== undefined && command.ifNext !== catalog.nextOf(command.id)) return undefined;
         return this.#delete(command.id, batch);
@@ -167,19 +246,26 @@ export class StreamStore {
         return this.#changeQueue(command.id)?.resolve(command, batch);
       case "advance": {
         const data = catalog.change(command.id);
+        catalog.noteTime(command.timestamp);
         if (data instanceof StoredStream) return data.advance(command.offset, command.timestamp, batch.changes);
         return data?.advance(command.offset);
       }
       case "totals":
         return this.#changeQueue(command.id)?.setTotals(command.totals);
       case "attempted":
+        catalog.noteTime(command.failedAt);
         return this.#changeQueue(command.id)?.setAttempts(command, batch);
     }
   }
 
+  #declare({ node, definitions, now = this.#catalog.latest, isStartup }: StreamCommand & { kind: "declare" }): void {
+    const until = isStartup === true ? Math.floor(this.#dependencies.time.stoppedAt) : now;
+    this.#catalog.declare(node, definitions, Math.min(now, until));
+  }
+
   #delete(id: number, batch: QueueBatch): void {
     for (const cursor of this.#cursors.ofStream(id)) this.#cursors.delete(cursor, batch.changes);
-    this.#catalog.delete(id);
+    this.#catalog.delete(id, batch.changes);
   }
 
   #changeQueue(id: number): StoredWorkQueue | null {
@@ -201,6 +287,10 @@ export class StreamStore {
     for (const cursor of cursors)
       if (filter === null || cursor.filter === filter) this.#cursors.delete(cursor, changes);
   }
+}
+
+function closedError(): Error {
+  return new Error("the store is closed");
 }
 
 function commandsIn(events: Buffer): StreamCommand[] {

@@ -1,7 +1,7 @@
 import { messageLayout } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type Database, readEntries } from "../engine/database.ts";
-import { type Block, recordHead, summarize } from "./stream-block.ts";
+import { type Block, positionRange, recordHead, type RecordPlace, summarize } from "./stream-block.ts";
 import {
   contentOf,
   hasOffset,
@@ -24,6 +24,8 @@ export interface StreamCounters {
   lastTimestamp: number;
   /** The offset of the first record that is in no closed block. */
   tailStart: number;
+  /** Earlier limits have removed the records before any part of this place. Absent until the limits change. */
+  removedTo?: RecordPlace;
 }
 
 /** The committed end of a stream. */
@@ -51,6 +53,12 @@ export class StreamTail {
   constructor(id: number, counters: StreamCounters) {
     this.#id = id;
     this.counters = counters;
+    // Only distances between positions matter, and a double could not count the bytes of a century.
+    const excess = Math.max(0, Math.floor(counters.position / positionRange) - 1) * positionRange;
+    counters.position -= excess;
+    const { removedTo } = counters;
+    if (removedTo !== undefined)
+      counters.removedTo = { ...removedTo, position: Math.max(0, removedTo.position - excess) };
     this.#storedTo = counters.next;
     this.committed = this.#end();
   }

@@ -47,6 +47,24 @@ export function trimmedKey(id: number): Buffer {
   return offsetKey(KeySpace.delivery, id, 0);
 }
 
+/** Returns the key of the copy of a definition, in a key space that this kind of destination does not read. */
+export function definitionCopyKey(kind: "stream" | "queue", id: number): Buffer {
+  return kind === "stream" ? offsetKey(KeySpace.delivery, id, 1) : offsetKey(KeySpace.piece, id, 0);
+}
+
+/** The key spaces that hold a destination's data. */
+export const dataSpaces: readonly KeySpace[] = [
+  KeySpace.delivery,
+  KeySpace.queueMessage,
+  KeySpace.deadLetter,
+  KeySpace.piece,
+  KeySpace.blockIndex,
+  KeySpace.block,
+];
+
+/** Bytes of a stored value's tag and checksum. */
+export const valueOverhead = 5;
+
 /** Returns the range of a destination's keys in one space, from an offset on. */
 export function rangeOf(space: KeySpace, id: number, from = 0): { readonly gte: Buffer; readonly lt: Buffer } {
   return { gte: offsetKey(space, id, from), lt: idKey(space, id + 1) };

@@ -1,4 +1,5 @@
 import type { Clock, Logger } from "../../base/mod.ts";
+import type { NumberRange } from "../body-numbers.ts";
 import { EventJournal } from "../event-journal.ts";
 import type { EventSink } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
@@ -11,7 +12,7 @@ import { StoreTime } from "../store-time.ts";
 import type { ReadStreams, StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import type { JournalDatabase } from "./journal-database.ts";
 import type { QueuedMessage, QueuesRequest } from "./read-all-queues.ts";
-import type { EntryVisitor, PageRead } from "./restore.ts";
+import { type EntryVisitor, noEntries, type PageRead } from "./restore.ts";
 import { type LocalJournalLimits, noListener, StoreWriter } from "./store-writer.ts";
 
 /** Dependencies of a {@link LocalJournal}. */
@@ -62,6 +63,7 @@ export class LocalJournal extends EventJournal {
     const found = await this.#writer.restore(entries, onRead);
     this.log.lastSession = found.lastSession;
     this.log.lastBody = found.lastBody;
+    this.bodyNumbers.restored(found.freeBodies);
   }
 
   /** The messages in the queues of all sessions, page by page. */
@@ -122,6 +124,10 @@ class WriterSink implements EventSink {
 
   readStreams(request: StreamRequest): Promise<StreamResponse> {
     return this.#writer.readStreams(request);
+  }
+
+  async findFreeBodies(): Promise<NumberRange> {
+    return (await this.#writer.scan(noEntries, () => {})).freeBodies;
   }
 
   recycle(values: PackedValues): void {

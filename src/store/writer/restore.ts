@@ -1,4 +1,5 @@
 // Scans the whole store at startup or for a restarted shard, and finds data left over from a crash.
+import { type NumberRange, UsedNumbers } from "../body-numbers.ts";
 import type { BodyCounts } from "../events/body-counts.ts";
 import { damaged } from "../events/damaged.ts";
 import { eventHead, EventType, numberBytes, oldKeepsAllKind } from "../events/event-type.ts";
@@ -48,6 +49,8 @@ export const noEntries: EntryVisitor = {
 export interface LastNumbers {
   readonly lastSession: number;
   readonly lastBody: number;
+  /** A large range of body numbers that no stored entry has. */
+  readonly freeBodies: NumberRange;
   /** Number of the last undelivered forwarded message; in a replica, of the last forwarded message ever. */
   readonly lastForwarded: number;
 }
@@ -96,6 +99,7 @@ export async function scan(
   await readPages(spaceRange(KeySpace.session, KeySpace.queued));
   await readPages({ ...spaceRange(KeySpace.body), keysOnly: true });
   await readPages(spaceRange(KeySpace.retained, KeySpace.position));
+  await readPages(spaceRange(KeySpace.record));
   reading.finish();
   return reading;
 }
@@ -178,11 +182,16 @@ class StoreScan implements Restored {
   readonly #known = new Set<number>();
   readonly #summary = new QueueSummary();
   #queue: Mutable<StoredQueue> | null = null;
+  readonly #usedBodies = new UsedNumbers();
   #heldBodies = 0;
 
   constructor(visitor: EntryVisitor, counts: BodyCounts) {
     this.#visitor = visitor;
     this.#counts = counts;
+  }
+
+  get freeBodies(): NumberRange {
+    return this.#usedBodies.largestGap();
   }
 
   /** Processes the next entries in key order. Values that a visitor may keep are copied, or they would pin the page. */
@@ -192,7 +201,8 @@ class StoreScan implements Restored {
       const space = bytes[at + entryHead] as KeySpace;
       if (space === KeySpace.queued) this.#queued(bytes, at, end);
       else if (space === KeySpace.body) this.#body(bytes.readUIntBE(at + entryHead + 1, numberBytes));
-      else if (space > KeySpace.body) this.#entry(keyAt(bytes, at), Buffer.from(valueAt(bytes, at)));
+      else if (space > KeySpace.body && space !== KeySpace.record)
+        this.#entry(keyAt(bytes, at), Buffer.from(valueAt(bytes, at)));
       else if (space !== KeySpace.will) this.#ofSession(bytes, keyEnd(bytes, at), end);
       else this.#ofSession(Buffer.from(valueAt(bytes, at)), 0, end - keyEnd(bytes, at));
     }
@@ -247,6 +257,7 @@ class StoreScan implements Restored {
     const start = keyEnd(bytes, at);
     this.#summary.fill(bytes, start, openUnchecked(bytes, start, end));
     const { storedBytes, body, hasSharedBody } = this.#summary;
+    this.#usedBodies.add(body);
     if (hasSharedBody && body > 0) this.#counts.add(body, 1);
     if (!this.#known.has(session)) {
       this.orphans.add(session);
@@ -268,6 +279,7 @@ class StoreScan implements Restored {
 
   #body(body: number): void {
     this.#endQueue();
+    this.#usedBodies.add(body);
     this.lastBody = Math.max(this.lastBody, body);
     if (this.#counts.has(body)) this.#heldBodies++;
     else this.unheld.push(body);

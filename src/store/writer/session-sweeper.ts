@@ -17,7 +17,7 @@ const retryMilliseconds = 10_000;
 const restFactor = 10;
 
 /** Key spaces with session data that the `ended` event does not delete itself. */
-const spaces = [KeySpace.subscription, KeySpace.received, KeySpace.queued] as const;
+const spaces = [KeySpace.subscription, KeySpace.received, KeySpace.queued, KeySpace.record] as const;
 
 /** Dependencies of a {@link SessionSweeper}. */
 export interface SweeperDependencies {

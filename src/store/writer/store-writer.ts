@@ -9,7 +9,7 @@ import { damagedStore } from "../events/damaged-store.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { type PackedValues, packValues } from "../packed-values.ts";
-import { StoreTime, type TimeMark } from "../store-time.ts";
+import { StoreTime, type TimeMark, timeRecordMilliseconds } from "../store-time.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import { StreamHost } from "../streams/stream-host.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
@@ -115,9 +115,6 @@ const retryMilliseconds = 1000;
 
 /** Interval of progress messages during startup. */
 const progressMilliseconds = 5000;
-
-/** Interval at which the time record is rewritten. */
-const timeRecordMilliseconds = 3_600_000;
 
 /** Interval at which the database is maintained, and its size is checked. */
 const maintenanceMilliseconds = 1000;

@@ -1,6 +1,8 @@
-import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { type ClockSteps, initialSteps } from "../clock-steps.ts";
+import { KeySpace, spaceStart, TimeKey } from "../events/store-keys.ts";
 import type { TimeMark } from "../store-time.ts";
-import { type Database, getValue } from "../engine/database.ts";
+import { idKey, jsonValue, readJson } from "../streams/stream-values.ts";
+import type { Database } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
 import { openValue, ValueChecksummer } from "../events/value-checksum.ts";
 
@@ -14,20 +16,27 @@ const bootAt = 24;
  * @throws AkasaError `store_damaged`
  */
 export async function readTimeMark(database: Database): Promise<TimeMark | null> {
-  const stored = await getValue(database, key);
-  if (stored === null) return null;
-  const value = openValue(key, stored);
+  const headKey = idKey(KeySpace.destination, 0);
+  const [record = null, history = null, head = null] = await database.getMany([key, TimeKey.clockSteps, headKey]);
+  if (record === null) return null;
+  const value = openValue(key, record);
   const boot = value.toString("utf8", bootAt);
   const uptime = boot === "" ? null : { boot, milliseconds: value.readDoubleBE(16) };
-  return { stored: value.readDoubleBE(0), wall: value.readDoubleBE(8), uptime };
+  const [stored, wall] = [value.readDoubleBE(0), value.readDoubleBE(8)];
+  const steps = history === null ? initialSteps(stored - wall) : (readJson(TimeKey.clockSteps, history) as ClockSteps);
+  const { latest = 0 } = head === null ? {} : (readJson(headKey, head) as { readonly latest?: number });
+  return { stored, wall, uptime, steps, latest };
 }
 
 /** Writes the time record. Resolves after fsync. */
-export async function writeTimeMark(database: Database, { stored, wall, uptime }: TimeMark): Promise<void> {
+export async function writeTimeMark(database: Database, { stored, wall, uptime, steps }: TimeMark): Promise<void> {
   const value = Buffer.alloc(bootAt + Buffer.byteLength(uptime?.boot ?? ""));
   value.writeDoubleBE(Math.max(0, stored), 0);
   value.writeDoubleBE(Math.max(0, wall), 8);
   value.writeDoubleBE(uptime?.milliseconds ?? 0, 16);
   value.write(uptime?.boot ?? "", bootAt);
-  await database.write(new EntryList().put(key, new ValueChecksummer().seal(key, value)), "now");
+  const checksummer = new ValueChecksummer();
+  const batch = new EntryList().put(key, checksummer.seal(key, value));
+  batch.put(TimeKey.clockSteps, checksummer.seal(TimeKey.clockSteps, jsonValue(steps)));
+  await database.write(batch, "now");
 }
