@@ -66,6 +66,7 @@ const fixedShardTests = [
   "onnx",
   "otlp",
   "packed-examples",
+  "revocation",
   "start-cost",
   "stream-archive",
   "stream-storage",

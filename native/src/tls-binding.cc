@@ -88,8 +88,7 @@ napi_value textOrNull(napi_env env, const char* text) {
 }
 
 // The certificate in DER, or null.
-napi_value certificateOf(napi_env env, const SSL* ssl) {
-  const X509* certificate = SSL_get0_peer_certificate(ssl);
+napi_value derOf(napi_env env, const X509* certificate) {
   const int length = certificate == nullptr ? -1 : i2d_X509(certificate, nullptr);
   if (length < 0) return textOrNull(env, nullptr);
   void* data = nullptr;
@@ -97,6 +96,17 @@ napi_value certificateOf(napi_env env, const SSL* ssl) {
   if (napi_create_buffer(env, static_cast<size_t>(length), &data, &result) != napi_ok) return nullptr;
   auto* bytes = static_cast<unsigned char*>(data);
   i2d_X509(certificate, &bytes);
+  return result;
+}
+
+// The CAs above the client's certificate, in DER.
+napi_value chainOf(napi_env env, const SSL* ssl) {
+  napi_value result = nullptr;
+  napi_create_array(env, &result);
+  const STACK_OF(X509)* chain = SSL_get0_verified_chain(ssl);
+  for (int index = 1; chain != nullptr && index < sk_X509_num(chain); index++) {
+    napi_set_element(env, result, static_cast<uint32_t>(index - 1), derOf(env, sk_X509_value(chain, index)));
+  }
   return result;
 }
 
@@ -109,7 +119,8 @@ napi_value describe(napi_env env, napi_callback_info info) {
   napi_create_object(env, &result);
   napi_set_named_property(env, result, "version", textOrNull(env, SSL_get_version(ssl)));
   napi_set_named_property(env, result, "serverName", textOrNull(env, SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name)));
-  napi_set_named_property(env, result, "certificate", certificateOf(env, ssl));
+  napi_set_named_property(env, result, "certificate", derOf(env, SSL_get0_peer_certificate(ssl)));
+  napi_set_named_property(env, result, "chain", chainOf(env, ssl));
   napi_set_named_property(env, result, "complaint",
                           textOrNull(env, verified == X509_V_OK ? nullptr : X509_verify_cert_error_string(verified)));
   return result;

@@ -30,6 +30,8 @@ export interface RuleAuthorizerOptions {
 interface Services {
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Called after new rules have taken effect. */
+  readonly onChange?: () => void;
 }
 
 /** Converts the `acl` section of the broker or of a listener. */
@@ -104,7 +106,14 @@ export class RuleAuthorizer implements Authorizer {
       return next;
     };
     const fields = ({ size }: RuleSet): { rules: number } => ({ rules: size });
-    const options = { path: file, name: "access file", read, fields, stays: "the previous rules" };
+    const options = {
+      path: file,
+      name: "access file",
+      read,
+      fields,
+      stays: "the previous rules",
+      onChange: () => services.onChange?.(),
+    };
     return new RuleAuthorizer(await WatchedFile.open(options, services), wanted, services);
   }
 

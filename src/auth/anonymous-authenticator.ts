@@ -1,7 +1,7 @@
 import { nobody } from "./authentication-result.ts";
-import type { AuthenticationRequest, Authenticator, Verdict } from "./authenticator.ts";
+import type { Accepted, AuthenticationRequest, Authenticator, Verdict } from "./authenticator.ts";
+import { Credential } from "./credential.ts";
 
-const accepted: Verdict = { kind: "accepted", ...nobody };
 const unknown: Verdict = { kind: "unknown" };
 
 /** The clients that an {@link AnonymousAuthenticator} accepts. */
@@ -16,13 +16,15 @@ export type Anonymity =
 /** Accepts clients without credentials. */
 export class AnonymousAuthenticator implements Authenticator {
   readonly #anonymity: Anonymity;
+  readonly #accepted: Accepted = { kind: "accepted", ...nobody, credential: new Credential(this, null) };
 
   constructor(anonymity: Anonymity = "everyone") {
     this.#anonymity = anonymity;
   }
 
   authenticate({ userName, password }: AuthenticationRequest): Verdict {
-    if (this.#anonymity === "trusted") return userName === "" ? accepted : { kind: "accepted", userName };
+    const accepted = this.#accepted;
+    if (this.#anonymity === "trusted") return userName === "" ? accepted : { ...accepted, userName };
     const hasNoCredentials = (userName === null || userName === "") && (password === null || password.length === 0);
     return this.#anonymity === "everyone" || hasNoCredentials ? accepted : unknown;
   }

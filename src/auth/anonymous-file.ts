@@ -1,5 +1,7 @@
 import { AkasaError, loadTextFile, WatchedFile, type WatchedFileDependencies } from "../base/mod.ts";
+import type { AnonymousAuthenticator } from "./anonymous-authenticator.ts";
 import type { Authenticator } from "./authenticator.ts";
+import { Credential, type CredentialSource, rechecks, revoked } from "./credential.ts";
 
 /**
  * Reads `anonymous_file`, and returns true if it allows anonymous clients. A missing file denies them.
@@ -18,7 +20,10 @@ export async function readAnonymousFile(path: string): Promise<boolean> {
 }
 
 /** Opens and watches `anonymous_file`. @throws AkasaError as {@link readAnonymousFile} */
-export function watchAnonymousFile(path: string, services: WatchedFileDependencies): Promise<WatchedFile<boolean>> {
+export function watchAnonymousFile(
+  path: string,
+  services: WatchedFileDependencies & { readonly onChange?: () => void },
+): Promise<WatchedFile<boolean>> {
   const fields = (allowed: boolean): { readonly allowed: boolean } => ({ allowed });
   const options = {
     path,
@@ -26,15 +31,22 @@ export function watchAnonymousFile(path: string, services: WatchedFileDependenci
     read: readAnonymousFile,
     fields,
     stays: "the previous setting",
+    onChange: () => services.onChange?.(),
   };
   return WatchedFile.open(options, services);
 }
 
 /** Returns an authenticator that acts as `anonymous` while the file allows anonymous clients. */
-export function whileAllowed(file: WatchedFile<boolean>, anonymous: Authenticator): Authenticator {
-  return {
-    authenticate: (request) => (file.content ? anonymous.authenticate(request) : { kind: "unknown" }),
+export function whileAllowed(file: WatchedFile<boolean>, anonymous: AnonymousAuthenticator): Authenticator {
+  const link: Authenticator & CredentialSource<null> = {
+    authenticate(request) {
+      const verdict = file.content ? anonymous.authenticate(request) : ({ kind: "unknown" } as const);
+      return verdict.kind === "accepted" ? { ...verdict, credential } : verdict;
+    },
+    recheck: () => (file.content ? rechecks.valid : revoked("anonymous access has been turned off")),
     mayKnowUser: () => file.content,
     close: () => anonymous.close(),
   };
+  const credential = new Credential(link, null);
+  return link;
 }

@@ -1,4 +1,5 @@
 import type { ExternalAccess } from "./authorizer.ts";
+import type { Credential } from "./credential.ts";
 
 /** An action that an {@link AclGrant} allows or denies. */
 export type AclAction = "publish" | "subscribe" | "receive";
@@ -48,6 +49,8 @@ export interface AuthenticationResult {
   readonly acl?: readonly AclGrant[];
   /** Set by authenticators whose database or service also decides what the client may do. */
   readonly externalAccess?: ExternalAccess;
+  /** Set by Akasa's authenticators, so that the client can be checked again while it is connected. */
+  readonly credential?: Credential;
   /**
    * Expiry of the credentials, in Unix milliseconds. The client is then disconnected unless it has re-authenticated.
    */

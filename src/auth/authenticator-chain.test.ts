@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { withoutCredential } from "../../test/kit/without-credential.ts";
 import type { Peer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import { AnonymousAuthenticator } from "./anonymous-authenticator.ts";
@@ -87,7 +88,7 @@ test("an unknown user costs one decoy check, even after slow authenticators, and
 test("if anonymous clients are allowed, a client with a user name must still authenticate", () => {
   const chain = new AuthenticatorChain([new AnonymousAuthenticator("nameless")]);
   const nameless = { ...request, userName: null, password: null };
-  assert.deepEqual(chain.authenticate(nameless), { kind: "accepted", userName: null });
+  assert.deepEqual(withoutCredential(chain.authenticate(nameless)), { kind: "accepted", userName: null });
   for (const named of [request, { ...nameless, userName: "ann" }, { ...nameless, password: Buffer.from("x") }]) {
     assert.equal((chain.authenticate(named) as Verdict).kind, "refused");
   }

@@ -30,18 +30,34 @@ export class AuthenticatorChain implements Authenticator {
   }
 
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict> {
-    const decoys: NonNullable<Unknown["decoy"]>[] = [];
+    const passed: Unknown[] = [];
     for (const [index, link] of this.#links.entries()) {
       const verdict = link.authenticate(request);
-      if (verdict instanceof Promise) return this.#continueAsync(copyOf(request), verdict, index, decoys);
+      if (verdict instanceof Promise) return this.#continueAsync(copyOf(request), verdict, index, passed);
       if (verdict.kind !== "unknown") return verdict;
-      if (verdict.decoy !== undefined) decoys.push(verdict.decoy);
+      passed.push(verdict);
     }
-    return this.#refuse(request, decoys);
+    return this.#refuse(request, passed);
   }
 
   mayKnowUser(userName: string): boolean {
     return this.#links.some((link) => link.mayKnowUser?.(userName) ?? true);
+  }
+
+  get bringsRules(): boolean {
+    return this.#links.some((link) => link.bringsRules === true);
+  }
+
+  async assume(request: AuthenticationRequest): Promise<Verdict> {
+    for (const link of this.#links) {
+      const verdict = await link.assume?.(request);
+      if (verdict !== undefined && verdict.kind !== "unknown") return verdict;
+    }
+    return { kind: "unknown" };
+  }
+
+  includes(authenticator: object): boolean {
+    return this.#links.some((link) => link === authenticator);
   }
 
   begin(method: string, request: AuthenticationRequest): AuthenticationExchange | null {
@@ -61,24 +77,23 @@ export class AuthenticatorChain implements Authenticator {
     request: AuthenticationRequest,
     first: Promise<Verdict>,
     index: number,
-    decoys: NonNullable<Unknown["decoy"]>[],
+    passed: Unknown[],
   ): Promise<Verdict> {
     let verdict = await first;
     for (const link of this.#links.slice(index + 1)) {
       if (verdict.kind !== "unknown") return verdict;
-      if (verdict.decoy !== undefined) decoys.push(verdict.decoy);
+      passed.push(verdict);
       verdict = await link.authenticate(request);
     }
     if (verdict.kind !== "unknown") return verdict;
-    if (verdict.decoy !== undefined) decoys.push(verdict.decoy);
-    return this.#refuse(request, decoys);
+    return this.#refuse(request, [...passed, verdict]);
   }
 
   /** Runs one decoy, chosen deterministically by name, because an existing name is also checked by only one link. */
-  #refuse(
-    { userName }: AuthenticationRequest,
-    decoys: readonly NonNullable<Unknown["decoy"]>[],
-  ): Verdict | Promise<Verdict> {
+  #refuse({ userName }: AuthenticationRequest, passed: readonly Unknown[]): Verdict | Promise<Verdict> {
+    // The credentials may be valid, so this must not count as a failed login.
+    for (const { outage } of passed) if (outage !== undefined) return outage;
+    const decoys = passed.flatMap(({ decoy }) => decoy ?? []);
     if (decoys.length < 2) return decoys[0]?.() ?? notKnown;
     const pick = createHmac("sha256", this.#key)
       .update(userName ?? "")

@@ -44,6 +44,8 @@ export interface Unknown {
    * runs it only if no authenticator recognizes the client.
    */
   readonly decoy?: () => Verdict | Promise<Verdict>;
+  /** The refusal if no authenticator recognizes the client, because an outage kept this one from deciding. */
+  readonly outage?: Refused;
 }
 
 /** The result of an {@link AuthenticationRequest}. */
@@ -74,6 +76,15 @@ export interface Authenticator {
   authenticate(request: AuthenticationRequest): Verdict | Promise<Verdict>;
   /** Returns false if no credentials could authenticate this user. Absent if only an attempt can show that. */
   mayKnowUser?(userName: string): boolean;
+  /**
+   * For `explain`: returns the verdict that the user would get with the right password. Absent if the authenticator
+   * cannot look up a user without credentials.
+   */
+  assume?(request: AuthenticationRequest): Verdict | Promise<Verdict>;
+  /** True if a login can bring access rules that {@link assume} cannot know. */
+  readonly bringsRules?: boolean;
+  /** For a chain: true if the authenticator is one of its links. */
+  includes?(authenticator: object): boolean;
   /** Starts an exchange for an Authentication Method. Returns null if the method is not supported. */
   begin?(method: string, request: AuthenticationRequest): AuthenticationExchange | null;
   /** Checks the authenticator's files immediately, and reloads those that have changed. */

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { withoutCredential } from "../../test/kit/without-credential.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import type { AuthenticationRequest } from "./authenticator.ts";
 import { CertificateAuthenticator } from "./certificate-authenticator.ts";
@@ -12,7 +13,10 @@ function request(identity: string | null, clientId = "c"): AuthenticationRequest
 
 test("the name that a certificate proves is the user name, whatever the client says", () => {
   const authenticator = new CertificateAuthenticator({ matchClientId: false });
-  assert.deepEqual(authenticator.authenticate(request("ann")), { kind: "accepted", userName: "ann" });
+  assert.deepEqual(withoutCredential(authenticator.authenticate(request("ann"))), {
+    kind: "accepted",
+    userName: "ann",
+  });
 });
 
 test("a client without a certificate that names a user is not known", () => {

@@ -1,5 +1,6 @@
 import { ReasonCode } from "../protocol/mod.ts";
 import type { AuthenticationRequest, Authenticator, Verdict } from "./authenticator.ts";
+import { Credential } from "./credential.ts";
 
 const unknown: Verdict = { kind: "unknown" };
 
@@ -9,6 +10,8 @@ const unknown: Verdict = { kind: "unknown" };
  */
 export class CertificateAuthenticator implements Authenticator {
   readonly #matchClientId: boolean;
+  /** The listener checks the certificate itself again. */
+  readonly #credential = new Credential(this, null);
 
   /** @param options `matchClientId`: refuse with 0x85 unless the client identifier equals the certificate's name */
   constructor(options: { readonly matchClientId: boolean }) {
@@ -22,7 +25,7 @@ export class CertificateAuthenticator implements Authenticator {
       const reason = "the client identifier is not the name in the certificate";
       return { kind: "refused", reasonCode: ReasonCode.clientIdentifierNotValid, reason };
     }
-    return { kind: "accepted", userName };
+    return { kind: "accepted", userName, credential: this.#credential };
   }
 
   close(): void {

@@ -25,8 +25,8 @@ test("limits can be named as in the limits of a listener", () => {
 });
 
 const wrong: readonly (readonly [what: string, given: object])[] = [
-  ["groups that are a text", { groups: "staff" }],
-  ["a group that is a number", { groups: [1] }],
+  ["groups that are an object", { groups: { staff: true } }],
+  ["a group that is a fraction", { groups: [1.5] }],
   ["rules that are no list", { acl: { effect: "deny" } }],
   ["a rule without an effect", { acl: [{ actions: ["publish"], topics: ["a"] }] }],
   ["a rule with an unknown effect", { acl: [{ effect: "Deny", actions: ["publish"], topics: ["a"] }] }],

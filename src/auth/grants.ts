@@ -49,14 +49,15 @@ const actions: readonly AclAction[] = ["publish", "subscribe", "receive"];
 const entriesMax = 1000;
 
 /**
- * Validates groups (a list of names), rules (`[{ effect, actions, topics }]`) and limits (`{ max_inflight: 10 }`).
+ * Validates groups (one name or a list), rules (`[{ effect, actions, topics }]`) and limits (`{ max_inflight: 10 }`).
  * Invalid entries are never skipped, because a skipped rule might be a deny rule.
  */
 export function readGrants(given: GivenGrants): Grants | { readonly wrong: string } {
   const result: { -readonly [Name in keyof Grants]: Grants[Name] } = {};
   if (given.groups !== undefined) {
-    if (!isStringList(given.groups)) return { wrong: "the groups are not a list of names" };
-    result.groups = given.groups;
+    const groups = readGroups(given.groups);
+    if (groups === null) return { wrong: "the groups are not a list of names" };
+    result.groups = groups;
   }
   if (given.acl !== undefined) {
     const acl = readAcl(given.acl);
@@ -72,6 +73,18 @@ export function readGrants(given: GivenGrants): Grants | { readonly wrong: strin
     result.limits = limits;
   }
   return result;
+}
+
+/** Returns a string, or an integer as text; otherwise null. A larger number has lost digits, so two could collide. */
+export function nameIn(value: unknown): string | null {
+  return typeof value === "string" || Number.isSafeInteger(value) ? String(value) : null;
+}
+
+function readGroups(given: unknown): readonly string[] | null {
+  if (given === "") return [];
+  const list: readonly unknown[] = Array.isArray(given) ? given : [given];
+  const names = list.length > entriesMax ? null : list.map(nameIn);
+  return isStringList(names) ? names : null;
 }
 
 function readAcl(given: unknown): AclGrant[] | null {

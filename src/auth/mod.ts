@@ -30,6 +30,7 @@ export {
   type Principal,
   type ReceiveGate,
 } from "./authorizer.ts";
+export { Credential, type Recheck } from "./credential.ts";
 export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
 export { type Digest, type PasswordEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
@@ -64,6 +65,6 @@ export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticat
 export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
-export { type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
+export { noUsersLine, type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";

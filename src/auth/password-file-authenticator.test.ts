@@ -4,6 +4,7 @@ import { renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
+import { withoutCredential } from "../../test/kit/without-credential.ts";
 import { type Logger, ManualClock, type Peer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import { AnonymousAuthenticator } from "./anonymous-authenticator.ts";
@@ -87,7 +88,7 @@ describe("authentication by password file", () => {
 
   it("accepts the right password and passes the proved name on", async () => {
     const verdict = await (await open()).authenticate(request("ann", "secret"));
-    assert.deepEqual(verdict, { kind: "accepted", userName: "ann" });
+    assert.deepEqual(withoutCredential(verdict), { kind: "accepted", userName: "ann" });
   });
 
   it("accepts it again, and still refuses a wrong one after that", async () => {
@@ -208,7 +209,7 @@ describe("authentication by password file", () => {
 
 describe("no authentication", () => {
   it("lets everyone in and takes no name for proved", () => {
-    assert.deepEqual(new AnonymousAuthenticator().authenticate(request("ann", "x")), {
+    assert.deepEqual(withoutCredential(new AnonymousAuthenticator().authenticate(request("ann", "x"))), {
       kind: "accepted",
       userName: null,
     });

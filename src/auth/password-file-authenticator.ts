@@ -12,12 +12,14 @@ import {
 import { ReasonCode } from "../protocol/mod.ts";
 import type { AuthenticationRequest, Authenticator, Refused, Verdict } from "./authenticator.ts";
 import { AuthenticationCounters } from "./authentication-counters.ts";
+import type { Principal } from "./authorizer.ts";
 import type { WorkLimits } from "./bounded-work.ts";
 import type { PasswordChecks } from "./checks/password-checks.ts";
 import type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
+import { Credential, markOfHash, type Recheck, rechecks, revoked } from "./credential.ts";
 import { passwordFileOptions } from "./password-file.ts";
 import { PasswordSet } from "./password-set.ts";
-import { parsePasswords, type PasswordFormat } from "./password-text.ts";
+import { noUsersLine, parsePasswords, type PasswordFormat } from "./password-text.ts";
 import { splitUserKey, userKey } from "./password-users.ts";
 
 /** Dependencies of a {@link PasswordFileAuthenticator}. */
@@ -34,10 +36,13 @@ export interface PasswordFileDependencies {
   readonly hasUniqueNames?: boolean;
   /** Called with the user names after each load. Names can repeat. */
   readonly onRead?: (names: Iterable<string>) => void;
+  /** Called after a reload has taken effect. */
+  readonly onChange?: () => void;
 }
 
 const warning = "password file contains weak hashes; set these passwords again with a stronger hash";
 const skippedWarning = "password file: users whose names are not UTF-8 cannot log in; save the file as UTF-8";
+const emptyWarning = "password file has no users; refusing new logins and keeping connected clients";
 const refusedUser = refusal("there is no such user");
 const refusedClosed = refusal("the broker is stopping");
 const unknown: Verdict = { kind: "unknown" };
@@ -95,12 +100,17 @@ export class PasswordFileAuthenticator implements Authenticator {
         warnOfInvalidLines(services.logger, skippedWarning, path, users.skippedLines);
         await finishInSlices(checks.keepUsers((key) => users.get(...splitUserKey(key)) !== null));
         services.onRead?.(users.names());
-        return new PasswordSet(users);
+        return new PasswordSet(users, { mayBeTruncated: users.size === 0 && !text.includes(noUsersLine) });
+      },
+      onChange: () => {
+        if (services.onChange !== undefined && file.content.mayBeTruncated)
+          services.logger.warn(emptyWarning, { file: path });
+        services.onChange?.();
       },
       fields: ({ users }: PasswordSet) => ({ users: users.size }),
       stays: "the previous users",
     };
-    const file = await WatchedFile.open(options, services);
+    const file: WatchedFile<PasswordSet> = await WatchedFile.open(options, services);
     const users = file.content.users.quicklyGuessed;
     if (users > 0) services.logger.warn(warning, { file: path, users });
     return new PasswordFileAuthenticator(file, checks);
@@ -114,7 +124,8 @@ export class PasswordFileAuthenticator implements Authenticator {
     if (entries.length > namesakesMax) return refusedNamesakes;
     const verdicts = entries.map((stored) => {
       const { tenant } = stored;
-      const accepted: Verdict = { kind: "accepted", userName, ...(tenant === undefined ? {} : { tenant }) };
+      const credential = new Credential(this, markOfHash(stored.hash));
+      const accepted: Verdict = { kind: "accepted", userName, ...(tenant === undefined ? {} : { tenant }), credential };
       return this.#checks.check({ request, userName: userKey(userName, tenant), password, stored }, accepted);
     });
     if (verdicts.length > 1) return Promise.all(verdicts.map(async (verdict) => verdict)).then(soleMatch);
@@ -122,6 +133,20 @@ export class PasswordFileAuthenticator implements Authenticator {
     // The transport may reuse the buffer before the decoy runs.
     const attempt = { request, userName, password: Buffer.from(password), stored: this.#file.content.decoy(userName) };
     return { kind: "unknown", decoy: () => this.#checks.check(attempt, refusedUser, refusedUser) };
+  }
+
+  assume({ userName, tenant }: AuthenticationRequest): Verdict {
+    const [entry] = userName === null ? [] : this.#file.content.candidates(userName, tenant, 1);
+    if (entry === undefined) return unknown;
+    return { kind: "accepted", userName, ...(entry.tenant === undefined ? {} : { tenant: entry.tenant }) };
+  }
+
+  recheck({ identity: { userName, tenant } }: Principal, mark: number): Recheck {
+    const { users, mayBeTruncated } = this.#file.content;
+    if (mayBeTruncated) return rechecks.unavailable;
+    const entry = users.get(userName ?? "", tenant);
+    if (entry === null) return revoked("the user has been removed, or has moved to another tenant");
+    return markOfHash(entry.hash) === mark ? rechecks.valid : rechecks.passwordChanged;
   }
 
   mayKnowUser(userName: string): boolean {

@@ -107,7 +107,7 @@ describe("changing a password file", () => {
     writeFileSync(file, `ann:${stored}\n`);
     assert.equal(removeUser(file, "bob"), false);
     assert.equal(removeUser(file, "ann"), true);
-    assert.equal(readFileSync(file, "utf8"), "");
+    assert.equal(readFileSync(file, "utf8"), "# All users have been removed.\n");
   });
 
   it("refuses a directory that does not exist with one clear line", () => {

@@ -7,9 +7,12 @@ import type { PasswordUsers } from "./password-users.ts";
 /** The users of one password file, and decoys for the names that are not in it. */
 export class PasswordSet {
   readonly users: PasswordUsers;
+  /** True if the file has no users, and no command has removed the last user. */
+  readonly mayBeTruncated: boolean;
   readonly #key: Buffer = randomBytes(32);
 
-  constructor(users: PasswordUsers) {
+  constructor(users: PasswordUsers, { mayBeTruncated = false }: { readonly mayBeTruncated?: boolean } = {}) {
+    this.mayBeTruncated = mayBeTruncated;
     this.users = users;
   }
 

@@ -8,6 +8,12 @@ import { type PasswordUser, PasswordUsers, userKey } from "./password-users.ts";
 export type PasswordFormat = "auto" | "akasa" | "mosquitto";
 
 /**
+ * The line that a command leaves when it removes the last user. Without it, a file that has no users may have been
+ * truncated, and disconnects no client.
+ */
+export const noUsersLine = "# All users have been removed.";
+
+/**
  * Parses a password file. A user whose name is not UTF-8 is skipped: MQTT user names are always UTF-8.
  *
  * @throws AkasaError `file_malformed` with the number of the first bad line. A duplicate user name within a tenant is
@@ -54,6 +60,7 @@ export function withUsers(text: string, users: readonly WrittenUser[]): string {
   // The first user decides the format of a file, so in a file of mosquitto new lines must come last.
   const appendsAll = comesFromMosquitto(text, "");
   for (const line of rawLines(text)) {
+    if (line === noUsersLine && users.length > 0) continue;
     const key = userKeyOfLine(line);
     if (key === null || !replaced.has(key)) lines.push(line);
     else if (!appendsAll && !positions.has(key)) positions.set(key, lines.push("") - 1);
@@ -74,7 +81,8 @@ export function withUser(text: string, userName: string, entry: PasswordEntry): 
 export function withoutUser(text: string, userName: string, tenant?: string): string | null {
   const lines = rawLines(text);
   const others = lines.filter((line) => userKeyOfLine(line) !== userKey(userName, tenant));
-  return others.length === lines.length ? null : joined(others);
+  if (others.length === lines.length) return null;
+  return joined(others.some((line) => userOfLine(line) !== null) ? others : [...others, noUsersLine]);
 }
 
 /** True if the first line with a colon has the format of mosquitto_passwd. */

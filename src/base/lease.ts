@@ -34,6 +34,11 @@ export class Lease {
     return ((Atomics.load(this.#cells, Cell.end) - this.#clock.now()) | 0) <= 0;
   }
 
+  /** Milliseconds since the lease expired; 0 while it is valid. */
+  get overMilliseconds(): number {
+    return Math.max(0, (this.#clock.now() - Atomics.load(this.#cells, Cell.end)) | 0);
+  }
+
   /** True if other nodes may have taken over the sessions: the lease has expired and some nodes are unreachable. */
   get isTaken(): boolean {
     return this.isOver && Atomics.load(this.#cells, Cell.taken) === 1;

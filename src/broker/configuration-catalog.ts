@@ -1,6 +1,6 @@
 // Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
 import { basename, join, resolve } from "node:path";
-import { scramUserOfLine, userKeyOfLine, userOfLine } from "../auth/mod.ts";
+import { noUsersLine, scramUserOfLine, userKeyOfLine, userOfLine } from "../auth/mod.ts";
 import { AkasaError } from "../base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
 import { clientListeners, type Config, type HookReference, namedAuthenticators, ruleFilesIn } from "../config/mod.ts";
@@ -12,7 +12,12 @@ import {
   foreignFlowProblem,
 } from "../flow/mod.ts";
 
-const passwordLines: LineFormat = { nameOf: userOfLine, keyOf: userKeyOfLine, isAdditive: false };
+const passwordLines: LineFormat = {
+  nameOf: userOfLine,
+  keyOf: userKeyOfLine,
+  isAdditive: false,
+  whenEmpty: noUsersLine,
+};
 const scramLines: LineFormat = { nameOf: scramUserOfLine, isAdditive: false };
 /** Several keys can have the same name. */
 const keyLines: LineFormat = {

@@ -83,8 +83,14 @@ async function startNode(
   const { ClusterNode } = await import("../cluster/mod.ts");
   const { FileHost, ReplicatedFiles } = await import("./cluster-files.ts");
   const host = new FileHost(config);
+  // A node does not know how long it was down, so its files may be older than any limit.
+  const hasLimit = config.cluster.refuse_logins_after_seconds !== null;
   const whileJoining: BrokerServices["onJoining"] = async (status) =>
-    onJoining?.(() => ({ ...status(), hasOldFiles: !host.hasSynchronized }));
+    onJoining?.(() => ({
+      ...status(),
+      hasOldFiles: !host.hasSynchronized,
+      refusesLogins: hasLimit && !host.hasSynchronized,
+    }));
   const shards = { count: shardCount, isAutomatic: config.shards === "auto" };
   for (;;) {
     const node = await ClusterNode.join(config, { clock, logger, shards, onJoining: onJoining && whileJoining }, host);

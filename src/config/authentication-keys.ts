@@ -22,6 +22,30 @@ export const passwordKeys = {
       "Reloaded when it changes. A relative path starts at the working directory.",
     ],
   },
+  recheck_seconds: {
+    type: "integer",
+    minimum: 0,
+    maximum: 86400,
+    default: 60,
+    unit: "seconds",
+    description: [
+      "Interval at which the users of connected clients are looked up again in user databases, and at the recheck_url",
+      "of HTTP authenticators. 0: only on SIGHUP.",
+    ],
+  },
+  disconnect_on_password_change: {
+    type: "boolean",
+    default: false,
+    description:
+      "Also disconnect clients whose password or pre-shared key has changed, as mosquitto does for passwords.",
+  },
+  max_revocations_per_second: {
+    type: "integer",
+    minimum: 1,
+    maximum: 1000000,
+    default: 500,
+    description: "Rate at which clients are disconnected after their credentials have been revoked.",
+  },
 } as const;
 
 /** The keys of `auth.jwt`. */

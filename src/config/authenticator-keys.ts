@@ -127,7 +127,12 @@ export const jwtKeys = {
     default: null,
     description: "Claim with the client's tenant. Tokens without a valid tenant in this claim are refused.",
   },
-  groups_claim: { type: "string", default: "groups", description: "Claim with the client's groups." },
+  groups_claim: {
+    type: "string",
+    default: "groups",
+    description:
+      "Claim with the client's groups. In all claim names, a dot selects a nested claim: realm_access.roles.",
+  },
   acl_claim: { type: "string", default: "acl", description: "Claim with access rules for the client." },
   limits_claim: { type: "string", default: "limits", description: "Claim with limits for the client." },
   require_expiry: { type: "boolean", default: true, description: "Refuse tokens without an expiry time." },
@@ -149,6 +154,17 @@ export const callOutKeys = {
     expects: "an http or https URL without credentials",
     secret: true,
     description: "URL that gets a POST request with the contents of CONNECT as JSON.",
+  },
+  recheck_url: {
+    type: ["string", "null"],
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    default: null,
+    description: [
+      "URL that gets the same request without the password for each connected client, every auth.recheck_seconds.",
+      "deny and ignore disconnect the client. null: connected clients are not checked again.",
+    ],
   },
   bearer_file: {
     type: ["string", "null"],
@@ -241,7 +257,7 @@ export const userQueryKeys = {
     expects: "an SQL query",
     description: [
       "Query with the user name as its parameter. Returns the password hash in the first column, and optionally the",
-      "columns groups and tenant. No row: the next authenticator is tried.",
+      "columns user_name, groups and tenant. No row: the next authenticator is tried.",
     ],
   },
   superuser_query: {
@@ -306,6 +322,17 @@ export const goAuthHttpKeys = {
     description: [
       "URL that gets username, clientid, topic and acc (1: receive, 2: publish, 4: subscribe). null: only acl.file",
       "restricts the users.",
+    ],
+  },
+  recheck_url: {
+    type: ["string", "null"],
+    pattern: "^https?://[^@\\s]+$",
+    expects: "an http or https URL without credentials",
+    secret: true,
+    default: null,
+    description: [
+      "URL that gets username and clientid for each connected client, every auth.recheck_seconds. A denial",
+      "disconnects the client. null: connected clients are not checked again.",
     ],
   },
   method: { enum: ["POST", "PUT", "GET"], default: "POST", description: "Method of JSON requests. Forms use POST." },

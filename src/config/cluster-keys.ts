@@ -64,6 +64,17 @@ export const clusterKeys = {
     unit: "seconds",
     description: "Failover timeout. A node that is silent for this long is evicted, and its sessions fail over.",
   },
+  refuse_logins_after_seconds: {
+    type: ["integer", "null"],
+    minimum: 0,
+    maximum: 604_800,
+    default: null,
+    unit: "seconds",
+    description: [
+      "Time after the loss of its lease from which a node refuses new MQTT clients and API requests, because it does not",
+      "learn of removed users, bans and revoked keys. null: the node keeps accepting them.",
+    ],
+  },
   drain_clients_per_second: {
     type: "integer",
     minimum: 1,

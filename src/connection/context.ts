@@ -15,6 +15,7 @@ import type {
 import { type ReasonCode, topicName } from "../protocol/mod.ts";
 import { type Journal, LivePublication, type RetainedStore } from "../store/mod.ts";
 import type { Turn } from "../transport/mod.ts";
+import type { AccessRechecks } from "./access-rechecks.ts";
 import type { Connection } from "./connection.ts";
 import { EndedConnections } from "./connection-record.ts";
 import { RefusedClients } from "./refused-clients.ts";
@@ -109,6 +110,8 @@ export class ConnectionContext {
   readonly takeovers: Takeovers = new Takeovers();
   /** Null on a broker that cannot have flows. */
   events: ClientEvents | null = null;
+  /** Null on a shard that has no sources of credentials to watch, as in tests. */
+  rechecks: AccessRechecks | null = null;
   /** Null until the broker has a stream or queue. */
   streams: StreamSubscriptions | null = null;
   /** The state of the pass that applies new limits; `again` if the limits changed during the pass. */

@@ -3,12 +3,11 @@ import type { Accepted, Refused } from "../auth/mod.ts";
 import { checkFlags, decodeAuth, decodeDisconnect } from "../codec/mod.ts";
 import { type AuthPacket, localName, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import type { Session } from "../session/mod.ts";
-import { noteFailedLogin, reapplyLimits } from "./admit.ts";
+import { noteFailedLogin } from "./admit.ts";
 import type { Connection } from "./connection.ts";
 import type { EnhancedAuthentication } from "./enhanced-authentication.ts";
 import { closeConnection } from "./close.ts";
-import { setIdentity } from "./identity.ts";
-import { permissionsOf } from "./principal.ts";
+import { renewIdentity } from "./identity.ts";
 import { handleConcurrently, type PacketSteps } from "./packet-steps.ts";
 import { resolveTenant } from "./join-tenant.ts";
 
@@ -77,16 +76,18 @@ function* reauthenticate(
   const refusal = verdict.kind === "accepted" ? identityProblem(connection, verdict) : verdict;
   if (refusal !== null) {
     noteFailedLogin(connection, refusal.reasonCode);
-    // [MQTT-4.12.1-2] DISCONNECT cannot carry 0x86.
-    closeConnection(connection, ReasonCode.notAuthorized, "re-authentication failed");
+    // [MQTT-4.12.1-2] DISCONNECT cannot carry 0x86 or 0x88.
+    const isOutage =
+      refusal.reasonCode === ReasonCode.serverUnavailable || refusal.reasonCode === ReasonCode.serverBusy;
+    closeConnection(
+      connection,
+      isOutage ? ReasonCode.serverBusy : ReasonCode.notAuthorized,
+      "re-authentication failed",
+    );
     return;
   }
-  const identity = verdict as Accepted;
-  setIdentity(connection, identity);
-  // Groups, rules and limits may have changed.
-  connection.permissions = permissionsOf(connection, clientId, identity);
-  if (connection.session !== null) connection.session.permissions = connection.permissions;
-  reapplyLimits(connection, identity);
+  renewIdentity(connection, verdict as Accepted);
+  connection.context.rechecks?.recheck(connection);
   authentication.send(ReasonCode.success, data);
 }
 

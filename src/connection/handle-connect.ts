@@ -77,6 +77,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
 
   // 2. Limits that apply before authentication.
   checkConnectRate(connection);
+  connection.context.rechecks?.checkCutOff();
   checkBan(connection);
 
   // 3. Authentication. If the address is banned meanwhile, do not reveal whether the credentials were valid.
@@ -89,6 +90,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   // 4. Access rules, and hooks that authorize the will.
   connection.permissions = permissionsOf(connection, terms.clientId, identity);
   connection.identity = identity;
+  connection.context.rechecks?.checkLogin(connection);
   if (terms.will !== null && dispatcher.recordsUserNames) terms.will.publication.userName = identity.userName ?? "";
   if (terms.will?.publication.retain === true && connection.context.settings.checksRetainedSource) {
     terms.will.publication.author = connection.context.retainedAuthors.of(connection);

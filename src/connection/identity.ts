@@ -1,8 +1,10 @@
 import type { AuthenticationResult } from "../auth/mod.ts";
 import type { WheelEntry } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
+import { reapplyLimits } from "./admit.ts";
 import type { Connection } from "./connection.ts";
 import { closeConnection } from "./close.ts";
+import { permissionsOf } from "./principal.ts";
 
 /** Sets the client's identity after authentication or re-authentication. */
 export function setIdentity(connection: Connection, identity: AuthenticationResult): void {
@@ -10,6 +12,16 @@ export function setIdentity(connection: Connection, identity: AuthenticationResu
   connection.credentialExpiry?.cancel();
   connection.credentialExpiry =
     identity.expiresAt === undefined ? null : new CredentialExpiry(connection, identity.expiresAt);
+}
+
+/** Gives a connected client the groups, rules and limits of a new identity of the same user. */
+export function renewIdentity(connection: Connection, identity: AuthenticationResult): void {
+  const { session } = connection;
+  if (session === null) return;
+  setIdentity(connection, identity);
+  connection.permissions = permissionsOf(connection, session.clientId, identity);
+  session.permissions = connection.permissions;
+  reapplyLimits(connection, identity);
 }
 
 /** Maximum timer delay in milliseconds. The expiry is rechecked hourly because the wall clock may change. */

@@ -1,5 +1,5 @@
 import type { ConnectionLimiter } from "../admission/mod.ts";
-import type { Authenticator } from "../auth/mod.ts";
+import type { Authenticator, Recheck } from "../auth/mod.ts";
 import type { Peer } from "../base/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
 
@@ -24,6 +24,10 @@ export interface ListenerContext {
   /** Returns the tenant in a client's certificate, or null if there is none. Absent: certificates have no tenant. */
   readonly certificateTenant?: (peer: Peer) => string | null;
   readonly authenticator: Authenticator;
+  /** Returns the listener's current context, which is a new object after a reload has reopened the listener. */
+  readonly latest?: () => ListenerContext | undefined;
+  /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */
+  readonly recheckTls?: (channel: { readonly peer: Peer }) => Recheck | undefined;
   /** Default limits for the listener's clients. */
   readonly limits: ClientLimits;
   /** Enforces the listener's connection limits. */

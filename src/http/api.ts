@@ -98,7 +98,8 @@ const responseTimeoutMilliseconds = 120_000;
 export async function addApi(app: FastifyInstance, dependencies: ApiDependencies): Promise<void> {
   const { broker, build, clock, logger, log, read, control } = dependencies;
   await app.register(fastifySwagger, apiDocument(build.version));
-  const { audit, access } = addAccessControl(app, dependencies);
+  const refusesLogins = (): boolean => broker.cluster?.refusesLogins === true;
+  const { audit, access } = addAccessControl(app, { ...dependencies, refusesLogins });
   await app.register(
     async (api) => {
       const methods = new AllowedMethods();
@@ -222,7 +223,8 @@ export async function addJoiningApi(
   dependencies: CallerDependencies,
   awaitCurrentKeys: () => Promise<void>,
 ): Promise<void> {
-  const { access } = addAccessControl(app, dependencies);
+  const refusesLogins = (): boolean => node.cluster?.refusesLogins === true;
+  const { access } = addAccessControl(app, { ...dependencies, refusesLogins });
   await app.register(
     async (api) => {
       api.addHook("onRequest", async (request) => {
@@ -256,7 +258,11 @@ function addAccessControl(
       return clientAddress(this.raw, dependencies.isTrustedProxy);
     },
   });
-  return { audit, access: new ApiAccess({ ...dependencies, audit }) };
+  const access = new ApiAccess({ ...dependencies, audit });
+  app.decorateRequest("isStillAuthorized", function isStillAuthorized(this: FastifyRequest) {
+    return access.stillKnows(this);
+  });
+  return { audit, access };
 }
 
 /**

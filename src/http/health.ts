@@ -1,4 +1,4 @@
-import type { Broker, FlowStatus } from "../broker/mod.ts";
+import type { Broker, BrokerStats, FlowStatus } from "../broker/mod.ts";
 import { clusterWarnings } from "./cluster-warnings.ts";
 import type { Build } from "../telemetry/mod.ts";
 
@@ -24,7 +24,7 @@ const delaySecondsMax = 120;
 export async function healthOf(broker: Broker, build: Build, uptimeSeconds: number): Promise<Health> {
   const isRunning = broker.state === "running";
   const [flows, ofStore] = isRunning
-    ? await Promise.all([broker.call("flows", null), storeWarnings(broker)])
+    ? await Promise.all([broker.call("flows", null), statisticsWarnings(broker)])
     : [[], []];
   const { cluster } = broker;
   const warnings = [...ofStore, ...flows.flatMap(warningsOf), ...(cluster === null ? [] : clusterWarnings(cluster))];
@@ -37,8 +37,21 @@ export async function healthOf(broker: Broker, build: Build, uptimeSeconds: numb
   };
 }
 
-async function storeWarnings(broker: Broker): Promise<string[]> {
-  const { storeRefuses, storeAlmostFull } = (await broker.stats()).gauges;
+async function statisticsWarnings(broker: Broker): Promise<string[]> {
+  const stats = await broker.stats();
+  return [...storeWarnings(stats), ...authenticationWarnings(stats)];
+}
+
+function authenticationWarnings({ authentication }: BrokerStats): string[] {
+  const sources = [
+    ["a JWKS server", authentication.failingKeyServers],
+    ["a user database", authentication.failingDatabases],
+    ["an HTTP authenticator", authentication.failingServices],
+  ] as const;
+  return sources.flatMap(([name, failing]) => (failing > 0 ? [`authentication: ${name} is unavailable`] : []));
+}
+
+function storeWarnings({ gauges: { storeRefuses, storeAlmostFull } }: BrokerStats): string[] {
   if (storeRefuses) return ["store: full or failing; durable writes are rejected"];
   return storeAlmostFull === true ? ["store: almost full"] : [];
 }
@@ -66,7 +79,8 @@ function warningsOf(flow: FlowStatus): string[] {
 function statusOf({ state, cluster }: Broker): Pick<Health, "status" | "reason"> {
   switch (state) {
     case "running": {
-      const reason = cluster?.obstacle ?? null;
+      const obstacle = cluster?.obstacle ?? null;
+      const reason = cluster?.refusesLogins === true ? `${obstacle ?? "cut off"}; refusing new logins` : obstacle;
       return reason === null ? { status: "ok" } : { status: "not_ready", reason };
     }
     case "stopping":

@@ -47,6 +47,7 @@ export const problemKinds = {
   "internal-error": { status: 500, title: "Internal error; see the broker log" },
   "flow-waits": { status: 503, title: "The message could not be published yet" },
   "file-unwritable": { status: 500, title: "The broker cannot read or write a file" },
+  "cut-off": { status: 503, title: "The node has lost contact with its cluster and accepts no credentials" },
   busy: { status: 503, title: "The broker is busy" },
   "store-refuses": { status: 503, title: "The broker cannot store the change" },
   "store-unavailable": { status: 503, title: "The store is failing, or the cluster has no quorum" },

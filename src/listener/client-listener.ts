@@ -1,5 +1,5 @@
 import { createServer } from "node:net";
-import type { Clock, Denials, Logger } from "../base/mod.ts";
+import type { Clock, Denials, Logger, Peer } from "../base/mod.ts";
 import {
   type Accept,
   type Channel,
@@ -21,6 +21,7 @@ import { type Admit, finalStage } from "./final-stage.ts";
 import { behindProxy } from "./proxy-accept.ts";
 import { proxyStage } from "./proxy-stage.ts";
 import type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
+import { tlsCredentialOf, type TlsRecheck } from "./tls-credential.ts";
 import { TlsMaterial, type TlsSettings } from "./tls-material.ts";
 import { TlsReload, warnAboutTlsFiles } from "./tls-reload.ts";
 import { type ClientCertificates, TlsStage } from "./tls-stage.ts";
@@ -54,6 +55,8 @@ export interface ClientListenerOptions extends ListenerOptions {
   readonly accept: Accept;
   /** Null: no TLS. */
   readonly tls: (TlsSettings & ClientCertificates) | null;
+  /** Called after the TLS files have changed, so that connected clients can be checked again. */
+  readonly onTlsChange?: () => void;
   /** Null: MQTT directly on the stream. */
   readonly webSocket: (WebSocketRules & WebSocketSettings) | null;
 }
@@ -79,8 +82,10 @@ export interface CertificateStatus {
 export interface ClientListener extends ListeningSocket {
   /** The certificates in use; empty without TLS. */
   certificates(): readonly CertificateStatus[];
-  /** Reloads the TLS files. If they are invalid, the old ones stay in use. Open connections are not affected. */
+  /** Reloads the TLS files. If they are invalid, the old ones stay in use. */
   reload(): Promise<void>;
+  /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */
+  recheckTls?(peer: Peer): TlsRecheck | undefined;
 }
 
 /**
@@ -112,13 +117,21 @@ export async function openClientListener(options: ClientListenerOptions): Promis
     stage = nodes;
   }
   const { name, logger } = options;
-  const reload = new TlsReload(material, { name, settings: tls, clock, logger, onChange: (fresh) => stage.use(fresh) });
+  const onChange = (fresh: TlsMaterial): void => {
+    stage.use(fresh);
+    options.onTlsChange?.();
+  };
+  const reload = new TlsReload(material, { name, settings: tls, clock, logger, onChange });
   const { address, port } = listener;
   return {
     address,
     port,
     certificates: () => reload.material.certificates.map(({ file, expiresAt }) => ({ file, expiresAt })),
     reload: () => reload.reload(),
+    recheckTls(peer) {
+      const credential = tlsCredentialOf(peer);
+      return credential === null ? undefined : reload.material.recheck(credential, clock.wallTime());
+    },
     close() {
       reload.close();
       return listener.close();

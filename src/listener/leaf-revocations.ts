@@ -3,6 +3,7 @@
 import { verify, type X509Certificate } from "node:crypto";
 import { AkasaError, type Steps } from "../base/mod.ts";
 import { issuerOf, readEntries, type RevocationEntries, subjectOf } from "./revocation-lists.ts";
+import type { ListedCertificate } from "./tls-credential.ts";
 
 /** The hashes of signature algorithms. Null is for EdDSA, which has its own. */
 const hashes = ["sha256", "sha384", "sha512", "sha224", "sha1", null] as const;
@@ -12,7 +13,7 @@ interface List extends RevocationEntries {
   readonly signers: readonly X509Certificate[] | null;
 }
 
-/** The CRLs of a listener with `crl_check: leaf`. */
+/** The CRLs of a listener, for `crl_check: leaf` and for the certificates of connected clients. */
 export class LeafRevocations {
   readonly #lists: readonly List[];
 
@@ -47,6 +48,19 @@ export class LeafRevocations {
     const current = issued.filter(({ expiresAt }) => expiresAt >= now);
     if (current.every(({ isDelta }) => isDelta)) return issued.length === 0 ? "CRL_NOT_YET_VALID" : "CRL_HAS_EXPIRED";
     return current.some(({ serials }) => serials.has(serial)) ? "CERT_REVOKED" : null;
+  }
+
+  /**
+   * Returns true if a CRL names the certificate. Expired CRLs count only if its CA has no other.
+   * @param signer the certificate's CA, if it is known
+   */
+  revokes({ issuer, serial }: ListedCertificate, signer: X509Certificate | undefined, now: number): boolean {
+    const isSigner = ({ publicKey }: X509Certificate): boolean => signer?.publicKey.equals(publicKey) ?? true;
+    const own = this.#lists.filter(
+      (list) => list.issuer.toString("latin1") === issuer && (list.signers?.some(isSigner) ?? true),
+    );
+    const current = own.filter(({ expiresAt }) => expiresAt >= now);
+    return (current.length > 0 ? current : own).some(({ serials }) => serials.has(serial));
   }
 }
 

@@ -20,3 +20,4 @@ export {
 export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
+export type { TlsRecheck } from "./tls-credential.ts";

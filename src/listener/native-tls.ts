@@ -5,6 +5,7 @@ import { certified, readCertificate } from "./certificate.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
 import type { Admit } from "./final-stage.ts";
 import { TlsChannel, TlsBuffers } from "./tls-channel.ts";
+import { withTlsCredential } from "./tls-credential.ts";
 import type { TlsMaterial } from "./tls-material.ts";
 import type { ClientCertificates } from "./tls-stage.ts";
 
@@ -46,13 +47,15 @@ export class NativeTls {
       handshake.refuse("tls", "the listener has no certificate yet");
       return null;
     }
+    // A reload does not affect a running handshake.
+    const material = this.#material;
     return new TlsChannel({
       carrier,
       server: this.#server,
       memory: this.#memory,
       turn: this.#options.turn,
       onHandshake: {
-        secured: (channel) => this.#secured(channel, carrier, handshake),
+        secured: (channel) => this.#secured(channel, carrier, handshake, material),
         // A TLS 1.3 client sends data before it sees the alert, so closing immediately would cause a TCP reset.
         failed: (stage, reason) =>
           stage === "tls" ? handshake.refuse(stage, reason) : handshake.dismiss(stage, reason),
@@ -77,9 +80,9 @@ export class NativeTls {
     channel.resumeHandshake();
   }
 
-  #secured(channel: TlsChannel, carrier: Channel, handshake: PendingHandshake): void {
+  #secured(channel: TlsChannel, carrier: Channel, handshake: PendingHandshake, material: TlsMaterial): void {
     const { clients, clock, next } = this.#options;
-    const { version, serverName, certificate } = channel.describe();
+    const { version, serverName, certificate, chain = [] } = channel.describe();
     const parsed = certificate === null ? null : new X509Certificate(certificate);
     const problem = parsed && this.#material.revocationProblemOf(parsed, clock.wallTime());
     if (problem !== null) {
@@ -91,7 +94,9 @@ export class NativeTls {
     const proven = certified(read, clients.identityPart);
     const { peer } = carrier;
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.
-    channel.setPeer(peer.tls === null ? { ...peer, tls: { version, serverName }, ...proven } : peer);
+    const described = peer.tls === null ? { ...peer, tls: { version, serverName }, ...proven } : peer;
+    const credential = parsed && material.credentialOf(parsed, () => chain.map((der) => new X509Certificate(der)));
+    channel.setPeer(withTlsCredential(described, credential));
     const owner = next(channel, handshake);
     if (owner === null) channel.destroy();
     else channel.owner = owner;

@@ -1,10 +1,11 @@
-import type { Server } from "node:net";
+import type { Server, Socket } from "node:net";
 import type { Logger } from "../base/mod.ts";
 import type { CertificateStatus } from "./client-listener.ts";
 import { receive, type Stage } from "./incoming-connection.ts";
 import { type HandshakeOptions, PendingHandshakes } from "./pending-handshakes.ts";
 import type { ProxySettings } from "./proxy-peer.ts";
 import { proxyStage } from "./proxy-stage.ts";
+import { type TlsCredential, tlsCredentialOf } from "./tls-credential.ts";
 import { TlsMaterial, type TlsSettings } from "./tls-material.ts";
 import { TlsReload, warnAboutTlsFiles } from "./tls-reload.ts";
 import { type ClientCertificates, TlsStage } from "./tls-stage.ts";
@@ -39,8 +40,20 @@ export function addHandshakes(
 ): ServerHandshakes {
   const handlers = server.listeners("connection");
   const handshakes = new PendingHandshakes(options);
+  const certified = new Map<Socket, TlsCredential>();
+  let reload: TlsReload | null = null;
+  const closeIfRevoked = (credential: TlsCredential, socket: Socket): void => {
+    if (reload?.material.recheck(credential, options.clock.wallTime()).kind === "revoked") socket.destroy();
+  };
   const passToServer: Stage = ({ socket, peer, handshake }) => {
     handshake.over();
+    const credential = tlsCredentialOf(peer);
+    if (credential !== null) {
+      certified.set(socket, credential);
+      socket.once("close", () => certified.delete(socket));
+      closeIfRevoked(credential, socket);
+      if (socket.destroyed) return;
+    }
     // The server must see the client's address, not the proxy's.
     Object.defineProperty(socket, "remoteAddress", { value: peer.address });
     for (const handler of handlers) Reflect.apply(handler, server, [socket]);
@@ -55,10 +68,13 @@ export function addHandshakes(
     const connection = receive(socket, handshakes, typeof server.address() === "string");
     if (connection !== null) stage(connection);
   });
-  let reload: TlsReload | null = null;
   if (tls !== null && material !== null) {
     warnAboutTlsFiles(material, options);
-    reload = new TlsReload(material, { ...options, settings: tls, onChange: (fresh) => secure?.use(fresh) });
+    const onChange = (fresh: TlsMaterial): void => {
+      secure?.use(fresh);
+      for (const [socket, credential] of certified) closeIfRevoked(credential, socket);
+    };
+    reload = new TlsReload(material, { ...options, settings: tls, onChange });
   }
   return {
     certificates: () => reload?.material.certificates.map(({ file, expiresAt }) => ({ file, expiresAt })) ?? [],

@@ -1,5 +1,6 @@
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readPemFile, type Steps, AkasaError } from "../base/mod.ts";
+import { ClientAuthorities } from "./client-authorities.ts";
 import { LeafRevocations } from "./leaf-revocations.ts";
 import { type PreSharedKeys, readPskFile } from "./psk-file.ts";
 import { type ListedAuthority, listedAuthorities } from "./revocation-lists.ts";
@@ -38,6 +39,8 @@ export interface LoadedTlsFiles {
   readonly revocations: readonly string[];
   /** Null unless the CRLs apply only to a client's own certificate. */
   readonly leafRevocations: LeafRevocations | null;
+  /** Checks the certificates of connected clients. */
+  readonly clientAuthorities: ClientAuthorities;
   /** The CAs that need CRLs; empty if no CRL file is configured. */
   readonly listedAuthorities: readonly ListedAuthority[];
   /** By identity; null for a listener with certificates. */
@@ -79,14 +82,15 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   yield;
   const revocations = crlFile === null ? [] : blocksOf(read(crlFile), "X509 CRL", crlFile);
   const isLeafOnly = crlFile !== null && crlCheck === "leaf";
-  const leafRevocations = isLeafOnly ? yield* LeafRevocations.read(crlFile, revocations, trusted) : null;
+  const lists = crlFile === null ? null : yield* LeafRevocations.read(crlFile, revocations, trusted);
   const listed = crlFile === null ? [] : listedAuthorities(trusted, revocations);
   const preSharedKeys = pskFile === null ? null : yield* readPskFile(pskFile, digest);
   return {
     certificates: loaded,
     authorities,
     revocations: isLeafOnly ? [] : revocations,
-    leafRevocations,
+    leafRevocations: isLeafOnly ? lists : null,
+    clientAuthorities: new ClientAuthorities(trusted, lists, { checksChain: !isLeafOnly }),
     // A CA that signs only other CAs needs no CRL then.
     listedAuthorities: isLeafOnly ? listed.filter(({ listedUntil }) => listedUntil !== null) : listed,
     preSharedKeys,

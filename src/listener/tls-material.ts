@@ -2,6 +2,9 @@ import { constants, hkdfSync, type X509Certificate } from "node:crypto";
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
 import { finishInSlices, finishNow, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
+import { issuerNameOf } from "./client-authorities.ts";
+import { issuerOf } from "./revocation-lists.ts";
+import { digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
 import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFiles } from "./tls-files.ts";
 
 /** A listener's TLS configuration. */
@@ -107,12 +110,41 @@ export class TlsMaterial {
     return this.#loaded.leafRevocations?.problemOf(certificate, now) ?? null;
   }
 
+  /**
+   * Returns what {@link recheck} needs of a certificate that these files have accepted.
+   * @param sent returns the other certificates of the handshake
+   */
+  credentialOf(leaf: X509Certificate, sent: () => readonly X509Certificate[]): TlsCredential {
+    const authorities = this.#loaded.clientAuthorities.pathOf(leaf, sent);
+    const { serial } = issuerOf(leaf);
+    return { kind: "certificate", issuer: issuerNameOf(leaf), serial, authorities, acceptedBy: this.digest };
+  }
+
+  /**
+   * Checks the credential of a connected client. A file without keys revokes nothing: it may have been truncated.
+   * @param now milliseconds since 1970
+   */
+  recheck(credential: TlsCredential, now: number): TlsRecheck {
+    if (credential.kind === "certificate") {
+      const { authorities, clientAuthorities } = this.#loaded;
+      if (credential.acceptedBy === this.digest || authorities.length === 0) return valid;
+      const reason = clientAuthorities.problemOf(credential, now);
+      return reason === null ? valid : { kind: "revoked", reason };
+    }
+    if (this.preSharedKeys === null || this.preSharedKeys.size === 0) return valid;
+    const key = this.preSharedKeys.get(credential.identity);
+    if (key === undefined) return { kind: "revoked", reason: "the pre-shared key has been removed" };
+    return digestOfKey(key) === credential.keyDigest ? valid : { kind: "passwordChanged" };
+  }
+
   /** Returns the context of the first certificate that matches the host name, or null to use the default. */
   contextFor(serverName: string): SecureContext | null {
     const index = this.certificates.findIndex(({ leaf }) => leaf.checkHost(serverName) !== undefined);
     return this.#contexts[index] ?? null;
   }
 }
+
+const valid: TlsRecheck = { kind: "valid" };
 
 /** Check the clock after every step: OpenSSL takes 0.1 ms per certificate and several milliseconds per context. */
 const stepsPerClockCheck = 1;

@@ -16,7 +16,7 @@ export interface TlsReloadOptions {
   readonly settings: TlsSettings;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Receives the material for new connections. Open connections are not affected. */
+  /** Receives the material for new connections. */
   readonly onChange: (material: TlsMaterial) => void;
 }
 
@@ -108,6 +108,9 @@ export function warnAboutTlsFiles(
     "CRLs in crl_file have expired",
     all.filter(({ listedUntil }) => listedUntil !== null && listedUntil < now),
   );
+  if (material.preSharedKeys?.size === 0) {
+    logger.warn("psk_file has no keys; refusing new clients and keeping connected clients", { listener: name });
+  }
   const days = daysLeft(material, clock);
   if (days < 0)
     logger.warn("a certificate has expired: clients refuse it", { listener: name, expired_days_ago: -days });

@@ -1,9 +1,11 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import type { X509Certificate } from "node:crypto";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import type { Clock } from "../base/mod.ts";
 import { acmeProtocol, alpnCallbackFor } from "./alpn-challenge.ts";
 import { certified, type IdentityPart, readCertificate } from "./certificate.ts";
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
+import { digestOfKey, type TlsCredential, withTlsCredential } from "./tls-credential.ts";
 import type { TlsMaterial } from "./tls-material.ts";
 
 /** How a TLS listener treats client certificates. */
@@ -31,7 +33,9 @@ export class TlsStage {
   /** Associates server events with their connection, which `tlsClientError` does not identify. */
   readonly #incoming = new AsyncLocalStorage<IncomingConnection>();
   /** The identity whose key OpenSSL requested last. A finished handshake proves that the client has that key. */
-  readonly #pskIdentities = new WeakMap<TLSSocket, string>();
+  readonly #pskIdentities = new WeakMap<TLSSocket, TlsCredential & { readonly kind: "psk" }>();
+  /** The material with which each handshake began. A reload does not affect a running handshake. */
+  readonly #materials = new WeakMap<IncomingConnection, TlsMaterial>();
   #material: TlsMaterial;
 
   constructor(material: TlsMaterial, clients: ClientCertificates, next: Stage, clock: Clock) {
@@ -68,13 +72,14 @@ export class TlsStage {
   }
 
   readonly enter: Stage = (connection) => {
+    this.#materials.set(connection, this.#material);
     this.#incoming.run(connection, () => this.#server.emit("connection", connection.socket));
   };
 
   #keyOf(socket: TLSSocket, identity: string): Buffer | null {
     const key = this.#material.preSharedKeys?.get(identity) ?? null;
     if (key === null) this.#pskIdentities.delete(socket);
-    else this.#pskIdentities.set(socket, identity);
+    else this.#pskIdentities.set(socket, { kind: "psk", identity, keyDigest: digestOfKey(key) });
     return key;
   }
 
@@ -90,7 +95,8 @@ export class TlsStage {
       return;
     }
     const { verify, required, identityPart, usesPskIdentity = false } = this.#clients;
-    const pskIdentity = this.#pskIdentities.get(socket) ?? null;
+    const psk = this.#pskIdentities.get(socket) ?? null;
+    const pskIdentity = psk?.identity ?? null;
     // A custom cipher list can contain anonymous ciphers, which need no key.
     if (this.#material.preSharedKeys !== null && pskIdentity === null) {
       connection.handshake.refuse("tls", "the client used no pre-shared key");
@@ -113,10 +119,19 @@ export class TlsStage {
     const tls = { version: socket.getProtocol(), serverName: textOrNull(socket.servername) };
     const proven = certificate === undefined ? {} : certified(readCertificate(certificate), identityPart);
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.
-    const peer = connection.peer.tls === null ? { ...connection.peer, tls, ...proven } : connection.peer;
+    const described = connection.peer.tls === null ? { ...connection.peer, tls, ...proven } : connection.peer;
+    const material = this.#materials.get(connection) ?? this.#material;
+    const credential =
+      certificate === undefined ? psk : material.credentialOf(certificate, () => sentWith(certificate));
+    const peer = withTlsCredential(described, credential);
     socket.on("error", () => {});
     this.#next({ ...connection, socket, peer: usesPskIdentity ? { ...peer, identity: pskIdentity } : peer });
   }
+}
+
+/** node:tls links the certificates that the client sent. */
+function sentWith({ issuerCertificate: next }: X509Certificate): X509Certificate[] {
+  return next === undefined ? [] : [next, ...sentWith(next)];
 }
 
 function textOrNull(name: string | false | null | undefined): string | null {

@@ -149,6 +149,8 @@ export class Statistics {
   keepAliveTimeouts = 0;
   /** Connections closed because the client's credentials expired. */
   proofsExpired = 0;
+  /** Connections closed because the client's credentials or its right to connect were revoked. */
+  connectionsRevoked = 0;
   takeovers = 0;
   /** Gauge: client identifiers that several devices use. */
   clientIdConflicts = 0;

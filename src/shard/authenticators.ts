@@ -32,6 +32,8 @@ export interface AuthenticatorDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly counters: AuthenticationCounters;
+  /** Called after a file or a key set has changed. */
+  readonly onChange?: () => void;
 }
 
 interface Opening extends AuthenticatorDependencies {
@@ -77,6 +79,14 @@ export class Authenticators {
   readonly #config: Config;
   /** `anonymous_file`; null if it is not set. */
   readonly #anonymous: WatchedFile<boolean> | null;
+  /** Shared by all chains, so that a reopened listener recognizes the clients that it accepted before. */
+  readonly #implicit = {
+    certificate: new CertificateAuthenticator({ matchClientId: false }),
+    everyone: new AnonymousAuthenticator("everyone"),
+    trusted: new AnonymousAuthenticator("trusted"),
+    nameless: new AnonymousAuthenticator("nameless"),
+  };
+  readonly #whileAllowed = new Map<AnonymousAuthenticator, Authenticator>();
 
   private constructor(
     config: Config,
@@ -121,14 +131,16 @@ export class Authenticators {
     }
     // A certificate authenticator in the configured chain keeps its position and its options.
     const placed = chain.some((link) => link instanceof CertificateAuthenticator);
-    if (settings.use_identity_as_username !== null && !placed)
-      chain.unshift(new CertificateAuthenticator({ matchClientId: false }));
-    const everyone = new AnonymousAuthenticator(settings.trust_user_name ? "trusted" : "everyone");
+    if (settings.use_identity_as_username !== null && !placed) chain.unshift(this.#implicit.certificate);
+    const everyone = this.#implicit[settings.trust_user_name ? "trusted" : "everyone"];
     for (const [index, link] of chain.entries()) if (link instanceof AnonymousAuthenticator) chain[index] = everyone;
     if (!enable) chain.push(everyone);
-    else if (settings.allow_anonymous ?? allow_anonymous) chain.push(new AnonymousAuthenticator("nameless"));
-    if (this.#anonymous !== null && settings.allow_anonymous !== false)
-      chain.push(whileAllowed(this.#anonymous, everyone));
+    else if (settings.allow_anonymous ?? allow_anonymous) chain.push(this.#implicit.nameless);
+    if (this.#anonymous !== null && settings.allow_anonymous !== false) {
+      const link = this.#whileAllowed.get(everyone) ?? whileAllowed(this.#anonymous, everyone);
+      this.#whileAllowed.set(everyone, link);
+      chain.push(link);
+    }
     return new AuthenticatorChain(chain);
   }
 
@@ -226,6 +238,7 @@ function openJwt(jwt: NonNullable<AuthenticatorConfig["jwt"]>, services: Opening
 function openHttp(http: NonNullable<AuthenticatorConfig["http"]>, services: Opening): Promise<Authenticator> {
   const options = {
     url: http.url,
+    recheckUrl: http.recheck_url,
     timeoutMilliseconds: http.timeout_milliseconds,
     onFailure: http.on_failure,
     tenantField: http.tenant_field,

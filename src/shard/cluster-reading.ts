@@ -87,6 +87,8 @@ export interface ClusterStatus {
   readonly drift?: readonly ConfigurationDrift[];
   /** True until a starting node has applied the configuration changes that it has missed. Default: false. */
   readonly hasOldFiles?: boolean;
+  /** True once the node has been cut off for longer than `cluster.refuse_logins_after_seconds`. Default: false. */
+  readonly refusesLogins?: boolean;
 }
 
 /** A configuration file that differs between nodes, or that lacks a committed change. */

@@ -42,6 +42,8 @@ export class ListenerSet {
   readonly #attached = new Set<ClientListener>();
   /** Includes closed listeners, whose connections may still be open. */
   readonly #gates = new Map<string, ListenerGate>();
+  /** The latest context of each listener, by {@link lineageOf}. */
+  readonly #latest = new Map<string, ListenerContext>();
   /** Serializes configuration changes. */
   #last: Promise<void> = Promise.resolve();
   #closed = false;
@@ -82,6 +84,7 @@ export class ListenerSet {
     for (const { name, settings } of wanted) this.#gates.get(name)?.renew(config, settings.limits, shard.turn.now);
     renewClientLimits(shard.context);
     for (const client of configured) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
+    shard.context.rechecks?.sourceChanged();
   }
 
   /** See `Broker.attachWebSocket`. */
@@ -153,8 +156,15 @@ export class ListenerSet {
     const { acl } = client.settings;
     await authorizer.setListenerRules(name, acl === null ? null : ruleOptionsOf(acl));
     const gate = this.#gateOf(client, config);
+    let opened: OpenListener | null = null;
+    let lineage = "";
     const context: ListenerContext = {
       name,
+      latest: () => this.#latest.get(lineage),
+      // The peer is created lazily, and only TLS needs it.
+      ...(client.kind === "mqtts" || client.kind === "wss"
+        ? { recheckTls: ({ peer }) => opened?.recheckTls?.(peer) }
+        : {}),
       authenticator: authenticators.chain(client),
       get limits() {
         return gate.limits;
@@ -170,10 +180,14 @@ export class ListenerSet {
       denials: shard.context.denials,
       accept: (channel) => shard.accept(channel, context),
       gate,
+      onTlsChange: () => shard.context.rechecks?.sourceChanged(),
       reserveConnectBytes: (more, all) => reserveConnectBytes(shard.context, more, all),
     });
     this.#entries.set(name, { client, open });
     this.open.push(open);
+    opened = open;
+    lineage = lineageOf(client, open);
+    this.#latest.set(lineage, context);
     shard.context.listeners.set(client.name, context);
     return open;
   }
@@ -197,6 +211,11 @@ function clientIdRulesOf({ settings }: ClientListener, { auth, anonymous_file }:
     prefixes: settings.client_id_prefixes,
     source: settings.use_user_name_as_client_id ? userName : "client",
   };
+}
+
+/** Identifies a listener across reloads. A default name passes to another listener when the list changes. */
+function lineageOf({ name }: ClientListener, { listener }: OpenListener): string {
+  return /^(?:mqtts?|wss?)(?:-\d+)?$/.test(name) ? `${name} ${listener.address}` : name;
 }
 
 /** Returns the settings whose change requires reopening a listener. */

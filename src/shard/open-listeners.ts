@@ -1,4 +1,4 @@
-import { assert, type Clock, type Denials, type Logger } from "../base/mod.ts";
+import { assert, type Clock, type Denials, type Logger, type Peer } from "../base/mod.ts";
 import {
   type AcmeFiles,
   addressMatcher,
@@ -14,6 +14,7 @@ import {
   type ListenerOptions,
   type HandshakeCounters,
   type ReserveConnectBytes,
+  type TlsRecheck,
   finalStage,
   openChannelListener,
   openClientListener,
@@ -35,6 +36,8 @@ export interface ListenerDependencies {
   /** See `TlsSettings`. */
   readonly ticketSecret: string | null;
   readonly acme: AcmeFiles | null;
+  /** Called after the TLS files have changed. */
+  readonly onTlsChange?: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly denials: Denials;
@@ -49,6 +52,8 @@ export interface OpenListener {
   certificates(): readonly CertificateStatus[];
   /** Reloads the TLS files. */
   reload(): Promise<void>;
+  /** Checks a client's certificate or pre-shared key against the current files. */
+  recheckTls?(peer: Peer): TlsRecheck | undefined;
 }
 
 const loopback = ["127.0.0.0/8", "::1"];
@@ -144,6 +149,7 @@ async function openAt(
     listener: listener,
     certificates: () => listener.certificates(),
     reload: () => listener.reload(),
+    recheckTls: (peer) => listener.recheckTls?.(peer),
   };
 }
 

@@ -12,6 +12,7 @@ import {
 } from "../base/mod.ts";
 import { acmeFilesOf, type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
 import { AuthenticationCounters } from "../auth/mod.ts";
+import { AccessRechecks, type RecheckSettings } from "../connection/mod.ts";
 import { type Carrier, loadMesh } from "../mesh/mod.ts";
 import type { FlowsDependencies } from "../flow/mod.ts";
 import {
@@ -210,15 +211,19 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const logger = services.logger ?? silentLogger;
   const clock = services.clock ?? systemClock;
   const counters = new AuthenticationCounters();
+  let rechecks: AccessRechecks | null = null;
+  const onChange = (): void => rechecks?.sourceChanged();
   const authenticators = await Authenticators.open(
     { ...config, shards: services.localShards ?? config.shards },
-    { clock, logger, counters },
+    { clock, logger, counters, onChange },
   );
   await authenticators.logReconnectTime(logger);
-  const authorizer = await openAuthorizer(config, { clock, logger }).catch((error: unknown) => {
-    authenticators.close();
-    throw error;
-  });
+  const authorizer = await RuleAuthorizer.open(ruleOptionsOf(config.acl), { clock, logger, onChange }).catch(
+    (error: unknown) => {
+      authenticators.close();
+      throw error;
+    },
+  );
   const descriptors = connectionsByDescriptors();
   // This call blocks in the kernel, so overlap it with opening the database on another thread.
   runImmediately(() => preallocateDescriptors(descriptors));
@@ -236,6 +241,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const settings = settingsOf(config, descriptors, services.localShards);
   const shard = new Shard(settings, { ...own, hooks, authorizer, journal, transport });
   const { actions } = shard;
+  shard.context.rechecks = rechecks = new AccessRechecks(shard.context, recheckSettingsOf(config, services), clock);
   shard.dispatcher.recordsUserNames = config.flows_dir !== null;
   let applied = config;
   // All shards have the same configuration, so one of them logs its warnings. In a cluster, each node does.
@@ -252,6 +258,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   let stopFlows: StopFlows | null = null;
   let bans: OperatorBans | null = null;
   const stopAll = async (timeoutMilliseconds: number): Promise<void> => {
+    rechecks.close();
     await Promise.all([listenerSet.close(), certificates?.close()]);
     actions.stopConsumers();
     streams.stop();
@@ -315,7 +322,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await hookSet.scanRules();
     const flows = actions.flows?.loadChanges();
     const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
-    return Promise.all([authenticators.reload(), authorizer.reload(), bans?.reload(), flows, ...rules]);
+    const users = authenticators.reload().then(() => void rechecks.lookUpAll());
+    return Promise.all([users, authorizer.reload(), bans?.reload(), flows, ...rules]);
   };
   const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
@@ -353,8 +361,16 @@ function transportOf(config: Config, connectionsMax: number, logger: Logger): Tr
   return chooseTransport({ wanted, connectionsMax, gatherMicroseconds, logger });
 }
 
-function openAuthorizer(config: Config, services: { clock: Clock; logger: Logger }): Promise<RuleAuthorizer> {
-  return RuleAuthorizer.open(ruleOptionsOf(config.acl), services);
+function recheckSettingsOf(
+  { auth, shards, cluster }: Config,
+  { localShards = Number(shards) || 1 }: OneShardDependencies,
+): RecheckSettings {
+  return {
+    lookUpSeconds: auth.recheck_seconds,
+    disconnectsPerSecond: auth.max_revocations_per_second / localShards,
+    disconnectsOnPasswordChange: auth.disconnect_on_password_change,
+    cutOffSecondsMax: cluster?.refuse_logins_after_seconds ?? Infinity,
+  };
 }
 
 type StopFlows = () => Promise<void>;

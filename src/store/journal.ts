@@ -45,6 +45,8 @@ export interface Journal {
    * unless they are allowed to be lost.
    */
   readonly isCutOff: boolean;
+  /** Milliseconds for which {@link isCutOff} has been true. Default: 0. */
+  readonly cutOffMilliseconds?: number;
   /** True in a cluster, where another node can take over what this journal has stored. Default: false. */
   readonly isReplicated?: boolean;
   /** True if other nodes may have taken over the stored sessions, so their clients must reconnect there. */

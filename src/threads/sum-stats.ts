@@ -186,7 +186,7 @@ export function countersOf(reading: BrokerStats): BrokerStats {
       delayedMessages: 0,
       delayedBytes: 0,
     },
-    authentication: { ...authentication, waiting: 0 },
+    authentication: { ...authentication, waiting: 0, failingKeyServers: 0, failingDatabases: 0, failingServices: 0 },
     hooks: { ...hooks, parked: 0 },
     gauges: { ...noGauges, listeners: failed },
     queued: noneQueued,

@@ -105,6 +105,8 @@ export interface TlsDescription {
   readonly serverName: string | null;
   /** The client's certificate, DER. */
   readonly certificate: Buffer | null;
+  /** The CAs that verified the certificate, DER. Empty for a resumed session; absent with an older addon. */
+  readonly chain?: readonly Buffer[];
   /** The certificate's verification error. */
   readonly complaint: string | null;
 }

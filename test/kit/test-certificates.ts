@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { X509Certificate } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SkipTest } from "./skip-test.ts";
@@ -78,10 +79,14 @@ export class TestAuthority implements Disposable {
     return { certFile, keyFile, serial: 0 };
   }
 
-  /** Writes the list of revoked certificates. */
-  revoke(file: string, ...revoked: readonly TestCertificate[]): string {
-    const line = ({ serial }: TestCertificate): string => {
-      const hex = serial.toString(16).toUpperCase().padStart(2, "0");
+  /** Writes the list of revoked certificates and intermediate CAs. */
+  revoke(file: string, ...revoked: readonly (TestCertificate | TestAuthority)[]): string {
+    const line = (one: TestCertificate | TestAuthority): string => {
+      const serial = "serial" in one ? one.serial : BigInt(`0x${new X509Certificate(one.caPem).serialNumber}`);
+      const hex = serial
+        .toString(16)
+        .toUpperCase()
+        .replace(/^(?=.(?:..)*$)/, "0");
       return `R\t991231235959Z\t240101000000Z\t${hex}\tunknown\t/CN=revoked\n`;
     };
     const index = join(this.folder, `${file}.index`);

@@ -26,6 +26,8 @@ export interface Destination {
   readonly port: number;
   /** TCP where it is left out. */
   readonly kind?: TestListener;
+  /** For the kind `tls`: the client's certificate or pre-shared key, and the CA to trust. */
+  readonly secure?: tls.ConnectionOptions;
 }
 
 /** What `TEST_LISTENER` says: the same tests go through TLS, a WebSocket or behind a proxy then. */
@@ -55,7 +57,7 @@ export function listenersOf(kind: TestListener): NonNullable<ConfigSettings["lis
 }
 
 /** Opens a stream on which MQTT is spoken. */
-export async function openStream({ host, port, kind = "tcp" }: Destination): Promise<ClientStream> {
+export async function openStream({ host, port, kind = "tcp", secure }: Destination): Promise<ClientStream> {
   const unix = host.startsWith("unix:");
   const socket = net.connect(unix ? { path: host.slice("unix:".length) } : { host, port, noDelay: true });
   switch (kind) {
@@ -63,7 +65,7 @@ export async function openStream({ host, port, kind = "tcp" }: Destination): Pro
       await once(socket, "connect");
       return { stream: socket, socket };
     case "tls":
-      return openTls(socket);
+      return openTls(socket, secure);
     case "websocket":
       return openWebSocket(socket, `ws://${host}:${port}/mqtt`);
     case "proxy":
@@ -75,9 +77,11 @@ export async function openStream({ host, port, kind = "tcp" }: Destination): Pro
   }
 }
 
-async function openTls(socket: net.Socket): Promise<ClientStream> {
-  const { ca } = filesOfProcess();
-  const stream = tls.connect({ socket, ca, servername: "localhost" });
+async function openTls(
+  socket: net.Socket,
+  secure: tls.ConnectionOptions = { ca: filesOfProcess().ca },
+): Promise<ClientStream> {
+  const stream = tls.connect({ socket, servername: "localhost", ...secure });
   await once(stream, "secureConnect");
   return { stream, socket };
 }

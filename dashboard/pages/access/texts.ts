@@ -32,8 +32,7 @@ export const texts = defineTexts({
     changeUser: (name: string) => `Change the password of ${name}`,
     deleteUser: (name: string) => `Delete ${name}`,
     reallyDeleteUser: (name: string) => `Delete the user ${name}?`,
-    staysConnected:
-      "The user can no longer connect. Connected clients stay connected; ban the user to disconnect them.",
+    removalEffect: "The user can no longer connect. Its connected clients are disconnected.",
     userAdded: (name: string) => `Added the user ${name}.`,
     userChanged: (name: string) => `Changed the password of ${name}.`,
     userDeleted: (name: string) => `Deleted the user ${name}.`,
@@ -157,7 +156,7 @@ export const texts = defineTexts({
     changeUser: (name) => `修改 ${name} 的密码`,
     deleteUser: (name) => `删除 ${name}`,
     reallyDeleteUser: (name) => `删除用户 ${name}？`,
-    staysConnected: "该用户将无法再连接。已连接的客户端不受影响；如需断开，请封禁该用户。",
+    removalEffect: "该用户将无法再连接。其已连接的客户端将被断开。",
     userAdded: (name) => `已添加用户 ${name}。`,
     userChanged: (name) => `已修改 ${name} 的密码。`,
     userDeleted: (name) => `已删除用户 ${name}。`,

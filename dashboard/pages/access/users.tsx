@@ -45,7 +45,7 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
     setDialog({ kind: "form", user: null });
   }, []);
   const remove = async ({ userName, tenant }: User): Promise<void> => {
-    const question = { title: labels.reallyDeleteUser(userName), message: labels.staysConnected };
+    const question = { title: labels.reallyDeleteUser(userName), message: labels.removalEffect };
     if (!(await confirm({ ...question, action: common.delete }))) return;
     const ofTenant = tenant === undefined ? "" : `&tenant=${tenant}`;
     await perform(call(`users/${nameInPath(userName)}?${query}${ofTenant}`, "DELETE"), labels.userDeleted(userName));

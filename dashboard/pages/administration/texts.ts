@@ -69,7 +69,7 @@ export const texts = defineTexts({
     noBackupHelp: "Set durability to local in the configuration. In a cluster, open the dashboard of a storage node.",
     reloadTitle: "Reload the configuration",
     reloadHelp:
-      "Reads this node's configuration file, hooks, certificates, users and access rules again. Clients stay connected.",
+      "Reads this node's configuration file, hooks, certificates, users and access rules again. Valid clients stay.",
     reloadNow: "Reload now",
     unchanged: "Reloaded. No setting has changed.",
     applied: "These settings are now in effect:",

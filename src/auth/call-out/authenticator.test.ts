@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { withoutCredential } from "../../../test/kit/without-credential.ts";
 import { type Reply, type ServedRequest, startHttpServer } from "../../../test/kit/http-server.ts";
 import { type Logger, ManualClock, type PeerCertificate, silentLogger } from "../../base/mod.ts";
 import { AuthenticationCounters } from "../authentication-counters.ts";
@@ -74,7 +75,8 @@ test("the server can give another name, groups, rules, limits and an expiry", as
   const answer = { result: "allow", user_name: "Ann", groups: ["g"], acl, limits: { inflight_max: 3 } };
   await using server = await startHttpServer(() => json({ ...answer, expires_in_seconds: 60 }));
   const { authenticator, clock } = setUp(server.url);
-  assert.deepEqual(await authenticator.authenticate(request), {
+  const verdict = await authenticator.authenticate(request);
+  assert.deepEqual(withoutCredential(verdict), {
     kind: "accepted",
     userName: "Ann",
     groups: ["g"],

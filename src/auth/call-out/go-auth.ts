@@ -10,6 +10,8 @@ import { readTls, SetupError, withSecrets } from "../../outbound/mod.ts";
 import { keepAliveAgent } from "../../runtime/mod.ts";
 import type { AclAction } from "../authentication-result.ts";
 import type { AuthenticationRequest, Authenticator, Verdict } from "../authenticator.ts";
+import type { Principal } from "../authorizer.ts";
+import { Credential, type Recheck, rechecks, revoked } from "../credential.ts";
 import { ExpiringCache } from "../external/expiring-cache.ts";
 import { accessNumbers, ClientAccess, type RightsAnswer } from "../external/external-permissions.ts";
 import {
@@ -60,8 +62,8 @@ export class GoAuthHttpAuthenticator implements Authenticator {
   constructor(settings: GoAuthSettings, services: GoAuthDependencies) {
     try {
       this.#settings = withSecrets(settings, { env: process.env, directory: process.cwd() });
-      const { user_url, superuser_url, acl_url, tls } = this.#settings;
-      for (const url of [user_url, superuser_url, acl_url]) {
+      const { user_url, superuser_url, acl_url, recheck_url, tls } = this.#settings;
+      for (const url of [user_url, superuser_url, acl_url, recheck_url]) {
         if (url !== null && !URL.canParse(url)) throw new SetupError("a URL is invalid");
         if (tls !== null && url?.startsWith("http:") === true) throw new SetupError("tls: expected https URLs");
       }
@@ -82,6 +84,29 @@ export class GoAuthHttpAuthenticator implements Authenticator {
     return this.#logIn({ username: userName, clientid: clientId }, Buffer.from(password).toString(), request);
   }
 
+  /** The protocol cannot show whether a user exists, so every user is assumed to. */
+  assume({ userName, clientId }: AuthenticationRequest): Verdict | Promise<Verdict> {
+    return userName === null ? unknown : this.#accept({ username: userName, clientid: clientId }, null);
+  }
+
+  get canLookUp(): boolean {
+    return this.#settings.recheck_url !== null;
+  }
+
+  /** @param loginKey the cache key of the client's login */
+  async lookUp({ clientId, identity }: Principal, loginKey: string | null): Promise<Recheck> {
+    const client = { username: identity.userName ?? "", clientid: clientId };
+    const question = { url: this.#settings.recheck_url ?? "", parameters: client };
+    const answer = await this.#ask(question);
+    // The next round must ask again.
+    this.#answers.delete(this.#keyOf(question));
+    if (answer === null) return rechecks.unavailable;
+    if (answer.isAllowed) return rechecks.valid;
+    // Otherwise the client could reconnect from the cache.
+    this.#answers.delete(loginKey ?? "");
+    return revoked("the HTTP authenticator no longer accepts the client");
+  }
+
   async reload(): Promise<void> {
     this.#answers.clear();
   }
@@ -89,19 +114,30 @@ export class GoAuthHttpAuthenticator implements Authenticator {
   close(): void {
     this.#closed = true;
     for (const agent of Object.values(this.#agents)) agent.destroy();
+    this.#failures.end();
   }
 
   async #logIn(client: Client, password: string, { isWaiting }: AuthenticationRequest): Promise<Verdict> {
-    const { user_url, superuser_url, acl_url, cache_seconds } = this.#settings;
-    const { counters, clock } = this.#services;
+    const { user_url, cache_seconds } = this.#settings;
+    const { counters } = this.#services;
     const question = { url: user_url, parameters: { ...client, password } };
     counters.waiting++;
     const login = await this.#ask(question, isWaiting);
     counters.waiting--;
     if (login?.isAllowed !== true || cache_seconds === 0) this.#answers.delete(this.#keyOf(question));
     if (login === null) return refusedUnavailable;
-    if (!login.isAllowed) return unknown;
-    const accepted = { kind: "accepted", userName: client.username } as const;
+    return login.isAllowed ? this.#accept(client, this.canLookUp ? this.#keyOf(question) : null) : unknown;
+  }
+
+  /** Adds the access rights. Takes no password, so that the result cannot keep it. */
+  async #accept(client: Client, loginKey: string | null): Promise<Verdict> {
+    const { superuser_url, acl_url } = this.#settings;
+    const { clock } = this.#services;
+    const accepted = {
+      kind: "accepted",
+      userName: client.username,
+      credential: new Credential(this, loginKey),
+    } as const;
     if (acl_url === null) {
       if (superuser_url === null) return accepted;
       const superuser = await this.#ask({ url: superuser_url, parameters: { username: client.username } });
@@ -166,6 +202,7 @@ export class GoAuthHttpAuthenticator implements Authenticator {
         this.#fail(question, result);
         return null;
       }
+      this.#failures.end();
       const answer = { isAllowed: result, end: rightsEnd(clock, this.#settings.cache_seconds) };
       this.#answers.set(key, answer);
       return answer;

@@ -48,6 +48,10 @@ export class VerdictCache {
     return null;
   }
 
+  clear(): void {
+    this.#entries.clear();
+  }
+
   set(key: string, verdict: Verdict): void {
     const { seconds, entriesMax } = this.#limits;
     if (seconds === 0 || entriesMax === 0) return;

@@ -1,11 +1,15 @@
 // The `postgresql`, `mysql` and `sqlite` authenticators.
 
+import { isDeepStrictEqual } from "node:util";
+
 import { errorDetail, Redactor, systemReason } from "../../base/mod.ts";
 import { ReasonCode } from "../../protocol/mod.ts";
 import type { AuthenticationRequest, Authenticator, Refused, Verdict } from "../authenticator.ts";
+import type { Principal } from "../authorizer.ts";
 import type { WorkLimits } from "../bounded-work.ts";
 import type { StoredHash } from "../checks/hash-cost.ts";
 import { type PasswordAttempt, PasswordChecks } from "../checks/password-checks.ts";
+import { Credential, markOfHash, type Recheck, rechecks, revoked } from "../credential.ts";
 import { type Expiring, ExpiringCache } from "../external/expiring-cache.ts";
 import { ClientAccess } from "../external/external-permissions.ts";
 import {
@@ -36,6 +40,17 @@ interface OpenDatabase {
 
 type Login = Omit<PasswordAttempt, "stored"> & ClientNames;
 
+/** What a connected client remembers of its login. */
+interface LoginMark {
+  /** The name that the client sent, which may differ from the stored name. */
+  readonly loginName: string;
+  /** See `markOfHash`. */
+  readonly hash: number;
+}
+
+/** The result of the password query; null if the lookup failed. */
+type Found = { readonly row: UserRow | string | null } | null;
+
 const unknown: Verdict = { kind: "unknown" };
 const refusedUser: Refused = {
   kind: "refused",
@@ -60,6 +75,8 @@ export class DatabaseAuthenticator implements Authenticator {
   readonly #rights: ExpiringCache<UserRights>;
   /** Running lookups of access rights, which the clients of one user share. */
   readonly #renewals = new Map<string, Promise<UserRights | null>>();
+  /** The lookups of each round of rechecks, which the clients of one user share. */
+  readonly #rounds = new WeakMap<object, Map<string, Promise<Found>>>();
   /** Unknown users take as long as the latest known user; at first as long as mosquitto-go-auth's default hash. */
   #decoy: StoredHash = {
     hashing: { kind: "pbkdf2", digest: "sha512", iterations: 100_000 },
@@ -98,6 +115,39 @@ export class DatabaseAuthenticator implements Authenticator {
     return this.#logIn({ request, userName, clientId, password: Buffer.from(password) });
   }
 
+  async assume({ userName, clientId }: AuthenticationRequest): Promise<Verdict> {
+    if (userName === null) return unknown;
+    const found = await this.#find(userName);
+    if (found === null) return refusedUnavailable;
+    if (found.row === null) return unknown;
+    return typeof found.row === "string" ? { ...refusedUser, reason: found.row } : this.#accept(clientId, found.row);
+  }
+
+  async lookUp({ clientId, identity }: Principal, mark: LoginMark, round: object): Promise<Recheck> {
+    const lookups = this.#rounds.get(round) ?? new Map<string, Promise<Found>>();
+    const lookup = lookups.get(mark.loginName) ?? this.#find(mark.loginName);
+    this.#rounds.set(round, lookups.set(mark.loginName, lookup));
+    const found = await lookup;
+    if (found === null) return rechecks.unavailable;
+    const { row } = found;
+    const isUser = typeof row === "object" && row?.userName === identity.userName;
+    if (!isUser || row.attributes.tenant !== identity.tenant) {
+      // Otherwise the client could reconnect from the cache.
+      this.#users.delete(mark.loginName);
+      return revoked(isUser ? "the user has moved to another tenant" : "the user has been removed or disabled");
+    }
+    const isSamePassword = markOfHash(row.stored.hash) === mark.hash;
+    const { acl_query, superuser_query } = this.#settings;
+    // With `acl_query`, the client's permissions renew themselves.
+    const rights = acl_query === null && superuser_query !== null ? await this.#rightsOf(row.userName) : null;
+    const isSameRole = rights === null || (rights.filters === "all") === (identity.externalAccess !== undefined);
+    const isSame = isSameRole && isDeepStrictEqual(row.attributes.groups ?? [], identity.groups ?? []);
+    if (!isSame || !isSamePassword) this.#users.delete(mark.loginName);
+    const renewed = isSame ? null : await this.#accept(clientId, row, mark);
+    if (renewed?.kind !== "accepted") return isSamePassword ? rechecks.valid : rechecks.passwordChanged;
+    return { kind: isSamePassword ? "changed" : "passwordChanged", identity: renewed };
+  }
+
   async reload(): Promise<void> {
     this.#users.clear();
     this.#rights.clear();
@@ -107,21 +157,19 @@ export class DatabaseAuthenticator implements Authenticator {
     this.#closed = true;
     this.#database.pool.close();
     this.#checks.close();
+    this.#failures.end();
   }
 
   async #logIn(login: Login): Promise<Verdict> {
-    const { userName, request } = login;
+    const { userName, clientId, request } = login;
     const { counters, clock, logger } = this.#services;
     const cached = this.#users.get(userName);
     if (cached !== null && this.#checks.isKnownToMatch({ ...login, stored: cached.stored })) {
       counters.callOutCached++;
-      return this.#accept(login, cached);
+      return this.#accept(clientId, cached, markOf(userName, cached));
     }
     counters.waiting++;
-    const found = await this.#lookUp(
-      async (connection) => ({ row: await this.#database.queries.user(connection, userName) }),
-      request.isWaiting,
-    );
+    const found = await this.#find(userName, request.isWaiting);
     counters.waiting--;
     if (found === null) return refusedUnavailable;
     const { row } = found;
@@ -137,14 +185,20 @@ export class DatabaseAuthenticator implements Authenticator {
     this.#decoy = { ...row.stored, hash: Buffer.alloc(row.stored.hash.length, ".") };
     this.#users.set(userName, { ...row, end: clock.now() + this.#settings.cache_seconds * 1000 });
     const verdict = await this.#checks.check({ ...login, stored: row.stored }, { kind: "accepted", userName });
-    return verdict.kind === "accepted" ? this.#accept(login, row) : verdict;
+    return verdict.kind === "accepted" ? this.#accept(clientId, row, markOf(userName, row)) : verdict;
   }
 
-  /** Adds the access rights. The result must not refer to `login`, which contains the password and the connection. */
-  async #accept({ userName, clientId }: Login, { attributes }: UserRow): Promise<Verdict> {
+  #find(userName: string, isWanted?: () => boolean): Promise<Found> {
+    const { queries } = this.#database;
+    return this.#lookUp(async (connection) => ({ row: await queries.user(connection, userName) }), isWanted);
+  }
+
+  /** Adds the access rights. Takes no `Login`, so that the result cannot keep the password or the connection. */
+  async #accept(clientId: string, { userName, attributes }: UserRow, mark?: LoginMark): Promise<Verdict> {
     const { acl_query, superuser_query } = this.#settings;
     const { clock } = this.#services;
-    const accepted = { kind: "accepted", userName, ...attributes } as const;
+    const credential = mark === undefined ? {} : { credential: new Credential(this, mark) };
+    const accepted = { kind: "accepted", userName, ...attributes, ...credential } as const;
     if (acl_query === null && superuser_query === null) return accepted;
     const rights = await this.#rightsOf(userName);
     if (rights === null) return refusedUnavailable;
@@ -174,11 +228,17 @@ export class DatabaseAuthenticator implements Authenticator {
   ): Promise<Result | null> {
     const { pool, redactor } = this.#database;
     try {
-      return await pool.run(lookUp, isWanted);
+      const result = await pool.run(lookUp, isWanted);
+      if (result !== null) this.#failures.end();
+      return result;
     } catch (error) {
       // A failure to connect to several addresses has no message.
       if (!this.#closed) this.#failures.add(redactor.redact(errorDetail(error) || systemReason(error)));
       return null;
     }
   }
+}
+
+function markOf(loginName: string, { stored }: UserRow): LoginMark {
+  return { loginName, hash: markOfHash(stored.hash) };
 }

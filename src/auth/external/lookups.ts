@@ -3,6 +3,7 @@ import { SetupError } from "../../outbound/mod.ts";
 import { ReasonCode } from "../../protocol/mod.ts";
 import type { AuthenticationCounters } from "../authentication-counters.ts";
 import type { Refused } from "../authenticator.ts";
+import { Outage } from "../outage.ts";
 
 /** Dependencies of the authenticators that look up users and access rights. */
 export interface LookupDependencies {
@@ -35,18 +36,26 @@ const logIntervalMilliseconds = 10_000;
 export class LookupFailures {
   readonly #kind: string;
   readonly #services: LookupDependencies;
+  readonly #outage: Outage;
   #loggedAt = -Infinity;
 
   /** @param kind the kind of the authenticator */
   constructor(kind: string, services: LookupDependencies) {
     this.#kind = kind;
     this.#services = services;
+    this.#outage = new Outage(kind === "go_auth_http" ? "failingServices" : "failingDatabases", services);
+  }
+
+  /** Call after a successful lookup, and when the authenticator is closed. */
+  end(): void {
+    this.#outage.end();
   }
 
   /** @param reason must not contain a secret */
   add(reason: string): void {
     const { clock, logger, counters } = this.#services;
     counters.callOutFailures++;
+    this.#outage.extend();
     if (clock.now() - this.#loggedAt < logIntervalMilliseconds) return;
     this.#loggedAt = clock.now();
     logger.error("user lookup failed; refusing the requests that depend on it", { authenticator: this.#kind, reason });

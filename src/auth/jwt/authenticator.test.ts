@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
+import { withoutCredential } from "../../../test/kit/without-credential.ts";
 import { ManualClock, silentLogger } from "../../base/mod.ts";
 import { AuthenticationCounters } from "../authentication-counters.ts";
 import type { AuthenticationRequest, Verdict } from "../authenticator.ts";
@@ -78,7 +79,7 @@ function inWords(verdict: Verdict): string {
 test("a token gives name, groups, rules, limits and expiry", async () => {
   const acl = [{ effect: "deny", actions: ["subscribe"], topics: ["secret/#"] }];
   const token = await signed({ ...claims, groups: ["staff"], acl, limits: { subscriptions_max: 3 } });
-  assert.deepEqual(await judge(token), {
+  assert.deepEqual(withoutCredential(await judge(token)), {
     kind: "accepted",
     userName: "ann",
     groups: ["staff"],
@@ -131,9 +132,15 @@ const refusals: readonly (readonly [what: string, payload: JWTPayload, more: Par
   ["without an expiry", { sub: "ann" }, {}, /exp claim is missing/],
   ["for another audience", { ...claims, aud: "them" }, { audience: "us" }, /aud/],
   ["without a name", { exp: claims.exp }, {}, /no name in sub/],
-  ["whose name is a number", { ...claims, id: 7 }, { userNameClaim: "id" }, /no name in id/],
+  ["whose name is a number that has lost digits", { ...claims, id: 2 ** 53 }, { userNameClaim: "id" }, /no name in id/],
   ["for another client identifier", { ...claims, cid: "d" }, { clientIdClaim: "cid" }, /client identifier/],
   ["without a client identifier", claims, { clientIdClaim: "cid" }, /client identifier/],
+  [
+    "whose groups are inside a claim that is no object",
+    { ...claims, a: "b" },
+    { groupsClaim: "a.roles" },
+    /invalid grants/,
+  ],
   ["with rules that cannot be read", { ...claims, acl: ["all"] }, {}, /invalid grants/],
   ["of an algorithm that is not accepted", claims, { algorithms: ["HS512"] }, /algorithm is not allowed/],
 ];
@@ -143,6 +150,26 @@ for (const [what, payload, more, reason] of refusals) {
   });
 }
 
+const groupClaims: readonly (readonly [path: string, more: JWTPayload, groups: readonly string[] | undefined])[] = [
+  ["realm_access.roles", { realm_access: { roles: ["guests"] } }, ["guests"]],
+  ["resource_access.mqtt.plant.roles", { resource_access: { "mqtt.plant": { roles: ["a", 7] } } }, ["a", "7"]],
+  ["https://example.org/roles", { "https://example.org/roles": "night shift" }, ["night shift"]],
+  ["https://example.org/app.roles", { "https://example.org/app": { roles: ["a"] } }, ["a"]],
+  ["a.constructor", { a: {} }, undefined],
+];
+for (const [groupsClaim, more, groups] of groupClaims) {
+  test(`the groups are read from the claim ${groupsClaim}`, async () => {
+    const verdict = await judge(await signed({ ...claims, ...more }), { groupsClaim });
+    assert.deepEqual(verdict.kind === "accepted" ? verdict.groups : verdict, groups);
+  });
+}
+
+test("an integer can be the user name, the client identifier and the tenant", async () => {
+  const token = await signed({ ...claims, user: { id: 42 }, device: 7, org: 9 });
+  const verdict = await judge(token, { userNameClaim: "user.id", clientIdClaim: "device", tenantClaim: "org" }, "7");
+  assert.deepEqual(verdict.kind === "accepted" && [verdict.userName, verdict.tenant], ["42", "9"]);
+});
+
 test("a token that fits all that is asked of it is accepted", async () => {
   const token = await signed({ ...claims, aud: ["them", "us"], cid: "c", name: "bob" });
   const more = { issuer: "us", audience: "us", clientIdClaim: "cid", userNameClaim: "name" };
@@ -150,7 +177,7 @@ test("a token that fits all that is asked of it is accepted", async () => {
 });
 
 test("a token without an expiry is accepted if that is allowed, and never expires", async () => {
-  assert.deepEqual(await judge(await signed({ sub: "ann" }), { requireExpiry: false }), {
+  assert.deepEqual(withoutCredential(await judge(await signed({ sub: "ann" }), { requireExpiry: false })), {
     kind: "accepted",
     userName: "ann",
   });
@@ -214,6 +241,7 @@ test("when too many tokens wait, further ones are refused as busy and counted", 
   const never: TokenKeys = {
     algorithms: secretAlgorithms,
     verify: () => new Promise(() => {}),
+    has: () => true,
     reload: () => Promise.resolve(),
     close() {},
   };
@@ -254,7 +282,7 @@ test("a token has a tenant only if a tenant claim is configured, and then it mus
   };
   assert.equal(await tenantOf("acme", {}), undefined);
   assert.equal(await tenantOf("acme", { tenantClaim: "org" }), "acme");
-  for (const org of [undefined, null, "", "a/b", 7, ["acme"]]) {
+  for (const org of [undefined, null, "", "a/b", 7.5, ["acme"]]) {
     assert.equal(await tenantOf(org, { tenantClaim: "org" }), "refused");
   }
 });

@@ -1,8 +1,8 @@
 // The `jwt` authenticator: verifies a token and maps its claims to the client's identity.
 
-import { errors, type JWTPayload } from "jose";
+import { errors } from "jose";
 
-import { type Clock, isTenantName } from "../../base/mod.ts";
+import { type Clock, isTenantName, type Logger } from "../../base/mod.ts";
 import { ReasonCode } from "../../protocol/mod.ts";
 import type {
   Accepted,
@@ -14,11 +14,14 @@ import type {
 } from "../authenticator.ts";
 import type { AuthenticationCounters } from "../authentication-counters.ts";
 import { BoundedWork, type WorkLimits } from "../bounded-work.ts";
-import { readGrants } from "../grants.ts";
+import type { Principal } from "../authorizer.ts";
+import { Credential, type Recheck, rechecks, revoked } from "../credential.ts";
+import { nameIn, readGrants } from "../grants.ts";
 import type { TokenAlgorithm } from "./algorithms.ts";
 import { BearerExchange, bearerMethod } from "./bearer-exchange.ts";
+import { claimAt } from "./claims.ts";
 import { issuerOf } from "./peek.ts";
-import type { TokenKeys } from "./token-keys.ts";
+import { KeysUnavailableError, type TokenKeys, type VerifiedToken } from "./token-keys.ts";
 
 /** Validation options of a {@link JwtAuthenticator}. */
 export interface JwtOptions {
@@ -49,6 +52,8 @@ export interface JwtDependencies {
   readonly clock: Clock;
   readonly limits: WorkLimits;
   readonly counters: AuthenticationCounters;
+  /** Default: no logging. */
+  readonly logger?: Logger;
 }
 
 const unknown: Verdict = { kind: "unknown" };
@@ -57,19 +62,29 @@ const busy: Verdict = {
   reasonCode: ReasonCode.serverBusy,
   reason: "too many pending token checks",
 };
+const unavailable: Verdict = {
+  kind: "refused",
+  reasonCode: ReasonCode.serverUnavailable,
+  reason: "the keys for tokens cannot be fetched",
+};
 
 /**
  * Authenticates clients by a JSON Web Token (RFC 7519) in the password or user name of CONNECT, or through OAUTHBEARER
  * (RFC 7628), which also allows renewing a token. Other credentials and tokens from other issuers are passed to the
- * next authenticator. Refuses with 0x86, or with 0x89 Server busy if the queue is full.
+ * next authenticator. Refuses with 0x86, with 0x89 Server busy if the queue is full, or with 0x88 Server unavailable
+ * if the token's key cannot be fetched.
  */
 export class JwtAuthenticator implements Authenticator {
+  readonly bringsRules = true;
   readonly #keys: TokenKeys;
   readonly #options: JwtOptions;
   readonly #clock: Clock;
   readonly #work: BoundedWork;
+  readonly #logger: Logger | undefined;
+  #hasWarnedOfGroups = false;
 
-  constructor(keys: TokenKeys, options: JwtOptions, { clock, limits, counters }: JwtDependencies) {
+  constructor(keys: TokenKeys, options: JwtOptions, { clock, limits, counters, logger }: JwtDependencies) {
+    this.#logger = logger;
     this.#keys = keys;
     this.#options = options;
     this.#clock = clock;
@@ -85,6 +100,11 @@ export class JwtAuthenticator implements Authenticator {
   begin(method: string, { clientId }: AuthenticationRequest): AuthenticationExchange | null {
     if (method !== bearerMethod) return null;
     return new BearerExchange((token) => this.#authenticateToken(token, clientId));
+  }
+
+  /** The token is not kept, so only the removal of its key can revoke it. */
+  recheck(_client: Principal, fingerprint: string): Recheck {
+    return this.#keys.has(fingerprint) ? rechecks.valid : revoked("the key that signed the token has been removed");
   }
 
   reload(): Promise<void> {
@@ -115,25 +135,36 @@ export class JwtAuthenticator implements Authenticator {
     try {
       return this.#accept(await this.#keys.verify(token, options), clientId);
     } catch (error) {
-      return refusal(problemOf(error));
+      return error instanceof KeysUnavailableError ? unavailable : refusal(problemOf(error));
     }
   }
 
-  #accept(claims: JWTPayload, clientId: string): Accepted | Refused {
+  #accept({ claims, fingerprint }: VerifiedToken, clientId: string): Accepted | Refused {
     const { userNameClaim, clientIdClaim, groupsClaim, aclClaim, limitsClaim, toleranceSeconds } = this.#options;
-    const userName = claims[userNameClaim];
-    if (typeof userName !== "string" || userName === "") return refusal(`the token has no name in ${userNameClaim}`);
-    if (clientIdClaim !== null && claims[clientIdClaim] !== clientId) {
+    const userName = nameIn(claimAt(claims, userNameClaim));
+    if (userName === null || userName === "") return refusal(`the token has no name in ${userNameClaim}`);
+    if (clientIdClaim !== null && nameIn(claimAt(claims, clientIdClaim)) !== clientId) {
       return refusal(`the client identifier is not the one in the token's ${clientIdClaim}`);
     }
-    const grants = readGrants({ groups: claims[groupsClaim], acl: claims[aclClaim], limits: claims[limitsClaim] });
+    const groups = claimAt(claims, groupsClaim);
+    if (groups === undefined) this.#warnOfGroups();
+    const grants = readGrants({ groups, acl: claimAt(claims, aclClaim), limits: claimAt(claims, limitsClaim) });
     if ("wrong" in grants) return refusal(`the token has invalid grants: ${grants.wrong}`);
     const expiry = claims.exp === undefined ? {} : { expiresAt: (claims.exp + toleranceSeconds) * 1000 };
-    const accepted: Accepted = { kind: "accepted", userName, ...grants, ...expiry };
+    const credential = new Credential(this, fingerprint);
+    const accepted: Accepted = { kind: "accepted", userName, ...grants, ...expiry, credential };
     const { tenantClaim = null } = this.#options;
     if (tenantClaim === null) return accepted;
-    const tenant = claims[tenantClaim];
+    const tenant = nameIn(claimAt(claims, tenantClaim));
     return isTenantName(tenant) ? { ...accepted, tenant } : refusal(`the token has no valid tenant in ${tenantClaim}`);
+  }
+
+  /** A misspelled claim would disable all rules for groups. The default name is not a sign that groups are expected. */
+  #warnOfGroups(): void {
+    const { groupsClaim: claim } = this.#options;
+    if (this.#hasWarnedOfGroups || claim === "groups") return;
+    this.#hasWarnedOfGroups = true;
+    this.#logger?.warn("token lacks the groups_claim; rules for groups do not apply to its client", { claim });
   }
 }
 

@@ -1,9 +1,9 @@
-import type { JWTPayload, JWTVerifyOptions } from "jose";
+import type { JWTVerifyOptions } from "jose";
 
-import { readTextFile, WatchedFile, type WatchedFileDependencies, withLineFeeds, AkasaError } from "../../base/mod.ts";
+import { readTextFile, WatchedFile, withLineFeeds, AkasaError } from "../../base/mod.ts";
 import { publicKeyAlgorithms } from "./algorithms.ts";
 import { readKeys, type ReadKeys } from "./key-text.ts";
-import { type TokenKeys, verifyWithSet } from "./token-keys.ts";
+import { type TokenKeyDependencies, type TokenKeys, type VerifiedToken, verifyWithSet } from "./token-keys.ts";
 
 const fileOptions = {
   missing: "public key file not found; expected a JSON Web Key Set or PEM",
@@ -20,7 +20,7 @@ export class KeyFile implements TokenKeys {
   }
 
   /** @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed` */
-  static async open(path: string, services: WatchedFileDependencies): Promise<KeyFile> {
+  static async open(path: string, services: TokenKeyDependencies): Promise<KeyFile> {
     const options = {
       path,
       name: "keys for tokens",
@@ -31,12 +31,17 @@ export class KeyFile implements TokenKeys {
       },
       fields: ({ count }: ReadKeys) => ({ keys: count }),
       stays: "the previous keys",
+      onChange: () => services.onChange?.(),
     };
     return new KeyFile(await WatchedFile.open(options, services));
   }
 
-  verify(token: string, options: JWTVerifyOptions): Promise<JWTPayload> {
-    return verifyWithSet(token, this.#file.content.keys, options);
+  verify(token: string, options: JWTVerifyOptions): Promise<VerifiedToken> {
+    return verifyWithSet(token, this.#file.content, options);
+  }
+
+  has(fingerprint: string): boolean {
+    return this.#file.content.fingerprints.has(fingerprint);
   }
 
   reload(): Promise<void> {

@@ -2,7 +2,7 @@ import type { JSONWebKeySet } from "jose";
 import { createPublicKey } from "node:crypto";
 
 import { isRecord } from "../grants.ts";
-import { type KeySet, keySetOf } from "./token-keys.ts";
+import { KeyFingerprints, keySetOf, type KnownKeys } from "./token-keys.ts";
 
 const pemBlock = /-----BEGIN [A-Z ]+-----[^-]+-----END [A-Z ]+-----/g;
 
@@ -10,8 +10,9 @@ const pemBlock = /-----BEGIN [A-Z ]+-----[^-]+-----END [A-Z ]+-----/g;
 const keysMax = 100;
 
 /** A parsed key set and the number of its keys. */
-export interface ReadKeys {
-  readonly keys: KeySet;
+export interface ReadKeys extends KnownKeys {
+  /** The `kid` of each key that has one. */
+  readonly identifiers: ReadonlySet<unknown>;
   readonly count: number;
 }
 
@@ -25,7 +26,8 @@ export function readKeys(text: string): ReadKeys | { readonly wrong: string } {
   if (count === 0) return { wrong: "it contains no key" };
   if (count > keysMax) return { wrong: `it contains ${count} keys, expected at most ${keysMax}` };
   try {
-    return { keys: keySetOf(set), count };
+    const identifiers = new Set(set.keys.flatMap(({ kid }) => kid ?? []));
+    return { keys: keySetOf(set), fingerprints: new KeyFingerprints(set), identifiers, count };
   } catch {
     // The library's error may quote the key set.
     return { wrong: "it is not a JSON Web Key Set" };

@@ -39,7 +39,7 @@ const isAnn = { sub: "ann" };
 test("tokens are verified with keys that were fetched once", async () => {
   await using server = await startHttpServer(() => setOf("one"));
   const { keys } = await open(server.url);
-  for (let round = 0; round < 3; round++) assert.deepEqual(await keys.verify(await tokenBy("one"), {}), isAnn);
+  for (let round = 0; round < 3; round++) assert.deepEqual((await keys.verify(await tokenBy("one"), {})).claims, isAnn);
   assert.equal(server.requests.length, 1);
   keys.close();
 });
@@ -53,7 +53,7 @@ test("a token of a new key has the keys fetched, but not for every stranger's to
   assert.equal(server.requests.length, 1, "fetched again although it was fetched a moment ago");
   current = ["one", "two"];
   clock.advance(30_000);
-  assert.deepEqual(await keys.verify(token, {}), isAnn);
+  assert.deepEqual((await keys.verify(token, {})).claims, isAnn);
   assert.equal(server.requests.length, 2);
   keys.close();
 });
@@ -87,7 +87,7 @@ for (const [what, reply] of failures) {
     failing = true;
     await keys.reload();
     await keys.reload();
-    assert.deepEqual(await keys.verify(await tokenBy("one"), {}), isAnn);
+    assert.deepEqual((await keys.verify(await tokenBy("one"), {})).claims, isAnn);
     assert.equal(errors.length, 1);
     assert.doesNotMatch(errors[0] ?? "", /hunter2/);
     keys.close();
@@ -106,9 +106,21 @@ test("a request to an unresponsive URL times out, and tokens are refused until t
   await asked.promise;
   clock.advance(5000);
   const keys = await opening;
-  await assert.rejects(keys.verify(await tokenBy("one"), {}));
+  await assert.rejects(keys.verify(await tokenBy("one"), {}), { name: "KeysUnavailableError" });
   answers = true;
   await keys.reload();
-  assert.deepEqual(await keys.verify(await tokenBy("one"), {}), isAnn);
+  assert.deepEqual((await keys.verify(await tokenBy("one"), {})).claims, isAnn);
+  keys.close();
+});
+
+test("during an outage, a token of an unknown key is not blamed, but a forged token of a known key is", async () => {
+  let isDown = false;
+  await using server = await startHttpServer(() => (isDown ? { status: 503, body: "" } : setOf("one")));
+  const { keys, clock } = await open(server.url);
+  isDown = true;
+  clock.advance(30_000);
+  await assert.rejects(keys.verify(await tokenBy("two"), {}), { name: "KeysUnavailableError" });
+  const forged = await tokenBy("one", pairs.two.privateKey);
+  await assert.rejects(keys.verify(forged, {}), { code: "ERR_JWS_SIGNATURE_VERIFICATION_FAILED" });
   keys.close();
 });

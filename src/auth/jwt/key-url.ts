@@ -1,12 +1,21 @@
 // JWT verification keys from a JWKS endpoint (`keys_url`).
 
-import { errors, type JWTPayload, type JWTVerifyOptions } from "jose";
+import { decodeProtectedHeader, errors, type JWTVerifyOptions } from "jose";
 
 import type { Clock, Logger, Timer } from "../../base/mod.ts";
+import { backoffMilliseconds } from "../../runtime/mod.ts";
+import { AuthenticationCounters } from "../authentication-counters.ts";
 import { fetchText, serverOf } from "../fetch-text.ts";
+import { Outage } from "../outage.ts";
 import { publicKeyAlgorithms } from "./algorithms.ts";
-import { readKeys } from "./key-text.ts";
-import { type KeySet, type TokenKeys, verifyWithSet } from "./token-keys.ts";
+import { readKeys, type ReadKeys } from "./key-text.ts";
+import {
+  KeysUnavailableError,
+  type TokenKeyDependencies,
+  type TokenKeys,
+  type VerifiedToken,
+  verifyWithSet,
+} from "./token-keys.ts";
 
 /** Options of a {@link KeyUrl}. */
 export interface KeyUrlOptions {
@@ -15,11 +24,20 @@ export interface KeyUrlOptions {
   readonly cacheSeconds: number;
 }
 
+/** Dependencies of a {@link KeyUrl}. */
+export interface KeyUrlDependencies extends TokenKeyDependencies {
+  /** Default: no metrics are recorded. */
+  readonly counters?: AuthenticationCounters;
+}
+
 const timeoutMilliseconds = 5000;
 const bytesMax = 1024 * 1024;
 
 /** Minimum interval between fetches for unknown keys, which any unauthenticated client can trigger. */
 const missingKeyMilliseconds = 30_000;
+
+/** The first and the longest delay between fetches while there are no keys at all. */
+const firstRetries = [1000, 5000] as const;
 
 /**
  * Caches a JSON Web Key Set from a URL. Refreshes it periodically, and when a token names an unknown key. The previous
@@ -30,42 +48,57 @@ export class KeyUrl implements TokenKeys {
   readonly #options: KeyUrlOptions;
   readonly #clock: Clock;
   readonly #logger: Logger;
-  #keys: KeySet | null = null;
+  readonly #outage: Outage;
+  readonly #onChange: (() => void) | undefined;
+  #keys: ReadKeys | null = null;
+  /** The response that `#keys` were read from. */
+  #text = "";
   #fetching: Promise<void> | null = null;
   #lastFetch = -Infinity;
   #timer: Timer | null = null;
-  #failing = false;
+  /** Fetches that have failed since the last success. */
+  #failures = 0;
   #closed = false;
 
-  private constructor(options: KeyUrlOptions, { clock, logger }: { clock: Clock; logger: Logger }) {
+  private constructor(options: KeyUrlOptions, services: KeyUrlDependencies) {
+    const { clock, logger, onChange, counters = new AuthenticationCounters() } = services;
+    this.#outage = new Outage("failingKeyServers", { clock, counters });
+    this.#onChange = onChange;
     this.#options = options;
     this.#clock = clock;
     this.#logger = logger;
   }
 
   /** Fetches the keys. If the fetch fails, the broker still starts, and refuses tokens until a retry succeeds. */
-  static async open(options: KeyUrlOptions, services: { clock: Clock; logger: Logger }): Promise<KeyUrl> {
+  static async open(options: KeyUrlOptions, services: KeyUrlDependencies): Promise<KeyUrl> {
     const keys = new KeyUrl(options, services);
     await keys.reload();
     return keys;
   }
 
-  async verify(token: string, options: JWTVerifyOptions): Promise<JWTPayload> {
+  async verify(token: string, options: JWTVerifyOptions): Promise<VerifiedToken> {
     try {
       return await this.#verify(token, options);
     } catch (error) {
-      // Keys without an identifier are tried for every token, so a rotation shows up as a signature failure.
-      const isNewKey =
-        error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWSSignatureVerificationFailed;
-      if (!isNewKey || !this.#mayRefetch()) throw error;
-      await this.reload();
-      return this.#verify(token, options);
+      if (!mayNeedNewKey(error)) throw error;
+      if (!this.#mayRefetch()) throw this.#blame(error, token);
     }
+    await this.reload();
+    try {
+      return await this.#verify(token, options);
+    } catch (error) {
+      throw mayNeedNewKey(error) ? this.#blame(error, token) : error;
+    }
+  }
+
+  has(fingerprint: string): boolean {
+    return this.#keys?.fingerprints.has(fingerprint) === true;
   }
 
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
+    this.#outage.end();
   }
 
   /** Fetches the keys now. Concurrent calls share one fetch. */
@@ -76,7 +109,13 @@ export class KeyUrl implements TokenKeys {
     return this.#fetching;
   }
 
-  #verify(token: string, options: JWTVerifyOptions): Promise<JWTPayload> {
+  /** During an outage, a token is at fault only if it names a known key. */
+  #blame(error: unknown, token: string): unknown {
+    if (this.#failures === 0 || this.#keys?.identifiers.has(decodeProtectedHeader(token).kid) === true) return error;
+    return new KeysUnavailableError();
+  }
+
+  #verify(token: string, options: JWTVerifyOptions): Promise<VerifiedToken> {
     if (this.#keys === null) throw new errors.JWKSNoMatchingKey();
     return verifyWithSet(token, this.#keys, options);
   }
@@ -91,26 +130,38 @@ export class KeyUrl implements TokenKeys {
     this.#lastFetch = this.#clock.now();
     const headers = { accept: "application/jwk-set+json, application/json" };
     const response = await fetchText({ url, method: "GET", headers, timeoutMilliseconds, bytesMax }, this.#clock);
+    if (this.#closed) return;
     if (response.kind === "failed") this.#fail(response.reason);
     else if (response.status !== 200) this.#fail(`status ${response.status}`);
     else {
       const read = readKeys(response.text);
       if ("wrong" in read) this.#fail(read.wrong);
       else {
-        this.#keys = read.keys;
-        this.#failing = false;
+        const isChanged = response.text !== this.#text;
+        this.#keys = read;
+        this.#text = response.text;
+        this.#failures = 0;
+        this.#outage.end();
+        if (isChanged) this.#onChange?.();
         this.#logger.debug("JWKS fetched", { server: serverOf(url), keys: read.count });
       }
     }
-    if (this.#closed) return;
-    const wait = this.#failing ? Math.min(cacheSeconds * 1000, missingKeyMilliseconds) : cacheSeconds * 1000;
+    // Without any keys, every token is refused until the next fetch.
+    const retry = this.#keys === null ? backoffMilliseconds(this.#failures - 1, firstRetries) : missingKeyMilliseconds;
+    const wait = Math.min(cacheSeconds * 1000, this.#failures === 0 ? Infinity : retry);
     this.#timer = this.#clock.after(wait, () => void this.reload());
   }
 
   #fail(reason: string): void {
     // Logged once per outage.
     const server = serverOf(this.#options.url);
-    if (!this.#failing) this.#logger.error("JWKS fetch failed; keeping the previous keys", { server, reason });
-    this.#failing = true;
+    if (this.#failures === 0) this.#logger.error("JWKS fetch failed; keeping the previous keys", { server, reason });
+    this.#failures++;
+    this.#outage.extend();
   }
+}
+
+/** Keys without an identifier are tried for every token, so a rotation also shows up as a signature failure. */
+function mayNeedNewKey(error: unknown): boolean {
+  return error instanceof errors.JWKSNoMatchingKey || error instanceof errors.JWSSignatureVerificationFailed;
 }

@@ -15,6 +15,8 @@ export interface TokenKeySource {
 /** Dependencies of {@link openJwtAuthenticator}. */
 export interface JwtOpening extends JwtDependencies {
   readonly logger: Logger;
+  /** Called after the keys have changed. */
+  readonly onChange?: () => void;
 }
 
 /**

@@ -1,15 +1,10 @@
-import { errors, jwtVerify, type JWTPayload, type JWTVerifyOptions } from "jose";
+import { createHash } from "node:crypto";
 
-import {
-  decodeText,
-  readFileBytes,
-  undecodable,
-  WatchedFile,
-  type WatchedFileDependencies,
-  AkasaError,
-} from "../../base/mod.ts";
+import { errors, jwtVerify, type JWTVerifyOptions } from "jose";
+
+import { decodeText, readFileBytes, undecodable, WatchedFile, AkasaError } from "../../base/mod.ts";
 import { secretAlgorithms } from "./algorithms.ts";
-import type { TokenKeys } from "./token-keys.ts";
+import type { TokenKeyDependencies, TokenKeys, VerifiedToken } from "./token-keys.ts";
 
 /** Minimum secret size: the 256 bits of the HS256 digest (RFC 7518 section 3.2). */
 const secretBytesMin = 32;
@@ -19,6 +14,11 @@ const fileOptions = {
   bytesMax: 1024 * 1024,
 };
 
+interface Secret {
+  readonly bytes: Buffer;
+  readonly fingerprint: string;
+}
+
 /**
  * A shared secret from a file, reloaded when it changes. The secret is the file's bytes without a trailing newline. If
  * the file is text with a BOM, surrounding whitespace or UTF-16 encoding, the trimmed UTF-8 text is accepted too,
@@ -26,34 +26,40 @@ const fileOptions = {
  */
 export class SecretFile implements TokenKeys {
   readonly algorithms: typeof secretAlgorithms = secretAlgorithms;
-  readonly #file: WatchedFile<readonly Buffer[]>;
+  readonly #file: WatchedFile<readonly Secret[]>;
 
-  private constructor(file: WatchedFile<readonly Buffer[]>) {
+  private constructor(file: WatchedFile<readonly Secret[]>) {
     this.#file = file;
   }
 
   /** @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed` if it is too short */
-  static async open(path: string, services: WatchedFileDependencies): Promise<SecretFile> {
+  static async open(path: string, services: TokenKeyDependencies): Promise<SecretFile> {
     const options = {
       path,
       name: "secret for tokens",
-      read: readSecrets,
+      read: (): readonly Secret[] =>
+        readSecrets(path).map((bytes) => ({ bytes, fingerprint: createHash("sha256").update(bytes).digest("base64") })),
       fields: () => ({}),
       stays: "the previous contents",
+      onChange: () => services.onChange?.(),
     };
     return new SecretFile(await WatchedFile.open(options, services));
   }
 
-  async verify(token: string, options: JWTVerifyOptions): Promise<JWTPayload> {
+  async verify(token: string, options: JWTVerifyOptions): Promise<VerifiedToken> {
     const secrets = this.#file.content;
-    for (const [index, secret] of secrets.entries()) {
+    for (const [index, { bytes, fingerprint }] of secrets.entries()) {
       try {
-        return (await jwtVerify(token, secret, options)).payload;
+        return { claims: (await jwtVerify(token, bytes, options)).payload, fingerprint };
       } catch (error) {
         if (index + 1 === secrets.length || !(error instanceof errors.JWSSignatureVerificationFailed)) throw error;
       }
     }
     throw new errors.JWSSignatureVerificationFailed();
+  }
+
+  has(fingerprint: string): boolean {
+    return this.#file.content.some((secret) => secret.fingerprint === fingerprint);
   }
 
   reload(): Promise<void> {

@@ -11,6 +11,8 @@ import {
   type WatchedFileDependencies,
 } from "../../base/mod.ts";
 import type { AuthenticationExchange, AuthenticationRequest, Authenticator, Verdict } from "../authenticator.ts";
+import type { Principal } from "../authorizer.ts";
+import { Credential, markOfHash, type Recheck, rechecks, revoked } from "../credential.ts";
 import { ScramCredentials } from "./credentials.ts";
 import { ScramExchange } from "./exchange.ts";
 import { scramFileOptions } from "./file.ts";
@@ -24,9 +26,16 @@ export type ScramSource =
   | { readonly kind: "file"; readonly path: string };
 
 const skippedWarning = "SCRAM file: users whose names are not UTF-8 cannot log in; save the file as UTF-8";
+const emptyWarning = "SCRAM file has no users; refusing new logins and keeping connected clients";
 const unknown: Verdict = { kind: "unknown" };
 
 type Lists = ReadonlyMap<ScramMechanism, ScramCredentials>;
+
+interface Login {
+  readonly mechanism: ScramMechanism;
+  /** See `markOfHash`. */
+  readonly key: number;
+}
 
 /**
  * Authenticates clients by SCRAM (RFC 5802, RFC 7677; no channel binding). The password is neither sent nor stored. A
@@ -55,7 +64,7 @@ export class ScramAuthenticator implements Authenticator {
   static async open(
     mechanisms: readonly ScramMechanism[],
     source: ScramSource,
-    services: WatchedFileDependencies,
+    services: WatchedFileDependencies & { readonly onChange?: () => void },
   ): Promise<ScramAuthenticator> {
     if (source.kind === "users") {
       const lists = listsOf(mechanisms, source.users);
@@ -66,10 +75,14 @@ export class ScramAuthenticator implements Authenticator {
       name: "file of SCRAM users",
       read: async (path: string) =>
         finishInSlices(listsIn(await loadTextBytes(path, scramFileOptions), path, mechanisms, services.logger)),
-      fields: (lists: Lists) => ({ users: [...lists.values()].reduce((sum, { size }) => sum + size, 0) }),
+      fields: (lists: Lists) => ({ users: sizeOf(lists) }),
+      onChange: () => {
+        if (sizeOf(file.content) === 0) services.logger.warn(emptyWarning, { file: source.path });
+        services.onChange?.();
+      },
       stays: "the previous users",
     };
-    const file = await WatchedFile.open(options, services);
+    const file: WatchedFile<Lists> = await WatchedFile.open(options, services);
     return new ScramAuthenticator(mechanisms, { lists: () => file.content, file });
   }
 
@@ -81,7 +94,30 @@ export class ScramAuthenticator implements Authenticator {
     if (!isScramMechanism(method) || !this.#mechanisms.includes(method)) return null;
     const credentials = this.#lists().get(method);
     if (credentials === undefined) return null;
-    return new ScramExchange((userName) => credentials.candidate(userName));
+    return new ScramExchange((userName) => {
+      const candidate = credentials.candidate(userName);
+      const login = { mechanism: method, key: markOfHash(candidate.credential.serverKey) };
+      return { ...candidate, identity: { credential: new Credential(this, login) } };
+    });
+  }
+
+  assume({ userName }: AuthenticationRequest): Verdict {
+    for (const list of userName === null ? [] : this.#lists().values()) {
+      const { real, credential, userName: name } = list.candidate(userName ?? "");
+      const { tenant } = credential;
+      if (real) return { kind: "accepted", userName: name, ...(tenant === undefined ? {} : { tenant }) };
+    }
+    return unknown;
+  }
+
+  recheck({ identity }: Principal, { mechanism, key }: Login): Recheck {
+    const lists = this.#lists();
+    // The file may have been truncated.
+    if (sizeOf(lists) === 0) return rechecks.unavailable;
+    const stored = lists.get(mechanism)?.get(identity.userName ?? "") ?? null;
+    if (stored === null) return revoked("the user has been removed");
+    if (stored.tenant !== identity.tenant) return revoked("the user has moved to another tenant");
+    return markOfHash(stored.serverKey) === key ? rechecks.valid : rechecks.passwordChanged;
   }
 
   close(): void {
@@ -110,6 +146,10 @@ function* listsIn(text: LinedText, path: string, mechanisms: readonly ScramMecha
   });
   warnOfInvalidLines(logger, skippedWarning, path, skippedLines);
   return lists;
+}
+
+function sizeOf(lists: Lists): number {
+  return [...lists.values()].reduce((sum, { size }) => sum + size, 0);
 }
 
 function listsOf(mechanisms: readonly ScramMechanism[], users: ScramUsers): Lists {

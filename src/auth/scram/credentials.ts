@@ -53,6 +53,11 @@ export class ScramCredentials {
     return this.#size;
   }
 
+  /** Looks up a normalized user name. Returns null for an unknown user. */
+  get(userName: string): ScramCredential | null {
+    return this.#find(userName);
+  }
+
   /** Returns the user's credential. For an unknown name, returns a deterministic decoy that resembles a real user. */
   candidate(userName: string): ScramCandidate {
     const name = prepared(userName) ?? userName;

@@ -2,10 +2,14 @@ import { randomBytes } from "node:crypto";
 
 import { ReasonCode } from "../../protocol/mod.ts";
 import type { AuthenticationExchange, ExchangeStep } from "../authenticator.ts";
+import type { Credential } from "../credential.ts";
 import type { ScramCandidate } from "./credentials.ts";
 import { provesPassword, serverSignature } from "./keys.ts";
 import { digestOf } from "./mechanism.ts";
 import { type ClientFirst, type Malformed, readClientFinal, readClientFirst, textOf } from "./messages.ts";
+
+/** A user, and the fields that its identity gets in addition. */
+type Candidate = ScramCandidate & { readonly identity?: { readonly credential: Credential } };
 
 /** The state of an exchange. */
 type State =
@@ -15,7 +19,7 @@ type State =
       readonly first: ClientFirst;
       readonly nonce: string;
       readonly serverFirst: string;
-      readonly candidate: ScramCandidate;
+      readonly candidate: Candidate;
     }
   | { readonly at: "over" };
 
@@ -31,11 +35,11 @@ type State =
  * For an unknown user, the whole exchange runs with a decoy and fails like a wrong password.
  */
 export class ScramExchange implements AuthenticationExchange {
-  readonly #candidateOf: (userName: string) => ScramCandidate;
+  readonly #candidateOf: (userName: string) => Candidate;
   readonly #newNonce: () => string;
   #state: State = { at: "start", asked: false };
 
-  constructor(candidateOf: (userName: string) => ScramCandidate, newNonce: () => string = randomNonce) {
+  constructor(candidateOf: (userName: string) => Candidate, newNonce: () => string = randomNonce) {
     this.#candidateOf = candidateOf;
     this.#newNonce = newNonce;
   }
@@ -80,7 +84,7 @@ function handleClientFinal(text: string, state: State & { at: "challenged" }): E
   if (!real) return refused("there is no such user");
   if (!proved) return refused("the password is wrong");
   const attributes = credential.tenant === undefined ? {} : { tenant: credential.tenant };
-  const verdict = { kind: "accepted", userName: candidate.userName, ...attributes } as const;
+  const verdict = { kind: "accepted", userName: candidate.userName, ...attributes, ...candidate.identity } as const;
   return { kind: "finished", verdict, data: Buffer.from(`v=${signature}`) };
 }
 

@@ -15,7 +15,7 @@ interface RemoveOptions {
 export function addRemovePassword(program: Command): void {
   program
     .command("remove-password")
-    .description("Remove a user from a password file. Existing connections stay open.")
+    .description("Remove a user from a password file. A running broker disconnects its clients.")
     .requiredOption("--path <file>", "the password file (auth.password_file in the configuration)")
     .requiredOption("--username <name>", "the user")
     .option("--tenant <name>", "the tenant of the user, if several tenants have this name")

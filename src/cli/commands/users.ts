@@ -79,7 +79,7 @@ export function addUsers(program: Command): void {
   );
   const remove = users
     .command("remove")
-    .description("Remove a user. Existing connections stay open.")
+    .description("Remove a user, and disconnect its clients.")
     .argument("<name>", "the user")
     .option("--tenant <name>", "the tenant of the user, if several tenants have this name");
   addFileOptions(remove).action(removeOne);

@@ -49,7 +49,8 @@ export class AccessConverter {
     }
     for (const policy of policies.filter(isOpen)) this.#trustUserNames(policy);
     const global = {
-      auth: { enable: needsAuthentication },
+      // mosquitto checks the passwords of connected clients again when it reloads.
+      auth: needsAuthentication ? { enable: true, disconnect_on_password_change: true } : { enable: false },
       ...(needsAuthentication ? { authenticators: [...this.#authenticators.values()] } : {}),
       ...this.#authorize(policies),
     };

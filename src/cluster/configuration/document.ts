@@ -11,6 +11,8 @@ export interface LineFormat {
   readonly isAdditive: boolean;
   /** True if an edit can depend on the lines of other names, so that it is repeated after any concurrent change. */
   readonly isInterdependent?: boolean;
+  /** The comment that marks a file from which the last name was removed. Default: none. */
+  readonly whenEmpty?: string;
 }
 
 /** A configuration file of this node. */

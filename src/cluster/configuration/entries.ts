@@ -108,7 +108,7 @@ export function* mergeEntries(entries: Iterable<Entry>): Steps<Entry[]> {
 export function* withEntries(
   content: Buffer | null,
   entries: readonly Entry[],
-  { nameOf }: LineFormat,
+  { nameOf, whenEmpty }: LineFormat,
 ): Steps<AppliedEntries> {
   const lines = splitLines(content);
   const positions = new Map(entries.map(({ name }): [string, number[]] => [name, []]));
@@ -134,7 +134,9 @@ export function* withEntries(
     for (const [at, index] of indexes.entries()) replacements.set(index, at === 0 ? wanted : []);
   }
   if (changed.size === 0) return { content: null, superseded, changed };
-  const result = lines.flatMap((line, index) => replacements.get(index) ?? line).concat(appended);
+  const kept = lines.flatMap((line, index) => replacements.get(index) ?? (line === whenEmpty ? [] : line));
+  const result = kept.concat(appended);
+  if (whenEmpty !== undefined && result.every((line) => nameOf(line) === null)) result.push(whenEmpty);
   return { content: encodeLossless(result.map((line) => `${line}\n`).join("")), superseded, changed };
 }
 

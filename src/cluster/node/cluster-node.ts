@@ -184,6 +184,7 @@ export class ClusterNode implements ClusterPeers {
       node: name,
       obstacle: obstacle?.message ?? null,
       obstacleCause: obstacle?.cause ?? null,
+      ...(this.#refusesLogins ? { refusesLogins: true } : {}),
       leader: this.#status.leader,
       etcdRestarts: this.#etcd?.restarts ?? 0,
       nodes,
@@ -192,6 +193,12 @@ export class ClusterNode implements ClusterPeers {
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
     };
+  }
+
+  /** A node whose disk has failed gives up its lease, but is not cut off. */
+  get #refusesLogins(): boolean {
+    const seconds = this.#options.config.cluster.refuse_logins_after_seconds ?? Infinity;
+    return (this.#current?.run.cutOffMilliseconds ?? 0) > seconds * 1000 && this.#obstacle?.cause !== "full";
   }
 
   /** Why this node must not get new clients; null if it is ready. */

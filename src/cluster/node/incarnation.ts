@@ -57,6 +57,9 @@ const meetMilliseconds = 5000;
 /** Interval between checks of the lease. */
 const leaseCheckMilliseconds = 100;
 
+/** A lease that has been expired for 24 days would look valid again, so its age is kept between one and two weeks. */
+const weekMilliseconds = 7 * 24 * 3_600_000;
+
 /** The node was evicted before it had finished joining. It may try again. */
 export class EvictedError extends Error {
   override readonly name = "EvictedError";
@@ -213,6 +216,11 @@ export class Incarnation {
     }
   }
 
+  /** Milliseconds since the lease expired; 0 while it is valid. */
+  get cutOffMilliseconds(): number {
+    return this.#lease.overMilliseconds;
+  }
+
   /** Updates the relay and the store with the running nodes, and connects to new peers. */
   meet(state: ClusterState): void {
     this.#know(state);
@@ -250,6 +258,7 @@ export class Incarnation {
 
   #checkLease(): void {
     const { clock, logger, index } = this.#options;
+    if (this.cutOffMilliseconds > 2 * weekMilliseconds) this.#lease.extend(clock.now() - weekMilliseconds - 1);
     const isOver = this.#lease.isOver;
     const others = this.#list.filter(({ hasLeft }, other) => !hasLeft && other !== index);
     const contact = { isLeaseOver: isOver, peers: others.length, audible: this.relay.audible.length };

@@ -36,6 +36,8 @@ declare module "fastify" {
     owner: KeyOwner | null;
     /** The caller's address, resolved through trusted proxies. */
     readonly clientAddress: string;
+    /** See {@link ApiAccess.stillKnows}. */
+    isStillAuthorized(): boolean;
   }
 }
 
@@ -54,6 +56,8 @@ export interface AccessDependencies {
   readonly local?: Pick<LocalCommands, "has">;
   /** The dashboard users, or null if password login is disabled. */
   readonly users: DashboardUsers | null;
+  /** Returns true while this cluster node cannot know which credentials have been revoked. Default: never. */
+  readonly refusesLogins?: () => boolean;
 }
 
 /** The name and lifetime of the cookie that marks a browser with a previous successful password login. */
@@ -86,6 +90,7 @@ export class ApiAccess {
           "127.0.0.1, or set listeners.http.allow_plaintext",
       );
     }
+    this.#checkCutOff();
     // Any role may learn that a path does not exist.
     const { role = request.is404 ? "viewer" : "admin", isLogIn = false } = request.routeOptions.config;
     if (isLogIn) return;
@@ -108,6 +113,11 @@ export class ApiAccess {
       throw new Problem("not-allowed", problem);
     }
     request.owner = owner;
+  }
+
+  #checkCutOff(): void {
+    if (this.#dependencies.refusesLogins?.() !== true) return;
+    throw new Problem("cut-off", "use another node; see cluster.refuse_logins_after_seconds");
   }
 
   /** Returns the caller's account on a public route, or null if its credentials are missing or invalid. */

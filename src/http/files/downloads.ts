@@ -1,7 +1,7 @@
 import type { ServerResponse } from "node:http";
 import { Readable } from "node:stream";
 import { TLSSocket } from "node:tls";
-import type { FastifyInstance, FastifyReply } from "fastify";
+import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { Problem } from "../problem.ts";
 
 /**
@@ -19,13 +19,21 @@ export class Downloads {
   }
 
   /** Returns the stream to pass to `reply.send`. */
-  begin({ raw }: FastifyReply, chunks: AsyncIterable<string | Uint8Array>): Readable {
-    const stream = Readable.from(chunks);
+  begin({ raw, request }: FastifyReply, chunks: AsyncIterable<string | Uint8Array>): Readable {
+    const stream = Readable.from(whileAuthorized(request, chunks));
     this.#running.add(stream);
     stream.once("close", () => this.#running.delete(stream));
     // Runs before Fastify closes the connection.
     stream.once("error", () => abort(raw));
     return stream;
+  }
+}
+
+/** A slow reader can keep a download open for long after its key or login was revoked. */
+async function* whileAuthorized<Chunk>(request: FastifyRequest, chunks: AsyncIterable<Chunk>): AsyncGenerator<Chunk> {
+  for await (const chunk of chunks) {
+    if (!request.isStillAuthorized()) throw new Problem("no-key", "the key or login was revoked during the download");
+    yield chunk;
   }
 }
 

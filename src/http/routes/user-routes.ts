@@ -113,7 +113,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       bodyLimit: passwordBytesMax,
       schema: {
         summary: "Add a user, or change a password",
-        description: "Connected clients stay connected.",
+        description: "Connected clients stay connected, unless auth.disconnect_on_password_change is set.",
         params: userParameter,
         querystring: fileQuery,
         headers: conditions,
@@ -141,7 +141,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       config,
       schema: {
         summary: "Remove a user",
-        description: "Connected clients stay connected. Use DELETE /clients/ID to disconnect them.",
+        description: "The user's connected clients are disconnected.",
         params: userParameter,
         querystring: removeQuery,
         response: { 204: Type.Null({ description: "Removed." }) },

@@ -84,6 +84,10 @@ export class SharedJournal extends EventJournal {
     return this.#lease !== null && this.#lease.isOver;
   }
 
+  get cutOffMilliseconds(): number {
+    return this.#lease?.overMilliseconds ?? 0;
+  }
+
   get isReplicated(): boolean {
     return this.#lease !== null;
   }

@@ -26,4 +26,17 @@ export const authenticationMetrics: readonly ReadMetric[] = [
     "Requests of HTTP and SQL authenticators that got no valid response.",
     (r) => r.authentication.callOutFailures,
   ),
+  gauge(
+    "akasa_authentication_outage",
+    "boolean",
+    "1 while a JWKS server, a user database or an HTTP authenticator is failing.",
+    ({ authentication: { failingKeyServers, failingDatabases, failingServices } }) =>
+      Math.sign(failingKeyServers + failingDatabases + failingServices),
+  ),
+  counter(
+    "akasa_connections_revoked_total",
+    "connections",
+    "Connections closed because the client's credentials or its right to connect were revoked.",
+    (r) => r.statistics.connectionsRevoked,
+  ),
 ];

@@ -1,0 +1,249 @@
+// Applies changes of users, keys, certificates and access rules to connected clients.
+
+import { type AuthenticationResult, Credential, nobody, type Recheck } from "../auth/mod.ts";
+import { type Clock, coalesced, pause, type Timer } from "../base/mod.ts";
+import { ReasonCode } from "../protocol/mod.ts";
+import { closeConnection, ConnectRefused, guarded } from "./close.ts";
+import type { Connection } from "./connection.ts";
+import type { ConnectionContext } from "./context.ts";
+import { renewIdentity } from "./identity.ts";
+import { resolveTenant } from "./join-tenant.ts";
+import type { ListenerContext } from "./listener-context.ts";
+import { principalOf } from "./principal.ts";
+
+/** Settings of {@link AccessRechecks}, for one shard. */
+export interface RecheckSettings {
+  /** Interval between two rounds of lookups in databases and services; 0: only on request. */
+  readonly lookUpSeconds: number;
+  readonly disconnectsPerSecond: number;
+  readonly disconnectsOnPasswordChange: boolean;
+  /** How long a cluster node that is cut off keeps accepting clients. */
+  readonly cutOffSecondsMax: number;
+}
+
+/** Connections that are visited before other background work gets its turn. */
+const connectionsPerTask = 256;
+/** The shortest interval between two batches of disconnects. */
+const batchMilliseconds = 100;
+/** Concurrent lookups in one database or service. Logins need the other connections. */
+const lookupsMax = 2;
+/** Delay after a failed lookup, so that a round does not flood a server that is failing. */
+const failurePauseMilliseconds = 100;
+
+/** A queued disconnect. `local` is checked again when it is due, so that correcting a file stops the disconnects. */
+type Disconnect = { readonly kind: "local" } | { readonly kind: "external"; readonly reason: string };
+
+/** Checks the connected clients of a shard again, and disconnects those that have lost their access. */
+export class AccessRechecks {
+  readonly #context: ConnectionContext;
+  readonly #settings: RecheckSettings;
+  readonly #clock: Clock;
+  readonly #queue = new Map<Connection, Disconnect>();
+  /** The reopened listener whose access rules a connection has already received. */
+  readonly #renewedFor = new WeakMap<Connection, ListenerContext>();
+  /** The rounds of lookups, by database or service. A hanging server delays only its own round. */
+  readonly #rounds = new Map<object, () => Promise<void>>();
+  #disconnectsInBatch = 0;
+  #batchTimer: Timer | null = null;
+  #lookUpTimer: Timer | null = null;
+  #isClosed = false;
+
+  readonly #recheckAll = coalesced(() => this.#visitAll((connection) => this.recheck(connection)));
+
+  constructor(context: ConnectionContext, settings: RecheckSettings, clock: Clock) {
+    this.#context = context;
+    this.#settings = settings;
+    this.#clock = clock;
+    this.#scheduleLookUps();
+  }
+
+  /** Call after a file, a key set or a listener has changed. */
+  sourceChanged(): void {
+    void this.#recheckAll();
+  }
+
+  /** Starts a round of lookups in each database and service that has connected clients. */
+  async lookUpAll(): Promise<void> {
+    const sources = new Set<object>();
+    await this.#visitAll((connection) => {
+      const credential = credentialOf(connection);
+      if (credential?.isExternal === true) sources.add(credential.source);
+    });
+    for (const source of sources) {
+      const round = this.#rounds.get(source) ?? coalesced(() => this.#lookUpClientsOf(source));
+      this.#rounds.set(source, round);
+      void round();
+    }
+  }
+
+  /** @throws ConnectRefused if this node has been cut off from its cluster for too long to trust its users and bans */
+  checkCutOff(): void {
+    const { cutOffSecondsMax } = this.#settings;
+    if (cutOffSecondsMax === Infinity) return;
+    if ((this.#context.dependencies.journal.cutOffMilliseconds ?? 0) <= cutOffSecondsMax * 1000) return;
+    throw new ConnectRefused(ReasonCode.serverUnavailable, "this node has lost contact with its cluster");
+  }
+
+  /**
+   * A source can change during the TLS handshake or the password check, when the client has no identity yet.
+   * @throws ConnectRefused if the credentials that were just accepted are no longer valid
+   */
+  checkLogin(connection: Connection): void {
+    const reason = this.#credentialProblem(connection);
+    if (reason === null) return;
+    throw new ConnectRefused(ReasonCode.notAuthorized, "the client is not authorised to connect", reason);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#batchTimer?.cancel();
+    this.#lookUpTimer?.cancel();
+    this.#queue.clear();
+  }
+
+  #scheduleLookUps(): void {
+    if (this.#settings.lookUpSeconds === 0) return;
+    this.#lookUpTimer = this.#clock.after(this.#settings.lookUpSeconds * 1000, () => {
+      this.#scheduleLookUps();
+      void this.lookUpAll();
+    });
+  }
+
+  /** Visits the authenticated connections, one in each step, because binding many access rules is slow. */
+  async #visitAll(visit: (connection: Connection) => void): Promise<void> {
+    const connections = [...this.#context.connections];
+    while (connections.length > 0 && !this.#isClosed) {
+      const some = connections.splice(-connectionsPerTask);
+      await new Promise<void>((resolve) => {
+        this.#context.dependencies.loop.workLater(() => {
+          const connection = some.pop();
+          if (connection === undefined) resolve();
+          else if (!connection.isOver && connection.identity !== nobody) guarded(connection, () => visit(connection));
+          return connection === undefined;
+        });
+      });
+    }
+  }
+
+  /** Checks one client against the data in memory. */
+  recheck(connection: Connection): void {
+    const successor = successorOf(connection);
+    if (successor !== null && this.#renewedFor.get(connection) !== successor) {
+      this.#renewedFor.set(connection, successor);
+      renewIdentity(connection, connection.identity);
+    }
+    if (this.#queue.has(connection) || this.#problemOf(connection) === null) return;
+    this.#queue.set(connection, { kind: "local" });
+    this.#disconnectSome();
+  }
+
+  /** Returns why the client could not log in now, as far as data in memory shows; otherwise null. */
+  #problemOf(connection: Connection): string | null {
+    const problem = this.#credentialProblem(connection);
+    if (problem !== null) return problem;
+    // Only the access file decides on a connection, and it needs no lookup.
+    const decision = connection.permissions?.mayConnect();
+    return decision === undefined || decision instanceof Promise || decision.allowed ? null : decision.reason;
+  }
+
+  #credentialProblem(connection: Connection): string | null {
+    const credential = credentialOf(connection);
+    const successor = successorOf(connection);
+    if (successor !== null) {
+      if (credential !== null && successor.authenticator.includes?.(credential.source) === false) {
+        return "the listener no longer accepts this kind of login";
+      }
+      const joined = resolveTenant({ listener: successor, channel: connection.channel }, connection.identity);
+      if (!joined.ok || joined.tenant !== connection.namespace?.tenant) return "the listener's tenant has changed";
+    }
+    const ofTls = (successor ?? connection.listener).recheckTls?.(connection.channel);
+    const problem = ofTls === undefined ? null : this.#reasonIn(ofTls);
+    return problem ?? (credential === null ? null : this.#reasonIn(credential.recheck(principalOf(connection))));
+  }
+
+  #reasonIn(result: Recheck): string | null {
+    if (result.kind === "revoked") return result.reason;
+    const isChanged = result.kind === "passwordChanged" && this.#settings.disconnectsOnPasswordChange;
+    return isChanged ? "the password or key has changed" : null;
+  }
+
+  async #lookUpClientsOf(source: object): Promise<void> {
+    const waiting: (readonly [Connection, Credential])[] = [];
+    await this.#visitAll((connection) => {
+      const credential = credentialOf(connection);
+      if (credential?.source === source) waiting.push([connection, credential]);
+    });
+    const round = {};
+    const work = async (): Promise<void> => {
+      for (let next = waiting.pop(); next !== undefined && !this.#isClosed; next = waiting.pop()) {
+        const [connection, credential] = next;
+        if (connection.isOver) continue;
+        const result = await credential.lookUp(principalOf(connection), round);
+        if (result.kind === "unavailable") await pause(this.#clock, failurePauseMilliseconds);
+        else if (result.kind !== "valid" || this.#queue.has(connection)) await this.#applyInTurn(connection, result);
+      }
+    };
+    await Promise.all(Array.from({ length: lookupsMax }, work));
+  }
+
+  #applyInTurn(connection: Connection, result: Recheck): Promise<void> {
+    return new Promise((resolve) => {
+      this.#context.dependencies.loop.workLater(() => {
+        if (!connection.isOver) guarded(connection, () => this.#apply(connection, result));
+        resolve();
+        return true;
+      });
+    });
+  }
+
+  #apply(connection: Connection, result: Recheck): void {
+    const reason = this.#reasonIn(result);
+    if (reason !== null) {
+      this.#queue.set(connection, { kind: "external", reason });
+      this.#disconnectSome();
+      return;
+    }
+    if (this.#queue.get(connection)?.kind === "external") this.#queue.delete(connection);
+    const identity: AuthenticationResult | undefined = "identity" in result ? result.identity : undefined;
+    if (identity !== undefined) renewIdentity(connection, identity);
+    // New groups can match a rule that denies the connection.
+    this.recheck(connection);
+  }
+
+  /** Disconnects queued clients until the batch is full. The timer starts the next batch. */
+  #disconnectSome(): void {
+    const { disconnectsPerSecond } = this.#settings;
+    const batchSize = Math.ceil((disconnectsPerSecond * batchMilliseconds) / 1000);
+    for (const [connection, disconnect] of this.#queue) {
+      if (this.#disconnectsInBatch >= batchSize || this.#isClosed) return;
+      this.#queue.delete(connection);
+      if (connection.isOver) continue;
+      const reason = disconnect.kind === "external" ? disconnect.reason : this.#problemOf(connection);
+      if (reason === null) continue;
+      this.#disconnectsInBatch++;
+      this.#batchTimer ??= this.#clock.after((batchSize * 1000) / disconnectsPerSecond, () => this.#beginBatch());
+      this.#context.statistics.connectionsRevoked++;
+      guarded(connection, () => closeConnection(connection, ReasonCode.notAuthorized, reason));
+    }
+  }
+
+  #beginBatch(): void {
+    this.#batchTimer = null;
+    this.#disconnectsInBatch = 0;
+    this.#context.dependencies.loop.workLater(() => {
+      this.#disconnectSome();
+      return true;
+    });
+  }
+}
+
+/** A hook written in JavaScript can return any value in this field. */
+function credentialOf({ identity }: Connection): Credential | null {
+  return identity.credential instanceof Credential ? identity.credential : null;
+}
+
+/** Returns the connection's listener as a reload has reopened it, or null if its settings are unchanged. */
+function successorOf({ listener }: Connection): ListenerContext | null {
+  const latest = listener.latest?.() ?? listener;
+  return latest === listener ? null : latest;
+}
