@@ -13,8 +13,10 @@ import { offsetKey } from "../streams/stream-values.ts";
 import { beginReading, checkpointFile } from "./checkpoint-database.ts";
 import { CheckpointHost } from "./checkpoint-host.ts";
 import type { Checkpoint } from "./checkpoint.ts";
+import { CommitLog } from "./commit-log.ts";
 import { allKeys, readEntries } from "./database.ts";
 import { DiskSpace } from "./disk-space.ts";
+import type { LogFiles } from "./disk.ts";
 import { Engine } from "./engine.ts";
 import { EntryList } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
@@ -64,6 +66,57 @@ test("a deletion succeeds on a disk that another program has filled", async () =
   disk.capacity = engine.bytes + (await disk.open().volume.reserved());
   await engine.write(new EntryList().delete(queuedKey(1, 1)), "now");
   assert.deepEqual([engine.problem, await readEntries(engine, allKeys)], [{ kind: "disk_full" }, []]);
+});
+
+test("a checkpoint that is retried begins only when the log has its changes durably", async (context) => {
+  for (let seed = 0; seed < 10; seed++) {
+    const disk = new FaultyDisk(new SeededRandom(seed));
+    const begin = context.mock.fn(() => Promise.reject(new Error("broken")));
+    const engine = await open(disk, { begin });
+    for (let number = 0; number < 20; number++) await engine.write(message(number), "later");
+    await engine.settled();
+    await engine.maintain().then(() => engine.settled());
+    assert.equal(begin.mock.callCount(), 2);
+    disk.restart("power failure");
+    assert.equal((await readEntries(await open(disk), allKeys)).length, 20);
+  }
+});
+
+test("a checkpoint of only the deletions keeps every log file", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const first = await open(disk, { begin: () => Promise.reject(new Error("broken")) });
+  for (let number = 0; number < 20; number++) await first.write(message(number), "now");
+  disk.restart("kill");
+  disk.capacity = 0;
+  const engine = await open(disk);
+  await engine.maintain().then(() => engine.settled());
+  disk.restart("kill");
+  disk.capacity = Infinity;
+  assert.equal((await readEntries(await open(disk), allKeys)).length, 20);
+});
+
+async function openLog(files: LogFiles): Promise<CommitLog> {
+  return CommitLog.open(files, await readLog(files, 1, () => {}), () => assert.fail("no record is unsynced"));
+}
+
+test("no part of a failed record stays in the log", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const { files } = disk.open();
+  const log = await openLog(files);
+  disk.capacity = 500;
+  await assert.rejects(log.append(Buffer.alloc(1000, 1), "now"), /no space/);
+  await log.append(message(1).bytes, "now");
+  assert.equal((await readLog(files, 1, () => {})).interrupted, null);
+});
+
+test("after a failed attempt to create the next log file, only that file gets records", async (context) => {
+  const { files } = new FaultyDisk(new SeededRandom(1)).open();
+  const log = await openLog(files);
+  await log.append(message(1).bytes, "now");
+  context.mock.method(files, "create").mock.mockImplementationOnce(() => Promise.reject(new Error("broken")));
+  await assert.rejects(log.rotate(), /broken/);
+  await log.append(message(2).bytes, "now");
+  assert.equal((await files.read(2)).length, (await files.read(1)).length);
 });
 
 function record(file: number, offset: number, batch: Buffer, syncedSize: number = offset): Buffer {
