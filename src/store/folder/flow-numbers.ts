@@ -77,9 +77,10 @@ export async function skipFlowNumbers(database: Database): Promise<void> {
 
 /** Like {@link skipFlowNumbers}, but only if the database file is new since the last call: a copy, or a repair. */
 export async function skipFlowNumbersIfCopied({ path, database }: JournalDatabase): Promise<void> {
-  const { birthtimeNs, ino } = await stat(join(path, storeFolder, checkpointFile), { bigint: true });
-  // Some file systems assign new inode numbers at each mount, and others have no creation time.
-  const origin = Buffer.from(String(birthtimeNs > 0n ? birthtimeNs : ino));
+  const { birthtimeNs, ctimeNs, ino } = await stat(join(path, storeFolder, checkpointFile), { bigint: true });
+  // Some file systems assign new inode numbers at each mount, and others have no creation time. Node.js then reports
+  // zero or the time of the last change.
+  const origin = Buffer.from(String(birthtimeNs > 0n && birthtimeNs !== ctimeNs ? birthtimeNs : ino));
   const stored = await getValue(database, TimeKey.origin);
   if (stored !== null && contentOf(TimeKey.origin, stored)?.equals(origin) === true) return;
   await skipFlowNumbers(database);
