@@ -153,7 +153,7 @@ async function main(): Promise<boolean> {
   if (values.watch) return watchFiles(files, values.name, listener);
   endStuckFiles(files.some(isReleaseTest) ? releaseSecondsMax : fileSecondsMax);
   if (values.nodes !== undefined) return runOnNodes(Number(values.nodes), files, values.name);
-  if (!(await runFiles(files, values.name, listener))) return false;
+  if (!(await runInLanes(files, values.name, listener))) return false;
   const narrowed = positionals.length > 0 || values.listener !== undefined || values.shards !== undefined;
   return values.all && !narrowed ? runVariants(values.name) : true;
 }
@@ -194,6 +194,18 @@ async function runOnNodes(count: number, files: readonly string[], name: string 
     if (!(error instanceof SkipTest)) throw error;
     return reportSkippedRun("tests on the nodes of a cluster", error.message);
   }
+}
+
+/**
+ * Cluster tests mostly wait for leases and elections, so they run in a lane of their own beside the other files. They
+ * run one at a time, because several clusters on one machine would delay each other's heartbeats.
+ */
+async function runInLanes(files: readonly string[], name: string | undefined, listener: string): Promise<boolean> {
+  const clusters = files.filter((file) => file.startsWith("test/system/cluster"));
+  const others = files.filter((file) => !clusters.includes(file));
+  if (clusters.length === 0 || others.length === 0) return runFiles(files, name, listener);
+  const results = await Promise.all([runFiles(clusters, name, listener, 1), runFiles(others, name, listener)]);
+  return results.every(Boolean);
 }
 
 /**
