@@ -1,6 +1,7 @@
 import type { IncomingMessage, RequestListener, Server } from "node:http";
 import { fastify, type FastifyError, type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
 import { type Clock, defaultValuesMax, exceedsValues, type Logger, nameOfPart } from "../base/mod.ts";
+import { deriveBodyLimits } from "./body-limit.ts";
 import type { Health } from "./health.ts";
 import type { Metrics } from "../telemetry/mod.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
@@ -23,7 +24,7 @@ export interface HttpAppDependencies {
   readonly extend?: (app: FastifyInstance) => Promise<void>;
 }
 
-/** The default limit. Routes that take a body set their own. */
+/** The limit of a route without a body schema. */
 const bodyBytesMax = 1024;
 /** A URL must be able to hold any topic: 65,535 bytes, each percent-encoded as three. */
 export const headerBytesMax: number = 3 * 65_535 + 8192;
@@ -67,6 +68,7 @@ export async function createHttpApp({
     },
   });
   app.server.maxConnections = connectionsMax;
+  deriveBodyLimits(app, bodyBytesMax);
   limitPipelines(app.server);
   limitJson(app, valuesMax ?? defaultValuesMax);
   app.addHook("onRequest", async ({ raw }, reply) => {
