@@ -18,13 +18,15 @@ interface PollState<Data> {
 }
 
 /**
- * Calls `load` now, and again `intervalMilliseconds` after each result. Pauses while the tab is hidden. A change of
- * `dependencies` discards the data and starts over. An interval of null loads once, and a `load` of null loads nothing.
+ * Calls `load` now, and again `intervalMilliseconds` after each result. Pauses while the tab is hidden, unless
+ * `runsWhenHidden` is set. A change of `dependencies` discards the data and starts over. An interval of null loads
+ * once, and a `load` of null loads nothing.
  */
 export function usePoll<Data>(
   load: (() => Promise<Data>) | null,
   intervalMilliseconds: number | null,
   dependencies: readonly unknown[] = [],
+  { runsWhenHidden = false }: { readonly runsWhenHidden?: boolean } = {},
 ): Poll<Data> {
   const [state, setState] = useState<PollState<Data> | null>(null);
   const [refreshes, setRefreshes] = useState(0);
@@ -49,17 +51,17 @@ export function usePoll<Data>(
       }
       if (isStopped()) return;
       phase = intervalMilliseconds === null ? "stopped" : "waiting";
-      if (intervalMilliseconds !== null) timer = setTimeout(pollIfVisible, intervalMilliseconds);
+      if (intervalMilliseconds !== null) timer = setTimeout(pollIfWanted, intervalMilliseconds);
     };
-    const pollIfVisible = (): void => {
-      if (!document.hidden) void poll();
+    const pollIfWanted = (): void => {
+      if (runsWhenHidden || !document.hidden) void poll();
     };
-    pollIfVisible();
-    document.addEventListener("visibilitychange", pollIfVisible);
+    pollIfWanted();
+    document.addEventListener("visibilitychange", pollIfWanted);
     return () => {
       phase = "stopped";
       clearTimeout(timer);
-      document.removeEventListener("visibilitychange", pollIfVisible);
+      document.removeEventListener("visibilitychange", pollIfWanted);
     };
   }, [...dependencies, intervalMilliseconds, refreshes, load === null]);
   const { data = null, problem = null } = isCurrent(state) ? state : {};

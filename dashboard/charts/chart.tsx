@@ -21,6 +21,8 @@ interface ChartProps {
   readonly format?: (value: number) => string;
   /** False fits the value axis to the values, which suits a temperature. */
   readonly isZeroBased?: boolean;
+  /** True holds each value until the next, which suits a boolean. */
+  readonly isStepped?: boolean;
   /** The number of the first line's color, from 1 to 6. */
   readonly color?: number;
 }
@@ -38,6 +40,7 @@ export function Chart({
   seconds = 300,
   format = short,
   isZeroBased = true,
+  isStepped = false,
   color = 1,
 }: ChartProps) {
   const container = useRef<HTMLDivElement>(null);
@@ -55,6 +58,7 @@ export function Chart({
         created = createPlot(target, {
           colors,
           isZeroBased,
+          isStepped,
           seconds: () => latest.current.seconds,
           format: (value) => latest.current.format(value),
           onHover: setHovered,
@@ -68,7 +72,7 @@ export function Chart({
       created?.destroy();
       setPlot(null);
     };
-  }, [colors.join(), isZeroBased]);
+  }, [colors.join(), isZeroBased, isStepped]);
   useEffect(() => {
     const values = lines.map((line) => line.values);
     if (plot !== "failed") plot?.draw(times, values);

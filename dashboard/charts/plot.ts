@@ -8,6 +8,7 @@ export interface PlotOptions {
   /** The CSS variable of each line's color. */
   readonly colors: readonly string[];
   readonly isZeroBased: boolean;
+  readonly isStepped: boolean;
   /** Returns the length of the time axis. */
   readonly seconds: () => number;
   readonly format: (value: number) => string;
@@ -24,11 +25,13 @@ export interface TimePlot {
 /** Draws into an element whose CSS sets the size, the text color and, as border color, the color of the grid. */
 export function createPlot(
   target: HTMLElement,
-  { colors, isZeroBased, seconds, format, onHover }: PlotOptions,
+  { colors, isZeroBased, isStepped, seconds, format, onHover }: PlotOptions,
 ): TimePlot {
   const style = getComputedStyle(target);
   const axis = { stroke: () => style.color, font: `11px ${style.fontFamily}`, ticks: { show: false } };
   const size = (): { width: number; height: number } => ({ width: target.clientWidth, height: target.clientHeight });
+  const steps = isStepped ? Plot.paths.stepped?.({ align: 1 }) : undefined;
+  const paths = steps === undefined ? {} : { paths: steps };
   const plot = new Plot(
     {
       ...size(),
@@ -73,7 +76,7 @@ export function createPlot(
           // The dot on the latest value also shows a line that is too short to be seen.
           const points = { show: false, size: 6, fill: color, filter: ({ data }: Plot) => [data[0].length - 1] };
           // Overlapping areas would mix to gray.
-          return { width: 1.75, stroke: color, points, ...(index === 0 ? { fill: `${color}1c` } : {}) };
+          return { width: 1.75, stroke: color, points, ...paths, ...(index === 0 ? { fill: `${color}1c` } : {}) };
         }),
       ],
     },

@@ -38,6 +38,8 @@ export interface DraftOptions {
   readonly mode: "form" | "yaml";
   /** Further fields of the preview request. */
   readonly extra: Values;
+  /** The values that a new definition starts with. */
+  readonly example: Values;
 }
 
 /** The result of {@link useDefinitionDraft}. */
@@ -88,12 +90,12 @@ export function useSchemas(): {
 
 /** Keeps the content across navigation, previews it continuously, and converts it when the mode changes. */
 export function useDefinitionDraft<Result>(options: DraftOptions): DefinitionDraft<Result> {
-  const { collection, name, saved, mode, extra } = options;
+  const { collection, name, saved, mode, extra, example } = options;
   const key = draftPath(collection, name);
   const [state, setState] = useState(() => {
     const kept = draftOf(key);
     if (kept !== undefined) return { content: JSON.parse(kept.text) as Content, tag: kept.tag, isDirty: true };
-    const content: Content = name === null ? { text: "", values: {} } : { text: saved.text };
+    const content: Content = name === null ? { text: "", values: example } : { text: saved.text };
     return { content, tag: saved.tag, isDirty: false };
   });
   const { content, tag, isDirty } = state;

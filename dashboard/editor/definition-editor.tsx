@@ -53,6 +53,8 @@ interface EditorProps<Result> extends Pick<DraftOptions, "collection" | "name"> 
   readonly form: (props: DefinitionFormProps) => ComponentChildren;
   readonly outcome: (result: Result) => ComponentChildren;
   readonly extra?: Values;
+  /** The values that a new definition starts with. */
+  readonly example?: Values;
   /** True if the form has unsaved input besides the definition. */
   readonly hasOtherInput?: boolean;
   /** Runs once the definition is known to be valid. Resolving to false cancels the save. */
@@ -136,10 +138,10 @@ export function NameField({ label, value, onChange, problems }: NameFieldProps) 
 type LoadedProps<Result> = EditorProps<Result> & Pick<DefinitionFormProps, "schemas"> & { readonly saved: Saved };
 
 function LoadedEditor<Result extends Message>(props: LoadedProps<Result>) {
-  const { collection, name, saved, extra = {}, onClose } = props;
+  const { collection, name, saved, extra = {}, example = {}, onClose } = props;
   const [labels, common] = [texts(), commonTexts()];
   const mode = queryParameter("edit") === "yaml" ? "yaml" : "form";
-  const draft = useDefinitionDraft<Result>({ collection, name, saved, mode, extra });
+  const draft = useDefinitionDraft<Result>({ collection, name, saved, mode, extra, example });
   const [newName, setNewName] = useDraftState(`${draftPath(collection, name)}/name`, "");
   const [rejection, setRejection] = useState<{ failure: Failure; errors: readonly FormProblem[] } | null>(null);
   const [conflict, setConflict] = useState<Saved | null>(null);

@@ -425,6 +425,7 @@ export interface ApiSchemas {
         readonly encoding: "text" | "base64" | null;
         readonly payloadBytes: number;
         readonly truncated: boolean;
+        readonly retain: boolean;
       } | null;
       readonly depth: number;
     }[];
@@ -460,10 +461,12 @@ export interface ApiSchemas {
         readonly encoding: "text" | "base64" | null;
         readonly payloadBytes: number;
         readonly truncated: boolean;
+        readonly retain: boolean;
       } | null;
     } | null;
     readonly messages: readonly {
       readonly id: number;
+      readonly position: number;
       readonly time: string;
       readonly qos: number;
       readonly retain: boolean;
@@ -488,6 +491,7 @@ export interface ApiSchemas {
     }[];
     readonly retained: {
       readonly id: number;
+      readonly position: number;
       readonly time: string;
       readonly qos: number;
       readonly retain: boolean;
@@ -723,6 +727,10 @@ export interface ApiSchemas {
       readonly tenant?: string;
     }[];
     readonly error: number;
+  };
+  readonly BackupOutcome: {
+    readonly state: "unknown" | "running" | "complete" | "incomplete" | "aborted";
+    readonly missing: number;
   };
   readonly RateLimits: {
     readonly scope: "client" | "user" | "group" | "listener" | "tenant";

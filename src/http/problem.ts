@@ -27,6 +27,7 @@ export const problemKinds = {
   "no-cluster": { status: 404, title: "Clustering is not enabled" },
   "message-refused": { status: 422, title: "The flow cannot publish the message" },
   "retained-not-found": { status: 404, title: "The topic has no retained message" },
+  "subscription-not-found": { status: 404, title: "Subscription not found" },
   "user-not-found": { status: 404, title: "User not found" },
   "user-exists": { status: 409, title: "User already exists" },
   "access-rule-not-found": { status: 404, title: "The line has no access rule" },

@@ -31,9 +31,11 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
   const isDeletion = publication.retain && publication.isEmpty && retained.get(topic.name) !== null;
   // Refuse instead of throwing: the caller may have the topic from a client and need not know the topic limits.
   if (limitOf(router, topic) !== null && !isDeletion) return Promise.resolve(refused);
+  const isSystem = message.topic.startsWith("$SYS/");
   const run = (): Promise<PublishReport> =>
     shard.act(refused, async () => {
       journal.begin();
+      if (isSystem) shard.context.statistics.systemMessagesPublished++;
       const outcome = dispatcher.publish(publication, topic);
       if (journal.ticket > journal.committed) await shard.safe();
       return reports.get(outcome) ?? refused;

@@ -1,10 +1,10 @@
 import { disconnectClient } from "../connection/mod.ts";
-import { ReasonCode } from "../protocol/mod.ts";
+import { ReasonCode, filterText, parseFilter, qualified } from "../protocol/mod.ts";
 import { LocalSession, OutState } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import { type MessageReport, messageReport, payloadBytesMax } from "./retained.ts";
-import { sessionKeyOf } from "./tenants.ts";
+import { sessionKeyOf, checkedTenant } from "./tenants.ts";
 
 /** A message in a client's queue. */
 export interface QueuedReport extends MessageReport {
@@ -60,6 +60,33 @@ export function endSession(shard: OperationShard, args: ClientArgs): Promise<tru
     disconnectClient(context, clientId, ReasonCode.administrativeAction, "the session was ended");
     const session = sessions.get(clientId);
     if (session !== null) sessions.end(session);
+    return true;
+  });
+}
+
+/**
+ * Removes a subscription of an offline session. Messages that are already queued stay in the queue.
+ * @returns false if the session has no such subscription; null if this shard has no such offline session
+ */
+export function unsubscribeOffline(
+  shard: OperationShard,
+  args: ClientArgs & { readonly filter: string },
+): Promise<boolean | null> {
+  const clientId = sessionKeyOf(args);
+  const target = parseFilter(args.filter);
+  const { sessions, journal, router } = shard.context.dependencies;
+  return shard.act(null, async () => {
+    const session = sessions.get(clientId);
+    // The subscriptions of a flow follow from its definition.
+    if (session === null || session.online || session instanceof LocalSession) return null;
+    const routed = target && { ...target, filter: qualified(checkedTenant(args.tenant), target.filter) };
+    const subscription = routed && session.subscriptions.get(routed);
+    if (routed === null || subscription === null) return false;
+    journal.begin();
+    router.unsubscribe(subscription);
+    session.subscriptions.delete(subscription);
+    session.recordUnsubscription(filterText(routed));
+    if (journal.ticket > journal.committed) await shard.safe();
     return true;
   });
 }

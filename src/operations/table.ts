@@ -92,7 +92,7 @@ import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
 import { listRetained, type MessageReport, type RetainedArgs } from "./retained.ts";
 import type { FilePlan, PlanFlowArgs } from "./file-plan.ts";
-import { endSession, type QueueReport, type QueueArgs, showQueue } from "./sessions.ts";
+import { endSession, type QueueReport, type QueueArgs, showQueue, unsubscribeOffline } from "./sessions.ts";
 import {
   changeRule,
   type ChangeRuleArgs,
@@ -215,6 +215,8 @@ export interface Operations {
   readonly subscribeClient: Single<SubscribeArgs, ReasonCode | null>;
   /** Removes a client's subscription. Returns null if the client is not connected. */
   readonly unsubscribeClient: Single<ClientFilterArgs, ReasonCode | null>;
+  /** Removes a subscription of an offline session. Returns null without such a session, false without the filter. */
+  readonly unsubscribeOffline: Single<ClientFilterArgs, boolean | null>;
   /** Checks whether the access rules let a client publish to a topic. Returns null if the client is not connected. */
   readonly mayPublish: Single<ClientTopicArgs, boolean | null>;
   /** Deletes a connected or offline client's session. Returns null if there is no session. */
@@ -416,6 +418,7 @@ const operations: Operations = {
   disconnectClient: onClientsShard(disconnect),
   subscribeClient: onClientsShard(subscribe),
   unsubscribeClient: onClientsShard(unsubscribe),
+  unsubscribeOffline: onClientsShard(unsubscribeOffline),
   mayPublish: onClientsShard(isPublishAllowed),
   endSession: onClientsShard(endSession),
   clientSubscriptions: onClientsShard(listSubscriptions),

@@ -10,7 +10,7 @@ import {
   type TopicFilter,
   type TopicName,
 } from "../protocol/mod.ts";
-import type { Publication } from "../store/mod.ts";
+import type { Publication, RetainedPage } from "../store/mod.ts";
 import type { OperationShard } from "./operation.ts";
 import { checkedTenant, routedTopicOf, type TenantArgs } from "./tenants.ts";
 
@@ -126,6 +126,8 @@ export function propertiesOfSample({ properties, messageExpiryInterval }: TopicS
 export interface RetainedSamplesArgs extends TenantArgs {
   /** Only this topic, with a longer payload. Default: previews of all topics, including those that begin with `$`. */
   readonly topic?: string;
+  /** Only the messages whose payload contains this text, ignoring case. The first mebibyte of each is searched. */
+  readonly contains?: string;
   /** The `next` cursor of the previous page. */
   readonly after?: string | null;
 }
@@ -137,6 +139,8 @@ export interface RetainedSamples {
 }
 
 const retainedPerPage = 500;
+/** A page of a search ends with the message that reaches this many payload bytes, because searching blocks clients. */
+const searchedBytesMax = 256 * 1024;
 
 /**
  * Returns a page of the retained messages of one tenant, or of the retained messages without a tenant.
@@ -160,7 +164,22 @@ export function listRetainedSamples({ context }: OperationShard, args: RetainedS
   const filters = tenant === undefined ? [null] : [qualified(tenant, "#"), `${qualified(tenant, "$").slice(0, -1)}#`];
   const index = Number(after?.[0] ?? 0);
   const start = after === null || after.length === 1 ? null : (after.slice(2) as TopicName);
-  const { messages, next } = retained.page(filters[index] as TopicFilter | null, start, retainedPerPage);
+  const page = retained.page(filters[index] as TopicFilter | null, start, retainedPerPage);
+  const { messages, next } = args.contains === undefined ? page : searched(page, args.contains.toLowerCase());
   const following = index + 1 < filters.length ? String(index + 1) : null;
   return { items: itemsOf(messages, sampleBytes.preview), next: next === null ? following : `${index}:${next}` };
+}
+
+/** @param text in lower case */
+function searched({ messages, next }: RetainedPage, text: string): RetainedPage {
+  const found: Publication[] = [];
+  let bytes = 0;
+  for (const message of messages) {
+    const payload = message.payload.subarray(0, sampleBytes.followed);
+    const content = Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString("utf8");
+    if (content.toLowerCase().includes(text)) found.push(message);
+    bytes += payload.length;
+    if (bytes >= searchedBytesMax) return { messages: found, next: message.topic.name };
+  }
+  return { messages: found, next };
 }

@@ -133,6 +133,8 @@ export class Statistics {
   bytesSent = 0;
   /** PUBLISH packets handed to the router, by the clients and by the server. */
   messagesPublished = 0;
+  /** The part of `messagesPublished` that the server has published under `$SYS/`. */
+  systemMessagesPublished = 0;
   /** Copies handed to connections. */
   messagesDelivered = 0;
   /** Payload bytes of published and delivered messages. */

@@ -13,6 +13,7 @@ export const historyNames = [
   "akasa_queued_messages",
   "akasa_queued_bytes",
   "akasa_messages_published_total",
+  "akasa_messages_received_total",
   "akasa_messages_delivered_total",
   "akasa_messages_dropped_total",
   "akasa_denied_total",

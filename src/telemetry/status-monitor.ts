@@ -77,7 +77,7 @@ class Tracker {
   record(clock: Clock, values: MetricValues): void {
     this.#detector.record(clock.wallTime(), values);
     const at = clock.now();
-    const published = sumOf(values, "akasa_messages_published_total");
+    const published = sumOf(values, "akasa_messages_received_total");
     const now = { at, published, delivered: sumOf(values, "akasa_messages_delivered_total") };
     while (at - (this.#counts[1]?.at ?? at) >= rateMilliseconds) this.#counts.shift();
     const [base = now] = this.#counts;

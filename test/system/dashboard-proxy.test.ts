@@ -4,6 +4,7 @@ import { startTestApi } from "../kit/api-under-test.ts";
 import { dashboardBrowser } from "../kit/dashboard-page.ts";
 import { startNginx } from "../kit/nginx.ts";
 import { RawClient } from "../kit/raw-client.ts";
+import { akasa } from "./akasa-process.ts";
 import { scenario } from "./scenario.ts";
 
 const browser = dashboardBrowser();
@@ -57,3 +58,16 @@ scenario("a proxy's user sees the dashboard in a frame, without a second login",
   await dashboard.page.frameLocator("iframe").getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
   await meter.expectDisconnect(0x98);
 });
+
+scenario(
+  "akasa disconnect reaches a client with a slash in its identifier through a proxy that strips a prefix",
+  async () => {
+    await using api = await startTestApi({ listeners: { http: { base_path: "/akasa" } } });
+    await using nginx = await startNginx(guideLocation(`${api.admin.url}/`));
+    const meter = await RawClient.connected(api.admin, 5, { clientId: "site/7" });
+    const url = `http://127.0.0.1:${nginx.port}/akasa`;
+    const { exitCode, errors } = await akasa("disconnect", "site/7", "--url", url, "--key", api.keys.operator).finished;
+    assert.equal(exitCode, 0, errors);
+    await meter.expectDisconnect(0x98);
+  },
+);

@@ -123,7 +123,9 @@ scenario("an incomplete backup fails, lists the loss, and keeps the live file an
   const saved = readFileSync(`${target}.incomplete`, "utf8");
   const loss = assertAccounted(saved);
   assert.match(errors, loss);
-  assertAccounted(await (await api.request("/backup")).text());
+  assertAccounted(await (await api.request("/backup?id=download")).text());
+  const missing = Number(/^\d+/.exec(loss.source)?.[0]);
+  assert.deepEqual(await api.json("/backup/outcome?id=download"), { state: "incomplete", missing });
 
   const importing = akasa("import", join(folder, "restored"));
   importing.endInput(saved);

@@ -107,7 +107,16 @@ export function BansTab({ canAdd }: { canAdd: boolean }) {
   );
 }
 
-function BanDialog({ ban, onSaved, onClose }: { ban: Ban | null; onSaved: () => void; onClose: () => void }) {
+interface BanDialogProps {
+  /** The ban to change, or null to add a ban. */
+  readonly ban: Ban | null;
+  /** The client that a new ban starts with. */
+  readonly proposed?: Pick<Ban, "name" | "tenant">;
+  readonly onSaved: () => void;
+  readonly onClose: () => void;
+}
+
+export function BanDialog({ ban, proposed, onSaved, onClose }: BanDialogProps) {
   const labels = texts();
   const save = async ({ endsInSeconds, ...target }: Values): Promise<void> => {
     const { cause, name, tenant } = ban ?? (target as Pick<Ban, "cause" | "name" | "tenant">);
@@ -121,7 +130,7 @@ function BanDialog({ ban, onSaved, onClose }: { ban: Ban | null; onSaved: () => 
     <RequestDialog
       title={ban === null ? labels.addBan : labels.changeBan(nameOf(ban))}
       operation="PUT /bans"
-      initial={{ cause: "client", endsInSeconds: ban?.endsInSeconds === null ? 0 : 3600 }}
+      initial={{ ...proposed, cause: "client", endsInSeconds: ban?.endsInSeconds === null ? 0 : 3600 }}
       fields={({ cause }) => ({
         cause: ban === null && { title: labels.kind, enum: ["client", "user", "address"], enumTitles: labels.causes },
         name: ban === null && { title: labels.name, placeholder: cause === "address" ? "192.0.2.0/24" : "" },

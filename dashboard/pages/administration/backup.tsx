@@ -1,15 +1,22 @@
 import { DatabaseBackup, Download } from "lucide-preact";
+import { useState } from "preact/hooks";
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+import { call } from "../../api/client.ts";
+import { usePoll } from "../../api/poll.ts";
 import { LinkButton } from "../../ui/button.tsx";
 import { Card } from "../../ui/card.tsx";
 import { CodeBlock } from "../../ui/code.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
-import { Notice } from "../../ui/problem.tsx";
-import { toast } from "../../ui/toast.tsx";
+import { exact } from "../../ui/format.ts";
+import { Notice, Problem } from "../../ui/problem.tsx";
 import { texts } from "./texts.ts";
 
 /** Offers the backup as a link, so that the browser streams it to disk and reports a truncated download. */
 export function BackupTab({ isAvailable }: { isAvailable: boolean }) {
   const labels = texts();
+  const [ids, setIds] = useState<{ next: string; started: string | null }>(() => ({ next: newId(), started: null }));
+  // The link must keep its address until the browser has followed it.
+  const start = (): void => void setTimeout(() => setIds({ next: newId(), started: ids.next }));
   if (!isAvailable)
     return (
       <Card>
@@ -20,8 +27,8 @@ export function BackupTab({ isAvailable }: { isAvailable: boolean }) {
     );
   const file = `akasa-${new Date().toISOString().slice(0, 10)}.ndjson`;
   const download = (
-    <span onClick={() => toast(labels.downloading, "info")}>
-      <LinkButton variant="primary" icon={Download} href="api/v1/backup" download={file}>
+    <span onClick={start}>
+      <LinkButton variant="primary" icon={Download} href={`api/v1/backup?id=${ids.next}`} download={file}>
         {labels.download}
       </LinkButton>
     </span>
@@ -29,7 +36,10 @@ export function BackupTab({ isAvailable }: { isAvailable: boolean }) {
   return (
     <>
       <Card title={labels.backupTitle} description={labels.backupHelp} actions={download}>
-        <Notice>{labels.backupExcludes}</Notice>
+        <div class="stack">
+          {ids.started !== null && <Outcome key={ids.started} id={ids.started} />}
+          <Notice>{labels.backupExcludes}</Notice>
+        </div>
       </Card>
       <Card title={labels.restoreTitle} description={labels.restoreHelp}>
         <div class="stack">
@@ -39,5 +49,34 @@ export function BackupTab({ isAvailable }: { isAvailable: boolean }) {
         </div>
       </Card>
     </>
+  );
+}
+
+/** `crypto.randomUUID` is missing on plain HTTP. */
+function newId(): string {
+  return crypto.getRandomValues(new BigUint64Array(2)).join("-");
+}
+
+/** Shows whether a download is a complete backup. The page never sees the file, so the broker reports its last line. */
+function Outcome({ id }: { id: string }) {
+  const labels = texts();
+  const [final, setFinal] = useState<ApiSchemas["BackupOutcome"] | null>(null);
+  const load = async (): Promise<void> => {
+    const outcome = await call<ApiSchemas["BackupOutcome"]>(`backup/outcome?id=${id}`);
+    if (outcome.state !== "unknown" && outcome.state !== "running") setFinal(outcome);
+  };
+  const { problem } = usePoll(final === null ? load : null, 500);
+  if (final === null)
+    return problem === null ? <Notice role="status">{labels.downloading}</Notice> : <Problem text={problem} />;
+  if (final.state === "complete")
+    return (
+      <Notice tone="success" role="status">
+        {labels.backupComplete}
+      </Notice>
+    );
+  return (
+    <Notice tone="danger" role="alert">
+      {final.state === "incomplete" ? labels.backupIncomplete(exact(final.missing)) : labels.backupAborted}
+    </Notice>
   );
 }

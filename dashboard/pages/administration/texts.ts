@@ -61,6 +61,10 @@ export const texts = defineTexts({
     backupExcludes:
       "The backup does not include the configuration, users, access rules or keys. Copy those files separately.",
     download: "Download backup",
+    backupComplete: "The broker has sent a complete backup.",
+    backupIncomplete: (count: string) =>
+      `The backup is incomplete. Messages that are missing or corrupt in the store: ${count}. The last line of the file lists them. Keep your previous backup.`,
+    backupAborted: "The download was aborted, so the file is not a usable backup. See the broker log, and try again.",
     downloading: "The browser is downloading the backup.",
     restoreTitle: "Restore",
     restoreHelp: "Import the file into an empty data directory, and start the broker with that directory.",
@@ -133,6 +137,10 @@ export const texts = defineTexts({
     backupHelp: "会话、队列、保留消息和延迟消息的一致性快照。客户端保持连接。",
     backupExcludes: "备份不包含配置、用户、访问规则和密钥，请单独复制这些文件。",
     download: "下载备份",
+    backupComplete: "服务器已发送完整的备份。",
+    backupIncomplete: (count) =>
+      `备份不完整：存储中有 ${count} 条消息缺失或损坏，文件的最后一行列出了这些消息。请保留之前的备份。`,
+    backupAborted: "下载已中止，该文件不是可用的备份。请查看服务器日志后重试。",
     downloading: "浏览器正在下载备份。",
     restoreTitle: "恢复",
     restoreHelp: "将文件导入空的数据目录，然后使用该目录启动服务器。",

@@ -25,6 +25,19 @@ export async function disconnect({ clientId, tenant }: ClientName): Promise<bool
   );
 }
 
+/** @param path the API path of the client's subscriptions */
+export async function removeSubscription(path: string, filter: string): Promise<boolean> {
+  const labels = texts();
+  const question = {
+    title: `${labels.removeSubscription(filter)}?`,
+    message: labels.removalEffect,
+    action: labels.remove,
+  };
+  if (!(await confirm(question))) return false;
+  const query = `${path.includes("?") ? "&" : "?"}${new URLSearchParams({ filter })}`;
+  return perform(call(path + query, "DELETE"), labels.subscriptionRemoved(filter));
+}
+
 /** Ends the sessions of these clients, if they are offline. */
 export function endSessionsOf(names: readonly ClientName[]): Promise<boolean> {
   const clients = names.map(({ clientId, tenant }) => ({ clientId, tenant }));

@@ -1,4 +1,4 @@
-import { Activity, Trash2, Unplug } from "lucide-preact";
+import { Activity, Trash2, Unplug, X } from "lucide-preact";
 import { useEffect } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { call, inTenant, isLimitedToTenant, mayOperate, nameInPath, type Page, withTenant } from "../../api/client.ts";
@@ -19,11 +19,12 @@ import { DetailPane } from "../../ui/split-view.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { Trace } from "../messages/trace.tsx";
-import { disconnect, endSessionsOf } from "./client-actions.ts";
+import { disconnect, endSessionsOf, removeSubscription } from "./client-actions.ts";
 import { type ClientName, detailsHref } from "./client-name.ts";
 import { type Client, ClientState, protocolNames } from "./client-state.tsx";
 import { ConnectAnswer, ExplainForm } from "./explain.tsx";
 import { disconnectText } from "./reasons.ts";
+import { RestrictClient } from "./restrict-client.tsx";
 import { texts } from "./texts.ts";
 
 interface DetailsProps {
@@ -43,10 +44,12 @@ export function ClientDetails({ name, conflict, onChange }: DetailsProps) {
   const title = withTenant(clientId, name.tenant);
   const isTraced = mayOperate() && queryParameter("trace") !== "";
   const close = (): void => navigate(detailsHref(null));
-  const act = async (action: Promise<boolean>): Promise<void> => {
-    if (!(await action)) return;
+  const changed = (): void => {
     refresh();
     onChange();
+  };
+  const act = async (action: Promise<boolean>): Promise<void> => {
+    if (await action) changed();
   };
   return (
     <DetailPane title={<Code>{title}</Code>} onClose={close}>
@@ -64,6 +67,7 @@ export function ClientDetails({ name, conflict, onChange }: DetailsProps) {
             {labels.trace}
           </Button>
         )}
+        {mayOperate() && !isLimitedToTenant() && <RestrictClient name={name} onChange={changed} />}
         {mayOperate() && client?.connected === true && (
           <Button size="small" variant="danger" icon={Unplug} onClick={() => act(disconnect(name))}>
             {labels.disconnect}
@@ -174,6 +178,9 @@ function Subscriptions({ path, count }: { path: string; count: number }) {
   const labels = texts();
   const list = useList<ApiSchemas["Subscription"]>();
   useEffect(() => list.load(path), [path, count]);
+  const remove = async (filter: string): Promise<void> => {
+    if (await removeSubscription(path, filter)) list.load(path);
+  };
   return (
     <section class="clients-section">
       <div class="actions">
@@ -186,7 +193,18 @@ function Subscriptions({ path, count }: { path: string; count: number }) {
       <ul class="clients-filters">
         {list.items?.map(({ filter, qos, noLocal }) => (
           <li key={filter}>
-            <Code>{filter}</Code> <Badge>QoS {qos}</Badge> {noLocal && <Badge>No Local</Badge>}
+            <span>
+              <Code>{filter}</Code> <Badge>QoS {qos}</Badge> {noLocal && <Badge>No Local</Badge>}
+            </span>
+            {mayOperate() && (
+              <Button
+                variant="ghost"
+                size="small"
+                icon={X}
+                label={labels.removeSubscription(filter)}
+                onClick={() => remove(filter)}
+              />
+            )}
           </li>
         ))}
       </ul>

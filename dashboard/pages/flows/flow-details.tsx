@@ -2,6 +2,7 @@ import { Pause, Pencil, Play, PlugZap, Trash2 } from "lucide-preact";
 import { call, mayAdminister, mayOperate } from "../../api/client.ts";
 import { links } from "../../app/links.ts";
 import { navigate } from "../../app/router.ts";
+import { SavedDefinition } from "../../editor/saved-definition.tsx";
 import { Badge } from "../../ui/badge.tsx";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { confirm } from "../../ui/dialog.tsx";
@@ -76,6 +77,7 @@ export function FlowDetails({ name, flows, onChange }: DetailsProps) {
           )}
         </section>
       ))}
+      {state !== "orphaned" && <SavedDefinition collection="flows" name={name} />}
     </DetailPane>
   );
 }

@@ -15,17 +15,19 @@ import { texts } from "./texts.ts";
 interface LimitFormProps {
   /** The limits to change, or null to add limits. */
   readonly edited: RateLimits | null;
+  /** The client that new limits start with. */
+  readonly proposed?: Pick<RateLimits, "name" | "tenant">;
   readonly existing: readonly RateLimits[];
   readonly onSaved: () => void;
   readonly onClose: () => void;
 }
 
-export function LimitForm({ edited, existing, onSaved, onClose }: LimitFormProps) {
+export function LimitForm({ edited, proposed, existing, onSaved, onClose }: LimitFormProps) {
   const labels = texts();
   const isNew = edited === null;
   const [scope, setScope] = useState(edited?.scope ?? "client");
-  const [name, setName] = useState(edited?.name ?? "");
-  const [tenant, setTenant] = useState(edited?.tenant ?? "");
+  const [name, setName] = useState((edited ?? proposed)?.name ?? "");
+  const [tenant, setTenant] = useState((edited ?? proposed)?.tenant ?? "");
   const [, problem, request] = useRequest<void>();
   const tenants = usePoll(() => call<Page<unknown>>("tenants"), null).data?.items ?? [];
   const hasTenant = scope !== "listener" && scope !== "tenant" && (tenants.length > 0 || tenant !== "");

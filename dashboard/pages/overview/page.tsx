@@ -72,7 +72,7 @@ export function OverviewPage() {
           {...{ times, seconds }}
           format={perSecond}
           lines={[
-            { label: labels.in, values: rate("akasa_messages_published_total") },
+            { label: labels.in, values: rate("akasa_messages_received_total") },
             { label: labels.out, values: rate("akasa_messages_delivered_total") },
           ]}
         />

@@ -48,9 +48,9 @@ export function Tiles({ metrics, status }: { metrics: Metrics; status: ApiSchema
     {
       name: labels.messagesIn,
       icon: ArrowDownToLine,
-      value: perSecond(rate("akasa_messages_published_total") ?? status?.messagesInPerSecond ?? 0),
+      value: perSecond(rate("akasa_messages_received_total") ?? status?.messagesInPerSecond ?? 0),
       note: labels.retained(short(now("akasa_retained_messages"))),
-      line: metrics.rate("akasa_messages_published_total"),
+      line: metrics.rate("akasa_messages_received_total"),
       color: 1,
     },
     {

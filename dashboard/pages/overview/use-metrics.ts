@@ -21,7 +21,7 @@ const names = [
   "akasa_clients",
   "akasa_queued_messages",
   "akasa_queued_bytes",
-  "akasa_messages_published_total",
+  "akasa_messages_received_total",
   "akasa_messages_delivered_total",
   "akasa_messages_dropped_total",
   "akasa_bytes_received_total",

@@ -2,6 +2,7 @@ import { Pencil, Trash2, Undo2 } from "lucide-preact";
 import { call, mayAdminister, putFile } from "../../api/client.ts";
 import { links } from "../../app/links.ts";
 import { navigate } from "../../app/router.ts";
+import { SavedDefinition } from "../../editor/saved-definition.tsx";
 import { Button, LinkButton } from "../../ui/button.tsx";
 import { Code } from "../../ui/code.tsx";
 import { confirm } from "../../ui/dialog.tsx";
@@ -64,6 +65,7 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
           [labels.shadow, rule.shadow !== null && <Code>{rule.shadow.sha256.slice(0, 8)}</Code>],
         ]}
       />
+      {file?.kind === "expressions" && <SavedDefinition collection="rules" name={name} version={file.sha256} />}
       {comparison !== null && (
         <>
           <h3>{labels.shadow}</h3>

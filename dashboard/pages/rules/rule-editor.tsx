@@ -3,11 +3,15 @@ import { DefinitionEditor } from "../../editor/definition-editor.tsx";
 import { type FormSchema, SchemaForm } from "../../forms/schema-form.tsx";
 import { Badge, type Tone } from "../../ui/badge.tsx";
 import { payloadText } from "../../ui/format.ts";
+import { Notice } from "../../ui/problem.tsx";
 import { texts } from "./texts.ts";
 
 type Result = ApiSchemas["RulePreview"]["results"][number];
 
 const primary = ["filter", "where", "refuse_unless", "reason", "drop_unless", "set", "topic"];
+
+/** Harmless on any broker, because a user may save it unchanged. */
+const example = { refuse_unless: "size <= 10000000" };
 
 const tones: Readonly<Record<string, Tone>> = {
   passed: "success",
@@ -25,8 +29,16 @@ export function RuleEditor({ name, onClose }: { name: string | null; onClose: (s
       name={name}
       title={name === null ? labels.newRule : labels.editNamed(name)}
       nameLabel={labels.ruleName}
+      example={example}
       form={({ schemas, values, onChange, problems }) => (
-        <SchemaForm schema={{ ...(schemas.rule as FormSchema), primary }} value={values} {...{ onChange, problems }} />
+        <>
+          {name === null && values["refuse_unless"] === example.refuse_unless && <Notice>{labels.example}</Notice>}
+          <SchemaForm
+            schema={{ ...(schemas.rule as FormSchema), primary }}
+            value={values}
+            {...{ onChange, problems }}
+          />
+        </>
       )}
       outcome={(result) => <Outcome {...result} />}
       onClose={onClose}

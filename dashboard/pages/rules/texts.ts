@@ -28,6 +28,8 @@ export const texts = defineTexts({
     noRules: "No rules yet",
     noRulesHelp: "A rule can refuse implausible values, add fields, or move messages to another topic.",
     newRule: "New rule",
+    example:
+      "This example refuses payloads over 10 MB. Replace it with your own condition, such as payload.celsius < 100 for the filter sensors/#.",
     ruleName: "Rule name",
     filters: "Topic filters",
     passed: "Passed",
@@ -74,6 +76,8 @@ export const texts = defineTexts({
     noRules: "还没有规则",
     noRulesHelp: "规则可以拒绝不合理的数值、添加字段或更改消息的主题。",
     newRule: "新建规则",
+    example:
+      "此示例拒绝超过 10 MB 的消息内容。请替换为你自己的条件，例如对过滤器 sensors/# 使用 payload.celsius < 100。",
     ruleName: "规则名称",
     filters: "主题过滤器",
     passed: "通过",

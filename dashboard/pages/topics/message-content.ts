@@ -1,16 +1,19 @@
 // The content of a topic's messages: their fields, and the changes between two messages.
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
-import { bytesOf, hexLinesOf, type JsonLine, jsonLinesOf, numberOf, textOf, wholePayload } from "./payload.ts";
+import { bytesOf, hexLinesOf, type JsonLine, jsonLinesOf, plotValueOf, textOf, wholePayload } from "./payload.ts";
+
+/** Messages that were not recorded. During an interruption, the broker did not count them either. */
+export type Gap = { readonly kind: "skipped"; readonly count: number } | { readonly kind: "interrupted" };
 
 /** A message of the topic explorer. */
-export type Message = ApiSchemas["TopicDetail"]["messages"][number];
+export type Message = ApiSchemas["TopicDetail"]["messages"][number] & { readonly gapBefore?: Gap | undefined };
 
-/** Formats a message's decoded value or JSON payload. A plain number with a unit counts as a single value. */
+/** Formats a message's decoded value or JSON payload. A plain number or boolean counts as a single value. */
 export function linesOf(message: Message): readonly JsonLine[] | null {
   const text = message.decoded?.json ?? (message.truncated ? null : textOf(message));
   if (text === null) return null;
   const plain = { depth: 0, key: null, token: text.trim(), path: wholePayload, hasComma: false };
-  return jsonLinesOf(text) ?? (numberOf(text) === null ? null : [plain]);
+  return jsonLinesOf(text) ?? (plotValueOf(text) === null ? null : [plain]);
 }
 
 /** The values of a message by their paths. */
@@ -18,15 +21,48 @@ export function valuesOf(lines: readonly JsonLine[]): Map<string, string> {
   return new Map(lines.flatMap(({ path, token }) => (path === null ? [] : [[path, token] as const])));
 }
 
-const lastNumbers = new WeakMap<Message, { readonly path: string; readonly value: number | null }>();
+/** Cached, because a plot reads the whole history after each message. Undefined: the message lacks the field. */
+const tokens = new WeakMap<Message, Map<string, string | undefined>>();
 
-/** The number at a path. It is cached, because a plot reads the whole history after each message. */
-export function numberAt(message: Message, path: string): number | null {
-  const known = lastNumbers.get(message);
-  if (known?.path === path) return known.value;
-  const value = numberOf(linesOf(message)?.findLast((line) => line.path === path)?.token ?? "");
-  lastNumbers.set(message, { path, value });
-  return value;
+function tokenAt(message: Message, path: string): string | undefined {
+  const known = tokens.get(message) ?? new Map<string, string | undefined>();
+  tokens.set(message, known);
+  if (!known.has(path)) known.set(path, linesOf(message)?.findLast((line) => line.path === path)?.token);
+  return known.get(path);
+}
+
+/** A value of a plotted field. */
+export interface FieldPoint {
+  /** Seconds since the Unix epoch. */
+  readonly time: number;
+  /** Null interrupts the line, because messages are missing. */
+  readonly value: number | null;
+  /** The value as it was written. */
+  readonly token: string;
+}
+
+/** Returns the values of a field in order of time. Messages without the field are left out. */
+export function pointsOf(messages: readonly Message[], path: string): FieldPoint[] {
+  const points: FieldPoint[] = [];
+  let hasGap = false;
+  for (const message of messages.toSorted((a, b) => Date.parse(a.time) - Date.parse(b.time))) {
+    const token = tokenAt(message, path) ?? "";
+    const [time, value, previous] = [Date.parse(message.time) / 1000, plotValueOf(token), points.at(-1)];
+    hasGap ||= message.gapBefore !== undefined;
+    if (value === null) continue;
+    if (hasGap && previous !== undefined) points.push({ time: (previous.time + time) / 2, value: null, token: "" });
+    hasGap = false;
+    points.push({ time, value, token });
+  }
+  return points;
+}
+
+/** True if the payload or its decoded value contains a text, ignoring case. */
+export function containsText(message: Message, text: string): boolean {
+  const payload = message.encoding === "base64" ? new TextDecoder().decode(bytesOf(message)) : message.payload;
+  return [payload, message.decoded?.json].some(
+    (content) => content?.toLowerCase().includes(text.toLowerCase()) === true,
+  );
 }
 
 /** A field, line or row of bytes that differs. A side is undefined if its message lacks the part. */

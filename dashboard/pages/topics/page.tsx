@@ -1,5 +1,5 @@
 import { CircleHelp, ListTree, Pause, Play, SearchX, Trash2 } from "lucide-preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { call, inTenant, isLimitedToTenant, mayOperate, selectedTenant } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
@@ -11,15 +11,18 @@ import { useDebounced } from "../../ui/debounce.ts";
 import { Downloads } from "../../ui/downloads.tsx";
 import { EmptyState, Loading } from "../../ui/empty-state.tsx";
 import { Checkbox, SearchInput } from "../../ui/field.tsx";
-import { exact, perSecond } from "../../ui/format.ts";
+import { dateTime, exact, perSecond } from "../../ui/format.ts";
 import { PageHeader } from "../../ui/page-header.tsx";
 import { Notice, Problem } from "../../ui/problem.tsx";
 import { SplitView } from "../../ui/split-view.tsx";
 import { usePageTenant } from "../messages/page-tenant.ts";
 import { isTopicFilter } from "../messages/topic-filter.ts";
 import { deleteRetained } from "./delete-retained.ts";
+import { formatPlots } from "./plot-list.ts";
 import { texts } from "./texts.ts";
+import { ExplorerContext, Recordings } from "./topic-history.ts";
 import { TopicPane } from "./topic-pane.tsx";
+import { openPlots, TopicPlots } from "./topic-plots.tsx";
 import { TopicTree } from "./topic-tree.tsx";
 import "./topics.css";
 import { type Search, useTree } from "./tree-state.ts";
@@ -47,21 +50,27 @@ export function TopicsPage() {
   );
 }
 
-function select(topic: string | null): void {
-  const changes = { plot: null, field: null, stream: null, decode: null, level: topic === "" ? "empty" : null };
+/** The plots stay open. */
+function select(topic: string | null, previous: string | null): void {
+  const plot = formatPlots(openPlots(previous));
+  const changes = { plot, field: null, stream: null, decode: null, level: topic === "" ? "empty" : null };
   navigate(hrefWith(changes, topic === null || topic === "" ? [] : [topic]));
 }
 
 function Explorer({ tenant, selected }: { tenant: string | null; selected: string | null }) {
   const labels = texts();
   const [isPaused, setPaused] = useState(false);
+  const recordings = useMemo(() => new Recordings(tenant), []);
+  const shared = useMemo(() => ({ recordings, isPaused }), [isPaused]);
   const filter = useDebounced(queryParameter("filter"));
   const text = useDebounced(queryParameter("q"));
+  const isInPayloads = mayOperate() && queryParameter("payloads") === "1";
   const isRetainedOnly = queryParameter("retained") === "1";
   const isValid = filter === "" || isTopicFilter(filter);
   const search: Search = {
     ...(filter !== "" && isValid ? { filter } : {}),
     ...(text === "" ? {} : { text }),
+    ...(text !== "" && isInPayloads ? { payloads: true } : {}),
     ...(isRetainedOnly ? { retained: true } : {}),
   };
   const isFlat = Object.keys(search).length > 0;
@@ -80,66 +89,106 @@ function Explorer({ tenant, selected }: { tenant: string | null; selected: strin
   const choose = (topic: string): void => {
     if (topic === selected) return;
     chosen.current = topic;
-    select(topic);
+    select(topic, selected);
   };
-  const onSearch = (value: string): void =>
-    setQuery(/[#+]/.test(value) ? { filter: value, q: null } : { filter: null, q: value }, { replace: true });
   const pane = selected !== null && (
-    <TopicPane key={selected} topic={selected} tenant={tenant} isPaused={isPaused} onClose={() => select(null)} />
+    <TopicPane
+      key={selected}
+      topic={selected}
+      tenant={tenant}
+      isPaused={isPaused}
+      onClose={() => select(null, selected)}
+    />
   );
   const download = new URLSearchParams({ filter: search.filter ?? "#", payloads: String(mayOperate()) });
   return (
-    <SplitView detail={pane}>
-      <Card isFlush class="topics-card">
-        <div class="toolbar">
-          <SearchInput
-            label={labels.search}
-            value={queryParameter("filter") || queryParameter("q")}
-            onInput={onSearch}
-          />
-          <Checkbox
-            label={labels.retainedOnly}
-            checked={isRetainedOnly}
-            onChange={(isChecked) => setQuery({ retained: isChecked ? 1 : null })}
-          />
-          <Button icon={isPaused ? Play : Pause} isPressed={isPaused} onClick={() => setPaused(!isPaused)}>
-            {isPaused ? labels.resume : labels.pause}
-          </Button>
-          {search.filter !== undefined && mayOperate() && (
-            <Button variant="danger" icon={Trash2} onClick={() => deleteRetained(filter, tenant).then(state.refresh)}>
-              {labels.deleteMatching}
+    <ExplorerContext.Provider value={shared}>
+      <SplitView detail={pane}>
+        {selected === null && mayOperate() && openPlots(null).length > 0 && (
+          <Card>
+            <TopicPlots selected={null} />
+          </Card>
+        )}
+        <Card isFlush class="topics-card">
+          <div class="toolbar">
+            <SearchFields isInPayloads={isInPayloads} />
+            <Checkbox
+              label={labels.retainedOnly}
+              checked={isRetainedOnly}
+              onChange={(isChecked) => setQuery({ retained: isChecked ? 1 : null })}
+            />
+            <Button icon={isPaused ? Play : Pause} isPressed={isPaused} onClick={() => setPaused(!isPaused)}>
+              {isPaused ? labels.resume : labels.pause}
             </Button>
-          )}
-        </div>
-        {!isValid && (
-          <Notice tone="danger" role="alert">
-            {labels.invalidFilter}
-          </Notice>
-        )}
-        <Problem text={problem} />
-        <Tenants tenant={tenant} />
-        {tree !== null && <Limitations status={tree.status} />}
-        {tree === null && problem === null && <Loading />}
-        {tree?.total === 0 && !tree.status.loading && (
-          <EmptyState icon={isFlat ? SearchX : ListTree} title={isFlat ? labels.noMatches : labels.noTopics}>
-            {isFlat ? labels.searchHelp : labels.noTopicsHelp}
-          </EmptyState>
-        )}
-        {isValid && (
-          <TopicTree key={JSON.stringify(search)} state={state} isFlat={isFlat} selected={selected} onSelect={choose} />
-        )}
-        {tree !== null && (
-          <div class="toolbar quiet topics-summary">
-            <span class="spacer">
-              {isFlat && `${labels.matches(exact(tree.total))} `}
-              {labels.counts(exact(tree.topics), tree.topics, exact(tree.retained))} · {perSecond(tree.rate)}
-              {isPaused && ` · ${labels.paused}`}
-            </span>
-            {isRetainedOnly && text === "" && <Downloads path={inTenant(`retained?${download}`, tenant ?? "")} />}
+            {search.filter !== undefined && mayOperate() && (
+              <Button variant="danger" icon={Trash2} onClick={() => deleteRetained(filter, tenant).then(state.refresh)}>
+                {labels.deleteMatching}
+              </Button>
+            )}
           </div>
-        )}
-      </Card>
-    </SplitView>
+          {!isValid && (
+            <Notice tone="danger" role="alert">
+              {labels.invalidFilter}
+            </Notice>
+          )}
+          <Problem text={problem} />
+          <Tenants tenant={tenant} />
+          {state.resumedAt !== null && <Notice tone="warning">{labels.resumed(dateTime(state.resumedAt))}</Notice>}
+          {tree !== null && <Limitations status={tree.status} />}
+          {tree === null && problem === null && <Loading />}
+          {tree?.total === 0 && !tree.status.loading && (
+            <EmptyState icon={isFlat ? SearchX : ListTree} title={isFlat ? labels.noMatches : labels.noTopics}>
+              {isFlat ? labels.searchHelp : labels.noTopicsHelp}
+            </EmptyState>
+          )}
+          {isValid && (
+            <TopicTree
+              key={JSON.stringify(search)}
+              state={state}
+              isFlat={isFlat}
+              selected={selected}
+              onSelect={choose}
+            />
+          )}
+          {tree !== null && (
+            <div class="toolbar quiet topics-summary">
+              <span class="spacer">
+                {isFlat && `${labels.matches(exact(tree.total))} `}
+                {labels.counts(exact(tree.topics), tree.topics, exact(tree.retained))} · {perSecond(tree.rate)}
+                {isPaused && ` · ${labels.paused}`}
+              </span>
+              {isRetainedOnly && text === "" && <Downloads path={inTenant(`retained?${download}`, tenant ?? "")} />}
+            </div>
+          )}
+        </Card>
+      </SplitView>
+    </ExplorerContext.Provider>
+  );
+}
+
+/** The search box. Text with a wildcard is a topic filter, except in a search of the payloads. */
+function SearchFields({ isInPayloads }: { isInPayloads: boolean }) {
+  const labels = texts();
+  const typed = queryParameter("filter") || queryParameter("q");
+  const queryOf = (value: string, payloads: boolean) => ({
+    ...(!payloads && /[#+]/.test(value) ? { filter: value, q: null } : { filter: null, q: value }),
+    payloads: payloads ? 1 : null,
+  });
+  return (
+    <>
+      <SearchInput
+        label={isInPayloads ? labels.searchPayloads : labels.search}
+        value={typed}
+        onInput={(value) => setQuery(queryOf(value, isInPayloads), { replace: true })}
+      />
+      {mayOperate() && (
+        <Checkbox
+          label={labels.inPayloads}
+          checked={isInPayloads}
+          onChange={(isChecked) => setQuery(queryOf(typed, isChecked))}
+        />
+      )}
+    </>
   );
 }
 

@@ -5,6 +5,7 @@ import { Button } from "../../ui/button.tsx";
 import { CopyButton } from "../../ui/code.tsx";
 import { bytes, exact } from "../../ui/format.ts";
 import { Notice } from "../../ui/problem.tsx";
+import { downloadRecorded } from "./download-payload.ts";
 import { changesOf, comparedBytesMax, linesOf, type Message, valuesOf } from "./message-content.ts";
 import {
   bytesOf,
@@ -12,7 +13,7 @@ import {
   hexLinesOf,
   imageUrlOf,
   type JsonLine,
-  numberOf,
+  plotValueOf,
   textOf,
   wholePayload,
 } from "./payload.ts";
@@ -26,13 +27,16 @@ type View = "image" | "formatted" | "text" | "hex" | "changes";
 interface PayloadViewProps {
   readonly message: Message;
   readonly previous: Message | undefined;
-  /** The path of the plotted field, or "". */
-  readonly plotted: string;
+  /** The paths of the plotted fields. */
+  readonly plotted: readonly string[];
+  /** Opens or closes the plot of a field. */
   readonly onPlot: (path: string) => void;
+  /** Downloads the whole payload of a truncated message; null if the broker no longer has it. */
+  readonly onDownloadWhole: (() => Promise<void>) | null;
 }
 
 /** A message's payload in the most readable form, with a switch to the other forms. */
-export function PayloadView({ message, previous, plotted, onPlot }: PayloadViewProps) {
+export function PayloadView({ message, previous, plotted, onPlot, onDownloadWhole }: PayloadViewProps) {
   const labels = texts();
   const [chosen, setChosen] = useState<View | null>(null);
   const { lines, text, image, raw } = useMemo(
@@ -48,6 +52,8 @@ export function PayloadView({ message, previous, plotted, onPlot }: PayloadViewP
   const available = { image: image !== null, formatted: lines !== null, text: text !== null, hex: true, changes: true };
   const views = (Object.keys(available) as View[]).filter((name) => available[name]);
   const view = chosen !== null && available[chosen] ? chosen : (views[0] ?? "hex");
+  const whole = message.truncated ? onDownloadWhole : null;
+  const isPartial = message.truncated && whole === null;
   const content: Record<View, () => ComponentChildren> = {
     image: () => <img class="topics-image" src={image ?? ""} alt={labels.views.image} />,
     formatted: () => <Json lines={lines ?? []} before={before} plotted={plotted} onPlot={onPlot} />,
@@ -66,22 +72,30 @@ export function PayloadView({ message, previous, plotted, onPlot }: PayloadViewP
           ))}
         </div>
         <span class="spacer" />
-        {(message.decoded?.json ?? text) !== null && <CopyButton text={message.decoded?.json ?? text ?? ""} />}
-        <Button variant="ghost" size="small" icon={Download} label={labels.download} onClick={() => download(raw)} />
+        {(message.decoded?.json ?? text) !== null && (
+          <CopyButton
+            text={message.decoded?.json ?? text ?? ""}
+            {...(message.truncated ? { label: labels.copyFirst(bytes(raw.length)) } : {})}
+          />
+        )}
+        <Button
+          variant="ghost"
+          size="small"
+          icon={Download}
+          label={isPartial ? labels.downloadFirst(bytes(raw.length)) : labels.download}
+          onClick={whole ?? (() => downloadRecorded(message))}
+        />
       </div>
       {message.truncated && (
-        <Notice tone="warning">{labels.truncatedByBroker(bytes(raw.length), bytes(message.payloadBytes))}</Notice>
+        <Notice tone="warning">
+          {labels.truncatedByBroker(bytes(raw.length), bytes(message.payloadBytes))}{" "}
+          {isPartial ? labels.restIsGone : labels.downloadIsWhole}
+        </Notice>
       )}
       {message.decoded?.error !== undefined && <Notice tone="warning">{message.decoded.error}</Notice>}
       {message.payloadBytes === 0 && view !== "changes" ? <p class="quiet">{labels.empty}</p> : content[view]()}
     </div>
   );
-}
-
-function download(raw: Uint8Array<ArrayBuffer>): void {
-  const href = URL.createObjectURL(new Blob([raw], { type: "application/octet-stream" }));
-  Object.assign(document.createElement("a"), { href, download: "payload.bin" }).click();
-  setTimeout(() => URL.revokeObjectURL(href), 10_000);
 }
 
 function shortened(token: string): string {
@@ -101,7 +115,7 @@ function Json({ lines, before, plotted, onPlot }: JsonProps) {
     if (path === null) return token;
     const isChanged = before !== null && before.get(path) !== token;
     const kind = `topics-token ${token.startsWith('"') ? "string" : "literal"} ${isChanged ? "changed" : ""}`;
-    if (numberOf(token) === null) return <span class={kind}>{shortened(token)}</span>;
+    if (plotValueOf(token) === null) return <span class={kind}>{shortened(token)}</span>;
     const label = labels.plotField(path === wholePayload ? labels.wholeValue : fieldName(path));
     return (
       <button
@@ -109,8 +123,8 @@ function Json({ lines, before, plotted, onPlot }: JsonProps) {
         class={kind}
         title={label}
         aria-label={`${label}: ${token}`}
-        aria-pressed={path === plotted}
-        onClick={() => onPlot(path === plotted ? "" : path)}
+        aria-pressed={plotted.includes(path)}
+        onClick={() => onPlot(path)}
       >
         {token}
         <ChartLine />

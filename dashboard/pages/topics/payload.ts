@@ -14,7 +14,10 @@ export interface JsonLine {
   readonly key: string | null;
   /** A value exactly as it was written, or a bracket. */
   readonly token: string;
-  /** The JSON Pointer of a value, or {@link wholePayload}. Null for a bracket. */
+  /**
+   * The JSON Pointer of a value, or {@link wholePayload}. Null for a bracket. A list element that has a name, such as a
+   * Sparkplug metric, is `[NAME]` instead of its index, because its position changes from message to message.
+   */
   readonly path: string | null;
   hasComma: boolean;
 }
@@ -79,16 +82,55 @@ export function imageUrlOf(message: ApiPayload): string | null {
 const linesMax = 20_000;
 const depthMax = 64;
 
+/** An object or list whose tokens are being read. */
+interface Container {
+  readonly path: string;
+  readonly value: unknown;
+  /** The index of a list's next element; null for an object. */
+  index: number | null;
+  /** How often each name has occurred in a list. */
+  readonly names: Map<string, number>;
+}
+
+/** The members that identify a list element, by priority. `n` is the name in SenML, and `alias` in Sparkplug. */
+const nameKeys = ["name", "n", "alias", "key", "id"];
+
+function memberOf(value: unknown, key: string | number): unknown {
+  return typeof value === "object" && value !== null && Object.hasOwn(value, key) ? Reflect.get(value, key) : undefined;
+}
+
+/** Returns the path and the value of a container's next member. @param key with its quotes; null in a list */
+function enter(parent: Container, key: string | null): [path: string, value: unknown] {
+  const member = parent.index === null ? (JSON.parse(key ?? "") as string) : parent.index++;
+  const value = memberOf(parent.value, member);
+  const step = typeof member === "string" ? member : (labelOf(value, parent.names) ?? String(member));
+  return [`${parent.path}/${step.replaceAll("~", "~0").replaceAll("/", "~1")}`, value];
+}
+
+/** Returns the name of a list element in brackets, numbered if it repeats, or null if the element has no name. */
+function labelOf(element: unknown, names: Container["names"]): string | null {
+  for (const key of nameKeys) {
+    const name = memberOf(element, key);
+    // Elsewhere than in SenML, a number in `n` is a count.
+    if (typeof name === "string" ? name === "" : typeof name !== "number" || key === "n") continue;
+    const count = (names.get(String(name)) ?? 0) + 1;
+    names.set(String(name), count);
+    return count === 1 ? `[${String(name)}]` : `[${String(name)}]#${count}`;
+  }
+  return null;
+}
+
 /** Formats JSON from its tokens, so that large integers stay exact. Returns null for other text or too much JSON. */
 export function jsonLinesOf(text: string): JsonLine[] | null {
+  let root: unknown;
   try {
-    JSON.parse(text.replace(/^\ufeff/, ""));
+    root = JSON.parse(text.replace(/^\ufeff/, ""));
   } catch {
     // The payload is shown as text.
     return null;
   }
   const lines: JsonLine[] = [];
-  const open: { readonly path: string; index: number | null }[] = [];
+  const open: Container[] = [];
   let key: string | null = null;
   for (const [token] of text.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],]|[^\s"{}[\],:]+/g)) {
     if (lines.length > linesMax || open.length > depthMax) return null;
@@ -99,11 +141,10 @@ export function jsonLinesOf(text: string): JsonLine[] | null {
       lines.push({ depth: open.length, key: null, token, path: null, hasComma: false });
     } else if (parent?.index === null && key === null) key = token;
     else {
-      const name = key === null ? "" : (JSON.parse(key) as string).replaceAll("~", "~0").replaceAll("/", "~1");
-      const path = parent === undefined ? "" : `${parent.path}/${parent.index === null ? name : parent.index++}`;
+      const [path, value] = parent === undefined ? ["", root] : enter(parent, key);
       const isOpening = token === "{" || token === "[";
       lines.push({ depth: open.length, key, token, path: isOpening ? null : path || wholePayload, hasComma: false });
-      if (isOpening) open.push({ path, index: token === "[" ? 0 : null });
+      if (isOpening) open.push({ path, value, index: token === "[" ? 0 : null, names: new Map() });
       key = null;
     }
   }
@@ -117,7 +158,33 @@ export function numberOf(token: string): number | null {
   return digits !== undefined && Number.isFinite(Number(digits)) ? Number(digits) : null;
 }
 
-/** A readable form of a JSON Pointer, such as `update.state`. */
+/** The words for the two states of a switch, in lower case. */
+const states = [
+  ["false", "true"],
+  ["off", "on"],
+  ["no", "yes"],
+  ["closed", "open"],
+  ["offline", "online"],
+];
+
+/** Reads a boolean as 0 or 1. It may be quoted, or be a word such as `ON`. */
+export function booleanOf(token: string): number | null {
+  const word =
+    token.length > 16
+      ? ""
+      : token
+          .trim()
+          .replace(/^"(.*)"$/, "$1")
+          .toLowerCase();
+  return states.find((pair) => pair.includes(word))?.indexOf(word) ?? null;
+}
+
+/** Reads a number or a boolean. */
+export function plotValueOf(token: string): number | null {
+  return numberOf(token) ?? booleanOf(token);
+}
+
+/** A readable form of a path, such as `update.state` or `metrics[rpm].value`. */
 export function fieldName(path: string): string {
-  return path.slice(1).replaceAll("/", ".").replaceAll("~1", "/").replaceAll("~0", "~");
+  return path.slice(1).replaceAll("/[", "[").replaceAll("/", ".").replaceAll("~1", "/").replaceAll("~0", "~");
 }

@@ -1,7 +1,7 @@
 // Reads the numeric history of one topic from a stream. It needs no browser, so that tests can run it directly.
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { DownsampledSeries, type SeriesPoint } from "./downsampled-series.ts";
-import { jsonLinesOf, numberOf, textOf, wholePayload } from "./payload.ts";
+import { booleanOf, jsonLinesOf, numberOf, textOf, wholePayload } from "./payload.ts";
 
 /** The response of `GET /streams/NAME/messages`. */
 export interface StreamPage {
@@ -17,7 +17,9 @@ export interface HistorySnapshot {
   readonly phase: "loading" | "partial" | "current";
   /** The path of the plotted field. Empty until a message has a number. */
   readonly field: string;
-  /** The paths of the numeric fields that were found. */
+  /** True if all values of the field are booleans, which are 0 or 1. */
+  readonly isBoolean: boolean;
+  /** The paths of the numbers and booleans that were found. */
   readonly fields: readonly string[];
   readonly points: readonly SeriesPoint[];
   readonly messages: number;
@@ -29,7 +31,7 @@ export interface HistorySnapshot {
 export interface HistoryOptions {
   /** The length of the time range, which ends now. */
   readonly seconds: number;
-  /** Empty for the first numeric field. */
+  /** Empty for the first number, or else the first boolean. */
   readonly field: string;
   /** Requests the topic's messages with these further query parameters. */
   readonly request: (query: Readonly<Record<string, string>>) => Promise<StreamPage>;
@@ -53,7 +55,15 @@ export class StreamHistory {
   constructor(options: HistoryOptions) {
     this.#options = options;
     this.#position = { from: `since:${options.seconds}s` };
-    this.#snapshot = { phase: "loading", field: options.field, fields: [], points: [], messages: 0, skipped: 0 };
+    this.#snapshot = {
+      phase: "loading",
+      field: options.field,
+      isBoolean: true,
+      fields: [],
+      points: [],
+      messages: 0,
+      skipped: 0,
+    };
   }
 
   /** Reads the next page, unless the budget is used up. Overlapping calls share one request. */
@@ -71,12 +81,14 @@ export class StreamHistory {
   async #readPage(): Promise<HistorySnapshot> {
     const { items, next, nextOffset, skipped } = await this.#options.request({ ...this.#position, limit: "1000" });
     const before = this.#snapshot;
-    let { field } = before;
+    let { field, isBoolean } = before;
     for (const message of items) {
-      const numbers = numbersOf(textOf(message) ?? "");
+      const { numbers, booleans } = valuesOf(textOf(message) ?? "");
+      for (const [path, state] of booleans) numbers.set(path, state);
       for (const path of numbers.keys()) if (this.#fields.size < fieldsMax) this.#fields.add(path);
       field ||= numbers.keys().next().value ?? "";
       const value = numbers.get(field);
+      if (value !== undefined) isBoolean &&= booleans.has(field);
       if (value !== undefined) this.#series.add(Date.parse(message.time) / 1000, value);
       this.#spent.payloadBytes += message.payloadBytes;
     }
@@ -89,6 +101,7 @@ export class StreamHistory {
     return (this.#snapshot = {
       phase: next === null ? "current" : isSpent ? "partial" : "loading",
       field,
+      isBoolean,
       fields: [...this.#fields],
       points: [...this.#series.points],
       messages: before.messages + items.length,
@@ -97,12 +110,13 @@ export class StreamHistory {
   }
 }
 
-/** The numbers of a JSON payload or a plain number, by their paths. */
-function numbersOf(text: string): Map<string, number> {
-  const numbers = new Map<string, number>();
+/** The numbers and the booleans of a JSON payload or a plain value, by their paths. */
+function valuesOf(text: string): Record<"numbers" | "booleans", Map<string, number>> {
+  const [numbers, booleans] = [new Map<string, number>(), new Map<string, number>()];
   for (const { path, token } of jsonLinesOf(text) ?? [{ path: wholePayload, token: text }]) {
-    const value = path === null ? null : numberOf(token);
-    if (path !== null && value !== null) numbers.set(path, value);
+    const [number, state] = [numberOf(token), booleanOf(token)];
+    if (path !== null && number !== null) numbers.set(path, number);
+    else if (path !== null && state !== null) booleans.set(path, state);
   }
-  return numbers;
+  return { numbers, booleans };
 }

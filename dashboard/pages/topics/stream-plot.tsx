@@ -120,7 +120,7 @@ function History({ topic, stream, seconds, isPaused }: HistoryProps) {
   );
 }
 
-function Values({ history: { phase, points, field, messages } }: { history: HistorySnapshot }) {
+function Values({ history: { phase, points, field, isBoolean, messages } }: { history: HistorySnapshot }) {
   const labels = texts();
   const [first, last] = [points[0], points.at(-1)];
   if (first === undefined || last === undefined) {
@@ -143,7 +143,8 @@ function Values({ history: { phase, points, field, messages } }: { history: Hist
         lines={[{ label: nameOf(field), values }]}
         seconds={Math.max(10, last.time - first.time)}
         format={exact}
-        isZeroBased={false}
+        isZeroBased={isBoolean}
+        isStepped={isBoolean}
       />
       <p class="quiet">
         {labels.plotSummary(exact(last.value), exact(Math.min(...values)), exact(Math.max(...values)), count)}

@@ -17,15 +17,18 @@ import { commonTexts } from "../../ui/texts.ts";
 import { pageTenant } from "../messages/page-tenant.ts";
 import { PublishForm } from "../messages/publish-form.tsx";
 import { deleteRetained } from "./delete-retained.ts";
-import { FieldPlot } from "./field-plot.tsx";
+import { downloadRetained } from "./download-payload.ts";
+import { HistoryList } from "./history-list.tsx";
 import type { Message } from "./message-content.ts";
-import { PayloadPreview } from "./payload-preview.tsx";
 import { PayloadView } from "./payload-view.tsx";
 import { bytesOf, hexOf, textOf } from "./payload.ts";
+import { withoutPlot, withPlot } from "./plot-list.ts";
 import { StreamPlot, streamsOf } from "./stream-plot.tsx";
 import { Subscribers } from "./subscribers.tsx";
 import { texts } from "./texts.ts";
-import { type TopicHistory, useTopicHistory } from "./topic-history.ts";
+import { useTopicHistory } from "./topic-history.ts";
+import { openPlots, setPlots, TopicPlots } from "./topic-plots.tsx";
+import type { TopicHistory } from "./topic-recording.ts";
 
 interface TopicPaneProps {
   readonly topic: string;
@@ -37,7 +40,7 @@ interface TopicPaneProps {
 /** The details of a topic, or the totals of a level. */
 export function TopicPane({ topic, tenant, isPaused, onClose }: TopicPaneProps) {
   const labels = texts();
-  const { data, problem, refresh } = useTopicHistory({ topic, tenant, decode: queryParameter("decode"), isPaused });
+  const { data, problem, refresh } = useTopicHistory(topic, queryParameter("decode"));
   const [isPublishing, setPublishing] = useState(false);
   const level = data?.level ?? null;
   const last = data?.messages.at(-1);
@@ -92,7 +95,9 @@ export function TopicPane({ topic, tenant, isPaused, onClose }: TopicPaneProps) 
       {data === null && problem === null && <Loading />}
       {problem !== null && queryParameter("decode") !== "" && <FormatSelect />}
       {data !== null && <Totals history={data} />}
-      {data !== null && <Messages history={data} stored={stored} />}
+      {data !== null && (
+        <Messages {...{ topic, tenant, stored }} history={data} isLive={!isPaused && problem === null} />
+      )}
       {isName && <Subscribers topic={topic} tenant={tenant} />}
     </DetailPane>
   );
@@ -112,24 +117,26 @@ function Totals({ history: { level } }: { history: TopicHistory }) {
   return <KeyValues layout="grid" items={items} />;
 }
 
-const historyRowsStep = 50;
-
-interface MessagesProps {
+interface MessagesProps extends Pick<TopicPaneProps, "topic" | "tenant"> {
+  /** False if the history is held still, or cannot be updated. */
+  readonly isLive: boolean;
   readonly history: TopicHistory;
   /** The history from a stream, which follows the current value. */
   readonly stored: ComponentChildren;
 }
 
-function Messages({ history: { messages, retained, level }, stored }: MessagesProps) {
+function Messages({ topic, tenant, history, isLive, stored }: MessagesProps) {
   const labels = texts();
+  const { messages, retained, level } = history;
+  const plots = mayOperate() && <TopicPlots selected={{ topic, history }} />;
   const [pinned, setPinned] = useState<{ message: Message; previous: Message | undefined } | null>(null);
-  const [rowsMax, setRowsMax] = useState(historyRowsStep);
   const last = messages.at(-1);
   if (last === undefined) {
-    // `stored` is the second child in both cases, so that it keeps its state when the first message arrives.
+    // `stored` is the third child in both cases, so that it keeps its state when the first message arrives.
     return (
       <>
         {(level?.isTopic ?? true) && <Notice>{labels.noMessageYet}</Notice>}
+        {plots}
         {stored}
       </>
     );
@@ -139,14 +146,18 @@ function Messages({ history: { messages, retained, level }, stored }: MessagesPr
     setPinned({ message: wanted, previous: at > 0 ? messages[at - 1] : undefined });
   };
   const { message, previous } = pinned ?? { message: last, previous: messages.at(-2) };
-  const plotted = queryParameter("plot");
-  const plot = (path: string): void => setQuery({ plot: path }, { replace: true });
-  const isSampled = level !== null && level.children === 0 && level.rate > 100;
+  const open = openPlots(topic);
+  const decode = queryParameter("decode");
+  const plotted = open.filter((plot) => plot.topic === topic && plot.decode === decode).map(({ path }) => path);
+  const togglePlot = (path: string): void =>
+    setPlots((plotted.includes(path) ? withoutPlot : withPlot)(open, { topic, decode, path }));
+  const isCurrent = pinned === null && isLive && history.last === "current";
+  const downloadWhole = message.id === retained?.id ? () => downloadRetained(message, topic, tenant) : null;
   return (
     <>
       <section class="topics-section">
         <div class="toolbar">
-          <h3>{pinned === null ? labels.value : labels.valueAt(clock(message.time))}</h3>
+          <h3>{isCurrent ? labels.value : labels.valueAt(clock(message.time))}</h3>
           {message.id === retained?.id && <Badge tone="info">{labels.retained}</Badge>}
           {message.decoded?.json !== undefined && <Badge>{message.decoded.format.replaceAll(",", " + ")}</Badge>}
           {pinned !== null && (
@@ -162,44 +173,29 @@ function Messages({ history: { messages, retained, level }, stored }: MessagesPr
           <span class="spacer" />
           {mayOperate() && <FormatSelect />}
         </div>
+        {pinned === null && history.last !== "current" && (
+          <Notice tone="warning" role="status">
+            {labels.notCurrent[history.last]}
+          </Notice>
+        )}
         {message.payload === null ? (
           <Notice tone="neutral">{labels.needsOperator}</Notice>
         ) : (
-          <PayloadView message={message} previous={previous} plotted={plotted} onPlot={plot} />
+          <PayloadView
+            message={message}
+            previous={previous}
+            plotted={plotted}
+            onPlot={togglePlot}
+            onDownloadWhole={downloadWhole}
+          />
         )}
-        {plotted !== "" && mayOperate() && <FieldPlot path={plotted} messages={messages} onClose={() => plot("")} />}
       </section>
+      {plots}
       {stored}
       <MessageFacts message={message} />
-      {mayOperate() && (
-        <section class="topics-section">
-          <h3>{labels.history}</h3>
-          {isSampled && <p class="quiet">{labels.historySampled(perSecond(level.rate))}</p>}
-          <div class="topics-history">
-            {messages
-              .slice(-rowsMax)
-              .toReversed()
-              .map((each) => (
-                <button key={each.id} type="button" aria-pressed={each === pinned?.message} onClick={() => pin(each)}>
-                  <span class="quiet number">{clock(each.time)}</span>
-                  <PayloadPreview message={previewOf(each)} />
-                </button>
-              ))}
-            {messages.length > rowsMax && (
-              <button type="button" onClick={() => setRowsMax(rowsMax + historyRowsStep)}>
-                {labels.showMore}
-              </button>
-            )}
-          </div>
-        </section>
-      )}
+      {mayOperate() && <HistoryList topic={topic} history={history} pinned={pinned?.message} onPin={pin} />}
     </>
   );
-}
-
-function previewOf(message: Message) {
-  const json = message.decoded?.json;
-  return json === undefined ? message : { payload: json, encoding: "text", payloadBytes: json.length };
 }
 
 const userPropertiesMax = 100;

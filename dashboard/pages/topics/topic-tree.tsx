@@ -1,4 +1,4 @@
-import { ChevronRight } from "lucide-preact";
+import { Archive, ChevronRight } from "lucide-preact";
 import { useEffect, useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { duration, exact, perSecond } from "../../ui/format.ts";
@@ -134,7 +134,12 @@ function Cells({ row, isFlat }: { row: Row; isFlat: boolean }) {
       <span class="topics-name" style={{ paddingLeft: `${Math.min(row.depth, 10) * 0.875}rem` }}>
         {!isFlat && <span class="topics-toggle">{isBranch && <ChevronRight />}</span>}
         {name === "" ? <i class="quiet">{labels.emptyLevel}</i> : <code title={name}>{name}</code>}
-        {row.isRetained && (
+        {row.isRetained && row.last?.retain === false && (
+          <span class="topics-earlier" role="img" aria-label={labels.earlierValue} title={labels.earlierValue}>
+            <Archive />
+          </span>
+        )}
+        {row.isRetained && row.last?.retain !== false && (
           <span class="topics-retained" role="img" aria-label={labels.retained} title={labels.retained}>
             R
           </span>

@@ -3,6 +3,7 @@ import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { call, inTenant } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import type { Failure } from "../../api/request.ts";
+import { leaseSeconds } from "./topic-history.ts";
 
 type Tree = ApiSchemas["TopicTree"];
 
@@ -11,6 +12,7 @@ export interface Search {
   readonly filter?: string;
   readonly text?: string;
   readonly retained?: true;
+  readonly payloads?: true;
 }
 
 /** The rows around the scroll position, which the broker selects, and the actions that change them. */
@@ -18,6 +20,8 @@ export interface TreeState {
   /** Null until the first response. */
   readonly tree: Tree | null;
   readonly problem: Failure | null;
+  /** When the broker began to record again after an interruption; null if there was none. */
+  readonly resumedAt: string | null;
   readonly expanded: ReadonlySet<string>;
   /** The row that {@link reveal} has found. */
   readonly located: { readonly index: number; readonly topic: string } | null;
@@ -31,8 +35,20 @@ export interface TreeState {
 /** A request covers several steps, so that scrolling rarely reaches rows that are not loaded. */
 const rowsPerStep = 40;
 const rowsPerRequest = 200;
-/** The API's limit. The levels that were expanded first collapse. */
+/** The API's limits, with room for the rest of the request. The levels that were expanded first collapse. */
 const expandedMax = 500;
+const expandedBytesMax = 3 * 1024 * 1024;
+const renewalMilliseconds = 10_000;
+
+function withinLimits(topics: readonly string[]): ReadonlySet<string> {
+  const all = [...new Set(topics)].slice(-expandedMax);
+  const encoder = new TextEncoder();
+  let bytes = 0;
+  const tooOld = all.findLastIndex(
+    (topic) => (bytes += encoder.encode(JSON.stringify(topic)).length) > expandedBytesMax,
+  );
+  return new Set(all.slice(tooOld + 1));
+}
 
 export function useTree(tenant: string | null, search: Search, isPaused: boolean): TreeState {
   const [expanded, setAllExpanded] = useState<ReadonlySet<string>>(new Set());
@@ -48,15 +64,22 @@ export function useTree(tenant: string | null, search: Search, isPaused: boolean
   };
   const { data, problem, refresh } = usePoll(load, isPaused ? null : 1000, [previous, expanded, offset, wanted]);
   previous.tree = data ?? previous.tree;
+  // While no rows are requested, the broker must go on recording.
+  const renew = async (): Promise<unknown> =>
+    (isPaused || document.hidden) && call(inTenant(`topics/tree?limit=1&leaseSeconds=${leaseSeconds()}`, tenant));
+  usePoll(renew, renewalMilliseconds, [isPaused], { runsWhenHidden: true });
+  const since = useMemo<{ first?: string | undefined; latest?: string | undefined }>(() => ({}), []);
+  since.latest = data?.status.since ?? since.latest;
+  since.first ??= since.latest;
   if (wanted !== null && data !== null && (data.located !== null || !data.status.loading)) {
     if (data.located !== null) setLocated({ index: data.located, topic: wanted.topic });
     setWanted(null);
   }
-  const expand = (topics: readonly string[]): void =>
-    setAllExpanded((old) => new Set([...new Set([...old, ...topics])].slice(-expandedMax)));
+  const expand = (topics: readonly string[]): void => setAllExpanded((old) => withinLimits([...old, ...topics]));
   return {
     tree: previous.tree,
     problem,
+    resumedAt: since.latest === since.first ? null : (since.latest ?? null),
     expanded,
     located,
     refresh,

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { Argument, type Command } from "commander";
 import { changeUserFile } from "../../auth/mod.ts";
-import { nameInPath } from "../../base/mod.ts";
+import { nameInProxiedPath } from "../../base/mod.ts";
 import {
   type AccountOptions,
   addRightsOptions,
@@ -61,7 +61,8 @@ async function run(action: (typeof actions)[number], name: string | undefined, o
     process.stdout.write(`${options.json === true ? JSON.stringify({ name, ...newRights(options), key }) : key}\n`);
     return;
   }
-  if (path === undefined) await callApi(connectionOf(options), `/api-keys/${nameInPath(name)}`, { method: "DELETE" });
+  if (path === undefined)
+    await callApi(connectionOf(options), `/api-keys/${nameInProxiedPath(name)}`, { method: "DELETE" });
   else await removeFromFile(name, path);
   const place = path === undefined ? "" : `${path}: `;
   if (options.json !== true) process.stdout.write(`${place}the keys of "${safeText(name)}" are removed\n`);
@@ -91,7 +92,7 @@ async function change(name: string, options: KeyOptions): Promise<void> {
   const json = changedRights(options);
   if (options.path !== undefined) throw usage("change uses the HTTP API; omit --path");
   if (Object.keys(json).length === 0) throw usage("expected --role, --tenant or --no-tenant");
-  await callApi(connectionOf(options), `/api-keys/${nameInPath(name)}`, { method: "PATCH", json });
+  await callApi(connectionOf(options), `/api-keys/${nameInProxiedPath(name)}`, { method: "PATCH", json });
   if (options.json !== true) process.stdout.write(`key "${safeText(name)}" changed\n`);
 }
 

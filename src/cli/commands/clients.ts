@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { AkasaError, formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
+import { AkasaError, formatDuration, formatSize, nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
 import { addListOptions, type ListOptions, listQuery } from "../client-filters.ts";
@@ -91,7 +91,7 @@ function timeOf(time: string | null): string {
 const protocolNames: Readonly<Record<number, string>> = { 3: "MQTT 3.1", 4: "MQTT 3.1.1", 5: "MQTT 5.0" };
 
 async function showClient(clientId: string, options: ApiOptions): Promise<void> {
-  const client = (await (await callApi(options, `/clients/${nameInPath(clientId)}`)).json()) as ClientItem;
+  const client = (await (await callApi(options, `/clients/${nameInProxiedPath(clientId)}`)).json()) as ClientItem;
   if (options.json === true) {
     process.stdout.write(`${JSON.stringify(client)}\n`);
     return;
@@ -155,7 +155,7 @@ async function listConflicts(options: ApiOptions): Promise<void> {
 
 async function disconnectClient(clientId: string, options: ApiOptions & { readonly reason?: string }): Promise<void> {
   const query = options.reason === undefined ? "" : `?reason=${encodeURIComponent(options.reason)}`;
-  await callApi(options, `/clients/${nameInPath(clientId)}${query}`, { method: "DELETE" });
+  await callApi(options, `/clients/${nameInProxiedPath(clientId)}${query}`, { method: "DELETE" });
   if (options.json !== true) process.stdout.write(`${safeText(clientId)} is disconnected\n`);
 }
 

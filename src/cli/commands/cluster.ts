@@ -1,7 +1,7 @@
 // `akasa cluster`: shows the status of the nodes, and adds or removes nodes through the HTTP API.
 
 import type { Command } from "commander";
-import { formatDuration } from "../../base/mod.ts";
+import { formatDuration, nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import type { DrainOptions } from "./drain-node.ts";
@@ -181,7 +181,7 @@ async function joinNode(node: string, options: ApiOptions): Promise<void> {
 
 async function leaveNode(node: string, options: ApiOptions): Promise<void> {
   const name = nodeName(node);
-  const response = await callApi(options, `/cluster/nodes/${encodeURIComponent(name)}`, { method: "DELETE" });
+  const response = await callApi(options, `/cluster/nodes/${nameInProxiedPath(name)}`, { method: "DELETE" });
   const { nodes, etcd, heir } = (await response.json()) as AddressesResponse;
   if (options.json === true) return void process.stdout.write(`${JSON.stringify({ nodes, etcd, heir })}\n`);
   const outcome = heir === null ? `${name} leaves the cluster` : `${name} was removed; ${heir} took over its sessions`;

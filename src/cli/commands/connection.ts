@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -49,7 +50,7 @@ async function listConnections(options: ApiOptions): Promise<void> {
 
 async function testConnection(name: string, options: ApiOptions & { readonly file?: string }): Promise<void> {
   const response = await (options.file === undefined
-    ? callApi(options, `/connections/${encodeURIComponent(name)}/test`, { method: "POST" })
+    ? callApi(options, `/connections/${nameInProxiedPath(name)}/test`, { method: "POST" })
     : callApi(options, "/connections/try", { method: "POST", json: { name, text: readWholeText(options.file) } }));
   const { problem } = (await response.json()) as { readonly problem: string };
   if (options.json === true) process.stdout.write(`${JSON.stringify({ problem })}\n`);

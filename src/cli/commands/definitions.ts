@@ -1,6 +1,7 @@
 // The subcommands that create, show, change, delete and preview a flow, connection or rule through the HTTP API.
 import { parse } from "node:path";
 import type { Command } from "commander";
+import { nameInProxiedPath } from "../../base/mod.ts";
 import { patchYaml } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi } from "../api-connection.ts";
@@ -18,7 +19,7 @@ const secondsPerRequest = 2;
 
 /** Adds `create`, `show`, `update` and `remove` to a command, and `preview` for flows and rules. */
 export function addDefinitionCommands(parent: Command, noun: Noun): void {
-  const pathOf = (name: string): string => `/${noun}s/${encodeURIComponent(name)}/definition`;
+  const pathOf = (name: string): string => `/${noun}s/${nameInProxiedPath(name)}/definition`;
   const command = (name: string, description: string): Command =>
     addApiOptions(parent.command(name).description(description).argument(`<${noun}>`, `name of the ${noun}`));
   const report = (name: string, done: string, { json }: ApiOptions): void => {

@@ -1,6 +1,6 @@
 // The subcommands that `akasa streams` and `akasa queues` have in common.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { nameInPath } from "../../base/mod.ts";
+import { nameInProxiedPath } from "../../base/mod.ts";
 import { destinationNameProblem, queueKeys, streamKeys } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
@@ -48,7 +48,7 @@ export function counted(count: number, noun: string): string {
 
 /** Returns the API path of a stream or queue. */
 export function pathOf(kind: Kind, name: string): string {
-  return `/${kind}s/${nameInPath(name)}`;
+  return `/${kind}s/${nameInProxiedPath(name)}`;
 }
 
 /** Sends a request and returns the body of the response. */

@@ -1,6 +1,7 @@
 // `akasa flows`: lists and controls flows, their modules and their dead letters through the HTTP API.
 
 import { type Command, Option } from "commander";
+import { nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, readBody, printUpdated } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -128,7 +129,7 @@ function addQueueCommands(flows: Command): void {
     .argument("<old>", "name of the orphaned flow")
     .argument("<new>", "name of the flow that receives the messages");
   addApiOptions(move).action(async (flow: string, to: string, options: ApiOptions) => {
-    const response = await callApi(options, `/flows/${encodeURIComponent(flow)}/move`, {
+    const response = await callApi(options, `/flows/${nameInProxiedPath(flow)}/move`, {
       method: "POST",
       json: { to },
     });
@@ -141,7 +142,7 @@ function addQueueCommands(flows: Command): void {
     .description("Delete an orphaned queue and its dead letters.")
     .argument("<flow>", "name of the orphaned flow");
   addApiOptions(remove).action(async (flow: string, options: ApiOptions) => {
-    const response = await callApi(options, `/flows/${encodeURIComponent(flow)}`, { method: "DELETE" });
+    const response = await callApi(options, `/flows/${nameInProxiedPath(flow)}`, { method: "DELETE" });
     printQueueCounts(options, (await response.json()) as QueueCounts, "deleted");
   });
 }
@@ -170,7 +171,7 @@ function pathOf(flow: string, route: "file" | "promote" | "back", { step, shadow
   const query = new URLSearchParams();
   if (step !== undefined) query.set("step", String(step));
   if (shadow === true) query.set("shadow", "true");
-  return `/flows/${encodeURIComponent(flow)}/${route}?${query.toString()}`;
+  return `/flows/${nameInProxiedPath(flow)}/${route}?${query.toString()}`;
 }
 
 async function listFlows(options: ApiOptions): Promise<void> {
@@ -212,13 +213,13 @@ async function printUnparsable(name: string, options: ApiOptions): Promise<void>
 }
 
 async function pauseOrResume(flow: string, action: "pause" | "resume", options: ApiOptions): Promise<void> {
-  await callApi(options, `/flows/${encodeURIComponent(flow)}/${action}`, { method: "POST" });
+  await callApi(options, `/flows/${nameInProxiedPath(flow)}/${action}`, { method: "POST" });
   if (options.json === true) return;
   process.stdout.write(`${safeText(flow)} ${action === "pause" ? "paused" : "resumed"}\n`);
 }
 
 async function skipMessage(flow: string, options: ApiOptions): Promise<void> {
-  const response = await callApi(options, `/flows/${encodeURIComponent(flow)}/skip`, { method: "POST" });
+  const response = await callApi(options, `/flows/${nameInProxiedPath(flow)}/skip`, { method: "POST" });
   const { messages } = (await response.json()) as { readonly messages: number };
   const isComplete = response.status !== 202;
   if (options.json === true) return printJson([{ messages, complete: isComplete }]);
@@ -227,7 +228,7 @@ async function skipMessage(flow: string, options: ApiOptions): Promise<void> {
 }
 
 async function deadLetters(flow: string, options: DeadLetterOptions): Promise<void> {
-  const path = `/flows/${encodeURIComponent(flow)}/dead-letters`;
+  const path = `/flows/${nameInProxiedPath(flow)}/dead-letters`;
   const query = `?count=${encodeURIComponent(options.count)}`;
   if (options.retry === true) {
     return printCount(options, await callApi(options, `${path}/retry${query}`, { method: "POST" }), "requeued");

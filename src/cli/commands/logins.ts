@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
 import type { Command } from "commander";
-import { nameInPath } from "../../base/mod.ts";
+import { nameInProxiedPath } from "../../base/mod.ts";
 import {
   type AccountOptions,
   addRightsOptions,
@@ -53,12 +53,12 @@ async function change(name: string, options: AccountOptions & { readonly passwor
   const json = { ...changedRights(options), ...(options.password && { password: await newPassword() }) };
   if (Object.keys(json).length === 0)
     throw new CommandError(ExitCode.usage, "expected --role, --tenant, --no-tenant or --password");
-  await callApi(connectionOf(options), `/logins/${nameInPath(name)}`, { method: "PATCH", json });
+  await callApi(connectionOf(options), `/logins/${nameInProxiedPath(name)}`, { method: "PATCH", json });
   report(name, "changed", options);
 }
 
 async function remove(name: string, options: AccountOptions): Promise<void> {
-  await callApi(connectionOf(options), `/logins/${nameInPath(name)}`, { method: "DELETE" });
+  await callApi(connectionOf(options), `/logins/${nameInProxiedPath(name)}`, { method: "DELETE" });
   report(name, "removed", options);
 }
 

@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 
+import { nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, readBody, printUpdated } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
@@ -57,7 +58,7 @@ export function addRules(program: Command): void {
   ] as const) {
     command.argument("<rule>", "name of the rule");
     addApiOptions(command).action(async (rule: string, options: ApiOptions) => {
-      await callApi(options, `/rules/${encodeURIComponent(rule)}/${action}`, { method: "POST" });
+      await callApi(options, `/rules/${nameInProxiedPath(rule)}/${action}`, { method: "POST" });
       printUpdated(rule, options);
     });
   }
@@ -92,6 +93,6 @@ async function listRules(options: ApiOptions): Promise<void> {
 
 async function uploadFile(rule: string, file: string, options: ApiOptions & { readonly shadow?: true }): Promise<void> {
   const query = options.shadow === true ? "?shadow=true" : "";
-  await callApi(options, `/rules/${encodeURIComponent(rule)}/file${query}`, { method: "PUT", file: readBody(file) });
+  await callApi(options, `/rules/${nameInProxiedPath(rule)}/file${query}`, { method: "PUT", file: readBody(file) });
   printUpdated(rule, options);
 }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { AkasaError, formatDuration, formatSize, nameInPath } from "../../base/mod.ts";
+import { AkasaError, formatDuration, formatSize, nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant } from "../api-connection.ts";
 import {
@@ -48,7 +48,7 @@ export function addSessions(program: Command): void {
     .description("Delete a session with its subscriptions and queued messages.")
     .argument("<client>", "client identifier");
   addTenantOptions(end).action(async (clientId: string, options: ApiOptions) => {
-    await callApi(options, `/clients/${nameInPath(clientId)}?session=true`, { method: "DELETE" });
+    await callApi(options, `/clients/${nameInProxiedPath(clientId)}?session=true`, { method: "DELETE" });
     if (options.json !== true) process.stdout.write(`the session of ${safeText(clientId)} has ended\n`);
   });
   const prune = sessions
@@ -97,7 +97,7 @@ function endOf({ connected, sessionExpirySeconds: seconds, endsInSeconds }: Sess
 }
 
 async function showSession(clientId: string, options: ApiOptions & { readonly payloads?: boolean }): Promise<void> {
-  const path = `/clients/${nameInPath(clientId)}`;
+  const path = `/clients/${nameInProxiedPath(clientId)}`;
   const subscriptions: SubscriptionItem[] = [];
   for await (const item of listItems<SubscriptionItem>(options, `${path}/subscriptions`, {})) subscriptions.push(item);
   const response = await callApi(options, `${path}/queue${options.payloads === true ? "?payloads=true" : ""}`);

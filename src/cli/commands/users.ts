@@ -15,7 +15,7 @@ import {
   type WantedUser,
   wantedUsersProblem,
 } from "../../auth/mod.ts";
-import { decodeText, nameInPath } from "../../base/mod.ts";
+import { decodeText, nameInProxiedPath } from "../../base/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "../api-connection.ts";
 import { askPassword } from "../ask-password.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
@@ -213,7 +213,7 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
     const json = { password: password.toString(), ...attributes };
     // Another admin may have added the user during the prompt.
     const headers = overwrite === true ? {} : { "if-none-match": "*" };
-    await callApi(api, apiPath(`/users/${nameInPath(userName)}`, options), { method: "PUT", json, headers });
+    await callApi(api, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "PUT", json, headers });
   } else {
     const entry = { ...hashPassword(password, defaultHashing), ...attributes };
     const mustExist = overwrite === true ? undefined : false;
@@ -228,7 +228,7 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
 async function removeOne(userName: string, options: FileOptions): Promise<void> {
   const { path, json, tenant } = options;
   if (path === undefined) {
-    await callApi(options, apiPath(`/users/${nameInPath(userName)}`, options), { method: "DELETE" });
+    await callApi(options, apiPath(`/users/${nameInProxiedPath(userName)}`, options), { method: "DELETE" });
   } else {
     const { result, wasRemovedElsewhere } = await changeCredentials(
       path,

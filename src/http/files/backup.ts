@@ -31,8 +31,14 @@ const firstLine = new TextEncoder().encode(`${headLine}\n`);
 /**
  * Streams a point-in-time export of a running broker's store. A worker thread reads the data directory, so the broker's
  * threads only forward chunks.
+ * @param onLost receives the number of unreadable messages, if there are any
  */
-export async function* backupOf(config: Config, clock: Clock, logger: Logger): AsyncGenerator<Uint8Array> {
+export async function* backupOf(
+  config: Config,
+  clock: Clock,
+  logger: Logger,
+  onLost?: (messages: number) => void,
+): AsyncGenerator<Uint8Array> {
   const parent = await mkdtemp(join(config.data_dir, prefix));
   const workerData: BackupTask = { config, folder: join(parent, "copy") };
   const worker = new TaskWorker<"more", BackupAnswer>({ program, name: "backup", workerData });
@@ -47,6 +53,7 @@ export async function* backupOf(config: Config, clock: Clock, logger: Logger): A
       if (answer.kind === "failed") throw new Error(answer.message);
       if (answer.isLast && answer.lost > 0) {
         logger.error("backup omits messages that are missing or corrupt", { messages: answer.lost });
+        onLost?.(answer.lost);
       }
       yield answer.bytes;
       if (answer.isLast) return;

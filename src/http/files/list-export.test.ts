@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startTestApi } from "../../../test/kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../../../test/kit/mod.ts";
-import { csvLine } from "./csv-line.ts";
+import { csvLine } from "../../base/mod.ts";
 import { FileThread } from "./file-thread.ts";
 
 describe("a list as a file", () => {

@@ -1,7 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest, RouteOptions } from "fastify";
 import { Type } from "typebox";
-import { nextTurn } from "../../base/mod.ts";
-import { csvLine } from "./csv-line.ts";
+import { csvLine, nextTurn } from "../../base/mod.ts";
 import { Downloads } from "./downloads.ts";
 import { Problem } from "../problem.ts";
 

@@ -1,8 +1,7 @@
 // The CSV formats for creating many users: the list of names that goes in, and the secrets that come out.
 
 import type { GeneratedUser, WantedUser } from "../../auth/mod.ts";
-import { AkasaError, undecodable } from "../../base/mod.ts";
-import { csvLine } from "./csv-line.ts";
+import { csvLine, AkasaError, undecodable } from "../../base/mod.ts";
 
 const nameColumn = /^(?:user[ _-]?name|user|name)$/;
 

@@ -3,6 +3,7 @@ import { Type } from "typebox";
 import type { Clock, Logger } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { type Config, durabilityLevels } from "../../config/mod.ts";
+import { BackupOutcomes, downloadId } from "../files/backup-outcomes.ts";
 import { backupOf, removeCopies } from "../files/backup.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { Downloads } from "../files/downloads.ts";
@@ -22,12 +23,13 @@ export function addBackupRoutes(
   broker: Pick<Broker, "cluster"> & Partial<Pick<Broker, "call">> = { cluster: null },
 ): void {
   const downloads = new Downloads(api);
+  const outcomes = new BackupOutcomes(api);
   let running = 0;
   // Remove leftover copies at startup, because the next backup may never come and they pin the disk space of deleted
   // tables. This broker holds the data directory by now, so no other process has a backup in it.
   const started = files.control?.current;
   const cleaned = started !== undefined && storesAnything(started) ? removeCopies(started) : Promise.resolve();
-  api.get(
+  api.get<{ Querystring: { readonly id?: string } }>(
     "/backup",
     {
       config: { role: "admin" },
@@ -39,11 +41,19 @@ export function addBackupRoutes(
           "missing or corrupt in the store. A backup without an end line is truncated; see the log. The backup is aborted",
           "if the client reads less than 256 KiB per minute.",
         ].join("\n"),
+        querystring: Type.Object({ id: Type.Optional(downloadId) }),
         produces: ["application/x-ndjson"],
         response: { 200: Type.String() },
       },
     },
     async (request, reply) => {
+      const { id } = request.query;
+      let missing = 0;
+      outcomes.record(id, "running");
+      reply.raw.once("close", () => {
+        const isWhole = reply.statusCode === 200 && reply.raw.writableFinished;
+        outcomes.record(id, isWhole ? (missing > 0 ? "incomplete" : "complete") : "aborted", missing);
+      });
       const config = configOf(files);
       const obstacle = backupObstacle(config, broker);
       if (obstacle !== null) throw notConfigured(obstacle);
@@ -59,7 +69,8 @@ export function addBackupRoutes(
       const abort = (): void => {
         lines.destroy(new Error(`the client read less than 256 KiB in ${readTimeoutSeconds} s`));
       };
-      const lines = downloads.begin(reply, withReadTimeout(backupOf(config, files.clock, logger), files.clock, abort));
+      const chunks = backupOf(config, files.clock, logger, (lost) => (missing = lost));
+      const lines = downloads.begin(reply, withReadTimeout(chunks, files.clock, abort));
       const caller = { user: request.owner?.name, address: request.clientAddress };
       logger.info("backup started", caller);
       lines.once("close", () => {

@@ -1,7 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import type { Broker } from "../../broker/mod.ts";
-import { isTopicName } from "../../protocol/mod.ts";
+import { isTopicName, parseFilter, ReasonCode } from "../../protocol/mod.ts";
 import { shownMessage } from "../schemas/message-schema.ts";
 import { pageOf, pageQuery, readPage } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
@@ -37,6 +37,11 @@ const Subscriber = Type.Object(
     tenant: tenantField,
   },
   { $id: "Subscriber" },
+);
+
+const removalQuery = Type.Object(
+  { filter: Type.String({ description: "The filter, as the list of subscriptions has it." }) },
+  { additionalProperties: false },
 );
 
 const queueQuery = Type.Object(
@@ -79,6 +84,7 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
       return { ...(page ?? noClient(clientId)), incomplete: false };
     },
   );
+  addRemovalRoute(api, broker);
   api.get<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof queueQuery> }>(
     "/clients/:clientId/queue",
     {
@@ -120,6 +126,32 @@ export function addSubscriptionRoutes(api: FastifyInstance, broker: Broker): voi
       const { query } = incoming;
       if (!isTopicName(query.topic)) throw wrongField("query.topic", "a topic name, without + and #");
       return inTenant(broker, incoming).call("subscribers", { topic: query.topic, ...readPage(query) });
+    },
+  );
+}
+
+function addRemovalRoute(api: FastifyInstance, broker: Broker): void {
+  api.delete<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof removalQuery> }>(
+    "/clients/:clientId/subscriptions",
+    {
+      config: { role: "operator", tenants: "scoped" },
+      schema: {
+        summary: "Remove a subscription of a connected or offline client",
+        description: "The client is not notified, and may subscribe again. Queued messages stay in the queue.",
+        params: clientIdParameter,
+        querystring: removalQuery,
+        response: { 204: Type.Null({ description: "Removed." }) },
+      },
+    },
+    async (incoming, reply) => {
+      const args = { clientId: incoming.params.clientId, filter: incoming.query.filter };
+      if (parseFilter(args.filter) === null) throw wrongField("query.filter", "a topic filter");
+      const scoped = inTenant(broker, incoming);
+      const code = await scoped.call("unsubscribeClient", args);
+      const isRemoved = code === null ? await scoped.call("unsubscribeOffline", args) : code === ReasonCode.success;
+      if (isRemoved === null) noClient(args.clientId);
+      if (!isRemoved) throw new Problem("subscription-not-found", `the client has no subscription to ${args.filter}`);
+      return reply.code(204).send();
     },
   );
 }

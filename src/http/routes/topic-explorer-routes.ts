@@ -13,10 +13,23 @@ import { ExpandedTree, type Row } from "../topics/tree-rows.ts";
 import { checkFilter } from "./retained-routes.ts";
 import type { Broker } from "../../broker/mod.ts";
 
+const leaseSeconds = Type.Optional(
+  Type.Integer({ minimum: 30, maximum: 600, description: "Keep recording this long after the request. Default 30." }),
+);
+
+/** Allows 500 expanded levels with long names. */
+const treeBytesMax = 4 * 1024 * 1024;
+
 const pageFields = {
+  leaseSeconds,
   parent: Type.Optional(Type.String({ description: "List the levels below this level. Default: the first levels." })),
   filter: Type.Optional(Type.String({ description: "Instead of levels, list the topics that match this filter." })),
   text: Type.Optional(Type.String({ description: "Instead of levels, list the topics that contain this text." })),
+  payloads: Type.Optional(
+    Type.Boolean({
+      description: "Also search for `text` in recent and retained payloads. Requires the operator role.",
+    }),
+  ),
   retained: Type.Optional(Type.Boolean({ description: "Instead of levels, list the topics with a retained message." })),
   offset: Type.Optional(Type.Integer({ minimum: 0, description: "Index of the first row. Default 0." })),
   limit: Type.Optional(Type.Integer({ minimum: 1, maximum: pageItemsMax, description: "Rows at most. Default 100." })),
@@ -40,6 +53,7 @@ const format = "(base64|hex|gzip|text|json|cbor|msgpack|number|boolean|plain|spa
 const detailQuery = Type.Object(
   {
     topic: Type.String({ description: "A topic or level." }),
+    leaseSeconds,
     after: Type.Optional(Type.Integer({ minimum: 0, description: "Cursor: `next` of the previous response." })),
     decode: Type.Optional(
       Type.String({
@@ -54,21 +68,26 @@ const detailQuery = Type.Object(
 
 const lease =
   "The first request starts an index of the retained messages, the recently used topics and all new messages of one " +
-  "tenant. The index is discarded 30 seconds after the last request. Payloads require the operator role.";
+  "tenant. The index is discarded 30 seconds after the last request, or after its `leaseSeconds`. " +
+  "Payloads require the operator role.";
 
 type Dependencies = ExplorerDependencies & { readonly broker: Broker; readonly valuesMax: number | null };
 
 /** Registers /topics/tree and /topics/detail. */
 export function addTopicExplorerRoutes(api: FastifyInstance, dependencies: Dependencies): void {
   const explorers = new TopicExplorers(dependencies);
-  const open = (request: FastifyRequest): TopicExplorer => explorers.open(tenantOfRequest(request) ?? null);
+  const open = (request: FastifyRequest, seconds: number | undefined): TopicExplorer =>
+    explorers.open(tenantOfRequest(request) ?? null, seconds);
   const config = { role: "viewer", tenants: "scoped" } as const;
   const response = { 200: Type.Ref("TopicTree") };
   api.addHook("preClose", async () => explorers.stop());
   for (const schema of topicSchemas) api.addSchema(schema);
   const tree = async (request: FastifyRequest, page: Static<typeof treeBody>, field: string): Promise<object> => {
     if (page.filter !== undefined) checkFilter(page.filter, field);
-    const explorer = open(request);
+    if (page.payloads === true && !mayReadPayloads(request.owner)) {
+      throw new Problem("not-allowed", "payloads require the operator role");
+    }
+    const explorer = open(request, page.leaseSeconds);
     await explorer.refresh();
     const { rows, ...position } = await rowsOf(explorer, page);
     const viewpoint = viewpointOf(request, explorer, dependencies);
@@ -89,6 +108,7 @@ export function addTopicExplorerRoutes(api: FastifyInstance, dependencies: Depen
     "/topics/tree",
     {
       config: { ...config, isReadOnly: true },
+      bodyLimit: treeBytesMax,
       schema: {
         summary: "List the rows of a partly expanded topic tree",
         description: lease,
@@ -113,7 +133,7 @@ export function addTopicExplorerRoutes(api: FastifyInstance, dependencies: Depen
       if (incoming.query.flow !== undefined && incoming.owner?.tenant !== undefined) {
         throw new Problem("not-allowed", "an account that is limited to a tenant cannot use flows");
       }
-      return detailOf(incoming, open(incoming), dependencies);
+      return detailOf(incoming, open(incoming, incoming.query.leaseSeconds), dependencies);
     },
   );
 }
@@ -132,8 +152,9 @@ interface Rows {
 async function rowsOf(explorer: TopicExplorer, page: Static<typeof treeBody>): Promise<Rows> {
   const { parent, filter, text, retained, offset = 0, limit = 100, expanded = [], locate } = page;
   const { index } = explorer;
+  const payloads = page.payloads === true && text !== undefined && text !== "";
   const isSearch = filter !== undefined || text !== undefined || retained === true;
-  const found = isSearch ? await explorer.search({ filter, text, retained }) : null;
+  const found = isSearch ? await explorer.search({ filter, text, retained, payloads }) : null;
   const wanted = locate === undefined ? null : index.find(locate);
   if (found !== null) {
     const rows = found.slice(offset, offset + limit).map((level) => ({ level, depth: 0 }));
@@ -158,7 +179,7 @@ async function detailOf(
   const { topic, after, decode, flow } = request.query;
   const broker = inTenant(dependencies.broker, request);
   const isValid = isTopicName(topic) && isStoredTopicName(qualified(tenantOfRequest(request), topic));
-  if (isValid && mayReadPayloads(request.owner)) explorer.follow(topic);
+  if (isValid && mayReadPayloads(request.owner)) explorer.follow(topic, request.query.leaseSeconds);
   await explorer.refresh();
   const viewpoint = viewpointOf(request, explorer, dependencies);
   const level = explorer.index.find(topic);
@@ -176,7 +197,7 @@ async function detailOf(
     const decoded = viewpoint.mayReadPayloads && decode !== "none" ? await decoder.decode(message.sample) : null;
     return { ...shownSample(message, viewpoint), ...(decoded === null ? {} : { decoded }) };
   };
-  const shownRetained = retained === undefined ? null : await shown({ id: 0, sample: retained });
+  const shownRetained = retained === undefined ? null : await shown({ id: 0, position: 0, sample: retained });
   const messages: object[] = [];
   // The newest messages get the decoding budget. Viewers cannot trace messages, so they get only the last message.
   for (const message of history.slice(viewpoint.mayReadPayloads ? 0 : -1).toReversed()) {

@@ -15,13 +15,15 @@ import type { ResultOf } from "../../operations/mod.ts";
 import { type IndexRoom, type Level, TopicIndex } from "./topic-index.ts";
 import { searchTopics, type TopicSearch } from "./tree-rows.ts";
 
-/** An index is discarded, and a topic is no longer followed, this long after the last request. */
-const leaseMilliseconds = 30_000;
+/** By default, an index is discarded, and a topic is no longer followed, this long after the last request. */
+const defaultLeaseSeconds = 30;
 const pollMilliseconds = 1000;
 /** The first request waits this long for the retained messages, and then returns what has been loaded. */
 const loadWaitMilliseconds = 500;
 /** Retained messages are rescanned after this pause, plus one millisecond per two messages. */
 const rescanMilliseconds = 10_000;
+/** A search of the retained payloads is reused for this long, plus one millisecond per two messages. */
+const payloadSearchMilliseconds = 5000;
 const batchesPerPollMax = 80;
 /** Limits of indexes per node, and of followed topics and cached searches per index. The least recent is evicted. */
 const explorersMax = 32;
@@ -48,7 +50,7 @@ export class TopicExplorers {
   }
 
   /** Starts a tenant's explorer, or renews its lease. */
-  open(tenant: string | null): TopicExplorer {
+  open(tenant: string | null, leaseSeconds: number = defaultLeaseSeconds): TopicExplorer {
     const explorer =
       this.#explorers.get(tenant) ??
       new TopicExplorer(tenant, {
@@ -59,7 +61,7 @@ export class TopicExplorers {
     this.#explorers.delete(tenant);
     this.#explorers.set(tenant, explorer);
     if (this.#explorers.size > explorersMax) this.#explorers.values().next().value?.end();
-    explorer.renew();
+    explorer.renew(leaseSeconds);
     return explorer;
   }
 
@@ -100,15 +102,16 @@ export class TopicExplorer {
   readonly #watch = randomToken();
   readonly #since: number;
   readonly #startedAt: number;
-  /** The time of the last request for each followed topic, least recent first. */
+  /** The end of each followed topic's lease, least recently requested first. */
   readonly #followed = new Map<string, number>();
   readonly #searches = new Map<string, { readonly found: Level[]; readonly version: number; readonly at: number }>();
+  readonly #payloadSearches = new Map<string, { readonly topics: Promise<ReadonlySet<string>>; until: number }>();
   readonly #poll = coalesced(() => this.#drain());
   readonly #loaded: Promise<void>;
   #state: "loading" | "live" | "ended" = "loading";
   #queue: Promise<unknown> = Promise.resolve();
   #timer: Timer | null = null;
-  #usedAt = 0;
+  #leasedUntil = 0;
   /** Infinity during a scan. */
   #nextScanAt = Infinity;
   #last = { backlog: 0, incomplete: false };
@@ -138,14 +141,16 @@ export class TopicExplorer {
     return { since, loading: this.#state === "loading", full: this.index.isFull, missed: this.#missed, ...this.#last };
   }
 
-  renew(): void {
-    this.#usedAt = this.#dependencies.clock.now();
+  /** Extends the lease. A shorter lease does not end the lease of another request. */
+  renew(leaseSeconds: number): void {
+    this.#leasedUntil = Math.max(this.#leasedUntil, this.#dependencies.clock.now() + leaseSeconds * 1000);
   }
 
   /** Records every message of a topic from the next poll on, with longer payloads. */
-  follow(topic: string): void {
+  follow(topic: string, leaseSeconds: number = defaultLeaseSeconds): void {
+    const until = Math.max(this.#followed.get(topic) ?? 0, this.#dependencies.clock.now() + leaseSeconds * 1000);
     this.#followed.delete(topic);
-    this.#followed.set(topic, this.#dependencies.clock.now());
+    this.#followed.set(topic, until);
     const [oldest] = this.#followed.keys();
     if (this.#followed.size > followedMax && oldest !== undefined) this.#unfollow(oldest);
   }
@@ -162,20 +167,47 @@ export class TopicExplorer {
   }
 
   /** Returns the matching topics. In a large index that keeps changing, a result is reused for up to two seconds. */
-  search(search: TopicSearch): Promise<readonly Level[]> {
+  async search(search: TopicSearch): Promise<readonly Level[]> {
     const { clock } = this.#dependencies;
-    const key = JSON.stringify([search.filter, search.text, search.retained]);
+    const key = JSON.stringify([search.filter, search.text, search.retained, search.payloads]);
+    const inRetained = search.payloads === true ? await this.#retainedContaining(search.text ?? "") : undefined;
     return this.#exclusively(async () => {
       const { root, version } = this.index;
       const known = this.#searches.get(key);
       const isRecent = known !== undefined && root.topics > 5000 && clock.now() - known.at < 2000;
-      if (known !== undefined && (known.version === version || isRecent)) return known.found;
-      const found = await finishInSlices(searchTopics(root, search), 256);
+      // The version does not change with the payloads.
+      const isSame = known?.version === version && inRetained === undefined;
+      if (known !== undefined && (isSame || isRecent)) return known.found;
+      const found = await finishInSlices(searchTopics(root, search, inRetained), inRetained === undefined ? 256 : 8);
       this.#searches.delete(key);
       this.#searches.set(key, { found, version, at: clock.now() });
       if (this.#searches.size > searchesMax) this.#searches.delete(this.#searches.keys().next().value ?? "");
       return found;
     });
+  }
+
+  /** Returns the topics whose retained payload contains a text. Concurrent and repeated searches share one scan. */
+  #retainedContaining(contains: string): Promise<ReadonlySet<string>> {
+    const { broker, clock } = this.#dependencies;
+    const known = this.#payloadSearches.get(contains);
+    if (known !== undefined && clock.now() < known.until) return known.topics;
+    const scan = async (): Promise<ReadonlySet<string>> => {
+      const topics = new Set<string>();
+      await this.#readPages(async (after) => {
+        const page = await broker.call("retainedSamples", { tenant: this.#tenant, after, contains });
+        for (const { topic } of page?.items ?? []) topics.add(topic);
+        return page;
+      });
+      return topics;
+    };
+    const expire = (): void =>
+      void (search.until = clock.now() + payloadSearchMilliseconds + this.index.root.retained / 2);
+    const search = { topics: scan().finally(expire), until: Infinity };
+    const searches = this.#payloadSearches;
+    searches.delete(contains);
+    searches.set(contains, search);
+    if (searches.size > searchesMax) searches.delete(searches.keys().next().value ?? "");
+    return search.topics;
   }
 
   /** Stops collecting and releases the index's memory. */
@@ -199,11 +231,11 @@ export class TopicExplorer {
     const { clock } = this.#dependencies;
     this.#timer = clock.after(pollMilliseconds, () => {
       const now = clock.now();
-      if (now - this.#usedAt >= leaseMilliseconds) {
+      if (now >= this.#leasedUntil) {
         this.end();
         return;
       }
-      for (const [topic, at] of this.#followed) if (now - at >= leaseMilliseconds) this.#unfollow(topic);
+      for (const [topic, until] of this.#followed) if (now >= until) this.#unfollow(topic);
       void this.#logged(this.#poll());
       if (now >= this.#nextScanAt) void this.#logged(this.#scan());
       this.#schedule();

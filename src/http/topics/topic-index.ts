@@ -15,6 +15,8 @@ export interface IndexRoom {
 export interface NumberedSample {
   /** Increases with each message. 0 for the preview of a retained message that predates the index. */
   readonly id: number;
+  /** The message's position among all messages of its topic, from 1. Unrecorded messages leave a gap. 0 like `id`. */
+  readonly position: number;
   readonly sample: TopicSample;
 }
 
@@ -48,6 +50,8 @@ export class Level {
   topics = 0;
   retained = 0;
   messages = 0;
+  /** Messages of this topic alone. */
+  ownMessages = 0;
   /** The time of the latest message, in milliseconds since the Unix epoch; 0 if unknown. */
   lastAt = 0;
   /** Oldest first. */
@@ -155,7 +159,9 @@ export class TopicIndex {
       return;
     }
     if (isRetained !== null) this.#setRetained(level, isRetained ? this.#scan : 0);
-    const added = samples.map((sample) => ({ id: ++this.#lastId, sample }));
+    level.ownMessages += messages;
+    const first = level.ownMessages - samples.length + 1;
+    const added = samples.map((sample, at) => ({ id: ++this.#lastId, position: first + at, sample }));
     // Batches of different shards arrive in any order.
     const history = [...level.history.filter(({ id }) => id > 0), ...added];
     this.#setHistory(level, history.toSorted(byTime), kind);
@@ -167,7 +173,7 @@ export class TopicIndex {
     if (level === null) return;
     this.#setRetained(level, this.#scan);
     if ((level.history.at(-1)?.id ?? 0) > 0) return;
-    this.#setHistory(level, [{ id: 0, sample }], "usual");
+    this.#setHistory(level, [{ id: 0, position: 0, sample }], "usual");
     for (let each: Level | null = level; each !== null; each = each.parent) {
       each.lastAt = Math.max(each.lastAt, sample.time);
     }
@@ -261,9 +267,9 @@ function extraMemoryOf(history: readonly NumberedSample[]): number {
   return Math.max(0, history.reduce((sum, { sample }) => sum + memoryOfSample(sample), 0) - previewMemory);
 }
 
-function previewOf({ id, sample }: NumberedSample): NumberedSample {
+function previewOf({ id, position, sample }: NumberedSample): NumberedSample {
   const payload = ownText(sample.payload.slice(0, sampleBytes.preview), sample.payload);
-  return { id, sample: { ...sample, payload, properties: sample.properties === "" ? "" : null } };
+  return { id, position, sample: { ...sample, payload, properties: sample.properties === "" ? "" : null } };
 }
 
 /**

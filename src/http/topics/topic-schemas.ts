@@ -16,14 +16,18 @@ const levelFields = {
   topic: Type.String({ description: "The levels up to this level, joined with slashes." }),
   name: Type.String({ description: "The last level. May be empty." }),
   isTopic: Type.Boolean({ description: "False if the level is only the beginning of other topics." }),
-  isRetained: Type.Boolean(),
+  isRetained: Type.Boolean({
+    description: "True if the topic has a retained message, which may be older than `last`.",
+  }),
   children: Type.Integer({ description: "Number of levels directly below." }),
   topics: Type.Integer({ description: "Topics at and below this level." }),
   retained: Type.Integer({ description: "Retained messages at and below this level." }),
   messages: Type.Integer({ description: "Messages at and below this level since `status.since`." }),
   rate: Type.Number({ description: "Messages per second at and below this level, over five to ten seconds." }),
   ageSeconds: orNull(Type.Number(), { description: "Age of the latest message at or below this level, if known." }),
-  last: orNull(Type.Object(payloadFields), { description: "The first 120 bytes of the topic's last message." }),
+  last: orNull(Type.Object({ ...payloadFields, retain: Type.Boolean({ description: "The message's retain flag." }) }), {
+    description: "The first 120 bytes of the topic's last message.",
+  }),
 };
 
 const status = Type.Object({
@@ -52,6 +56,9 @@ const decoded = Type.Object({
 
 const message = Type.Object({
   id: Type.Integer({ description: "Increases with each message; 0 for `retained`." }),
+  position: Type.Integer({
+    description: "Counts all messages of the topic, so unrecorded messages leave a gap. 0 for `retained`.",
+  }),
   time: Type.String(),
   qos: Type.Integer(),
   retain: Type.Boolean(),
@@ -93,6 +100,7 @@ export const topicSchemas: readonly TSchema[] = [
 /** A message in a response. */
 export interface ShownSample extends ShownPayload {
   readonly id: number;
+  readonly position: number;
   readonly time: string;
   readonly qos: number;
   readonly retain: boolean;
@@ -132,17 +140,18 @@ export function shownLevel(shown: Level, viewpoint: Viewpoint): object {
     messages,
     rate: Math.round(shown.rate(viewpoint.elapsed) * 100) / 100,
     ageSeconds: lastAt === 0 ? null : Math.max(0, Math.round(viewpoint.wallTime - lastAt)) / 1000,
-    last: last === undefined ? null : payloadOf(last, rowPayloadBytes, viewpoint),
+    last: last === undefined ? null : { ...payloadOf(last, rowPayloadBytes, viewpoint), retain: last.retain },
   } satisfies Static<typeof level>;
 }
 
 /** Converts a message to its API representation. */
-export function shownSample({ id, sample }: NumberedSample, viewpoint: Viewpoint): ShownSample {
+export function shownSample({ id, position, sample }: NumberedSample, viewpoint: Viewpoint): ShownSample {
   const { time, qos, retain, publisherId } = sample;
   const all = viewpoint.mayReadPayloads ? propertiesOfSample(sample) : null;
   const data = all?.correlationData;
   return {
     id,
+    position,
     time: new Date(time).toISOString(),
     qos,
     retain,

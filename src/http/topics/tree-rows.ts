@@ -101,10 +101,16 @@ export interface TopicSearch {
   /** A case-insensitive substring. */
   readonly text?: string | undefined;
   readonly retained?: boolean | undefined;
+  /** True if `text` may also be in the payload of a recent or retained message. */
+  readonly payloads?: boolean | undefined;
 }
 
-/** Finds the matching topics, in tree order. The index must not change meanwhile. */
-export function* searchTopics(root: Level, { filter, text = "", retained = false }: TopicSearch): Steps<Level[]> {
+/**
+ * Finds the matching topics, in tree order. The index must not change meanwhile.
+ * @param inRetained the topics whose retained payload contains the text. The index has only its beginning.
+ */
+export function* searchTopics(root: Level, search: TopicSearch, inRetained?: ReadonlySet<string>): Steps<Level[]> {
+  const { filter, text = "", retained = false, payloads = false } = search;
   const parts = filter?.split("/") ?? ["#"];
   const fixed = parts.at(-1) === "#" ? parts.length - 1 : parts.length;
   const wanted = text.toLowerCase();
@@ -121,7 +127,19 @@ export function* searchTopics(root: Level, { filter, text = "", retained = false
   for (const level of walk(root, enters)) {
     const isMatch = level.isTopic && depth + 1 >= fixed && (!retained || level.retainedScan > 0);
     if (isMatch && (wanted === "" || level.path.toLowerCase().includes(wanted))) found.push(level);
+    else if (isMatch && payloads) {
+      const isInRetained = level.retainedScan > 0 && inRetained?.has(level.path) === true;
+      if (isInRetained || (yield* historyContains(level, wanted))) found.push(level);
+    }
     yield;
   }
   return found;
+}
+
+function* historyContains({ history }: Level, text: string): Steps<boolean> {
+  for (const { sample } of history) {
+    if (Buffer.from(sample.payload, "latin1").toString("utf8").toLowerCase().includes(text)) return true;
+    yield;
+  }
+  return false;
 }

@@ -147,6 +147,12 @@ export const brokerMetrics: readonly ReadMetric[] = [
     (r) => r.statistics.messagesPublished,
   ),
   counter(
+    "akasa_messages_received_total",
+    "messages",
+    "Messages published, without the broker's own messages under $SYS/.",
+    (r) => r.statistics.messagesPublished - r.statistics.systemMessagesPublished,
+  ),
+  counter(
     "akasa_messages_delivered_total",
     "messages",
     "Copies of messages sent to subscribers, including retransmissions.",

@@ -56,6 +56,7 @@ export function tenantMetricValues(report: TenantReport): Readonly<Record<string
     akasa_retained_messages: report.retainedMessages,
     akasa_queued_bytes: report.queuedBytes,
     akasa_messages_published_total: report.messagesReceived,
+    akasa_messages_received_total: report.messagesReceived,
     akasa_messages_delivered_total: report.messagesSent,
     akasa_messages_dropped_total: report.messagesDropped,
   };
