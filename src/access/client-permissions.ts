@@ -1,7 +1,7 @@
 import { allowed, type Decision, type Permissions } from "../auth/mod.ts";
 import type { FilterTarget, TopicName } from "../protocol/mod.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
-import type { BoundRule } from "./rule.ts";
+import { type BoundRule, withOwnRules } from "./rule.ts";
 import type { RuleSet } from "./rule-set.ts";
 import type { Subject } from "./subject.ts";
 
@@ -93,7 +93,7 @@ export class ClientPermissions implements Permissions {
     if (rules === this.#set) return this.#rules;
     const { subject, own } = this.#client;
     this.#set = rules;
-    this.#rules = new ClientRules([...own, ...rules.bind(subject)], rules.shared, this.#source.fallback);
+    this.#rules = new ClientRules(withOwnRules(rules.bind(subject), own), rules.shared, this.#source.fallback);
     this.#cache = null;
     return this.#rules;
   }

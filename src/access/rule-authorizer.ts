@@ -6,8 +6,9 @@ import type { RulesConfig } from "../config/mod.ts";
 import { ClientPermissions, type RuleSource } from "./client-permissions.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
 import { judge, withoutRule } from "./explain.ts";
+import { ForbiddingPermissions } from "./forbidding-permissions.ts";
 import { grantRules } from "./grant-rules.ts";
-import type { BoundRule } from "./rule.ts";
+import { type BoundRule, forbidRank, withOwnRules } from "./rule.ts";
 import { logDifference } from "./rule-difference.ts";
 import { loadRuleFile, type RuleFormat } from "./rule-file.ts";
 import type { RuleSet } from "./rule-set.ts";
@@ -25,6 +26,8 @@ export interface RuleAuthorizerOptions {
   readonly allowsSlash?: boolean;
   /** True: a `fallback` of allow does not apply to clients with rules in their credentials. */
   readonly isStrict?: boolean;
+  /** The authenticators whose rights override `deny` rules, for a warning. Default: none. */
+  readonly overriddenBy?: readonly string[];
 }
 
 interface Services {
@@ -64,6 +67,8 @@ export class RuleAuthorizer implements Authorizer {
   readonly #explicitSource: RuleSource;
   /** For clients with rules in their credentials. */
   readonly #grantedSource: RuleSource;
+  /** Only the `forbid` rules. */
+  readonly #forbiddingSource: RuleSource;
 
   private constructor(file: WatchedFile<RuleSet> | null, options: RuleAuthorizerOptions, services: Services) {
     const { fallback: wanted } = options;
@@ -86,6 +91,12 @@ export class RuleAuthorizer implements Authorizer {
       },
       fallback: "deny",
     };
+    this.#forbiddingSource = {
+      get rules(): RuleSet {
+        return file?.content.forbidding ?? none;
+      },
+      fallback: "allow",
+    };
     this.#grantedSource = options.isStrict === true ? this.#explicitSource : this.#source;
   }
 
@@ -95,12 +106,12 @@ export class RuleAuthorizer implements Authorizer {
    * @throws AkasaError `file_missing`, `file_unreadable`, or `file_malformed` with the number of the bad line
    */
   static async open(wanted: RuleAuthorizerOptions, services: Services): Promise<RuleAuthorizer> {
-    const { file, format, fallback } = wanted;
+    const { file, format, fallback, overriddenBy } = wanted;
     const { logger } = services;
     if (file === null) return new RuleAuthorizer(null, wanted, services);
     let current: RuleSet | null = null;
     const read = async (path: string): Promise<RuleSet> => {
-      const next = await loadRuleFile(path, { format, fallback, logger });
+      const next = await loadRuleFile(path, { format, fallback, logger, overriddenBy });
       if (current !== null) await finishInSlices(logDifference(current, next, { logger, file: path }));
       current = next;
       return next;
@@ -136,11 +147,14 @@ export class RuleAuthorizer implements Authorizer {
 
   permissionsOf(principal: Principal): Permissions | null {
     const ofListener = this.#byListener.get(principal.listener);
-    if (ofListener !== undefined) return ofListener.permissionsOf(principal);
+    if (ofListener !== undefined) return this.#guarded(principal, ofListener.permissionsOf(principal));
     const { identity } = principal;
     if (identity.externalAccess !== undefined) {
       const client = { subject: this.#subjectOf(principal), own: [] };
-      return identity.externalAccess.extend(new ClientPermissions(this.#explicitSource, client));
+      return this.#guarded(
+        principal,
+        identity.externalAccess.extend(new ClientPermissions(this.#explicitSource, client)),
+      );
     }
     const grants = identity.acl;
     if (this.#open && grants === undefined) return null;
@@ -156,7 +170,18 @@ export class RuleAuthorizer implements Authorizer {
     return new ClientPermissions({ rules: none, fallback: this.#fallback }, { subject, own: [denyAll] });
   }
 
+  /** Puts this file's `forbid` rules before permissions that do not come from this file. */
+  #guarded(principal: Principal, inner: Permissions | null): Permissions | null {
+    if (this.#file === null) return inner;
+    const guard = new ClientPermissions(this.#forbiddingSource, { subject: this.#subjectOf(principal), own: [] });
+    return inner === null ? guard : new ForbiddingPermissions(guard, inner);
+  }
+
   explain(principal: Principal, question: AccessQuestion): AccessAnswer {
+    const { rules: forbidding } = this.#forbiddingSource;
+    const guard = new ClientRules(forbidding.bind(this.#subjectOf(principal)), forbidding.shared, "allow");
+    const { rule: forbidden } = judge(guard, question);
+    if (forbidden !== null) return this.#explainRule(forbidden);
     const ofListener = this.#byListener.get(principal.listener);
     if (ofListener !== undefined) return ofListener.explain(principal, question);
     const { externalAccess } = principal.identity;
@@ -177,13 +202,23 @@ export class RuleAuthorizer implements Authorizer {
       return { allowed: false, explanation: `the rules in the client's credentials are invalid: ${own}` };
     }
     const { rules: set, fallback } = grants === undefined ? this.#source : this.#grantedSource;
-    const rules = new ClientRules([...own, ...set.bind(subject)], set.shared, fallback);
+    const rules = new ClientRules(withOwnRules(set.bind(subject), own), set.shared, fallback);
     const { allowed, rule } = judge(rules, question);
     if (rule === null) return { allowed, explanation: withoutRule(question, fallback) };
-    const { line, text } = rule.rule;
+    return this.#explainRule(rule);
+  }
+
+  #explainRule({ rule: { effect, rank, line, text } }: BoundRule): AccessAnswer {
+    const allowed = effect === "allow";
     const origin = line === 0 ? "a rule in the client's credentials" : `${this.#path}:${line}`;
     const summary = `${origin} ${allowed ? "allows" : "denies"} it`;
-    return { allowed, explanation: `${summary}: ${text}`, summary };
+    return {
+      allowed,
+      explanation: `${summary}: ${text}`,
+      summary,
+      rule: `${origin}: ${text}`,
+      isFinal: rank === forbidRank,
+    };
   }
 
   /** Checks the files immediately, and reloads those that have changed. */

@@ -31,11 +31,15 @@ export interface RuleFileOptions {
   readonly fallback: Fallback | null;
   /** Receives the warning about lines that are not UTF-8. */
   readonly logger?: Logger;
+  /** The authenticators whose rights override `deny` rules, for a warning. Default: none. */
+  readonly overriddenBy?: readonly string[] | undefined;
 }
 
 /** About a million rules, which take a few seconds to read. */
 const bytesMax = 64 * 1024 * 1024;
 const missing = "there is no such access file";
+const overriddenWarning =
+  "deny rules do not bind clients with rights from an authenticator; use forbid to bind all clients";
 const encodingWarning =
   "access file: lines are not UTF-8; deny rules are read as Latin-1, other names will not match; save the file as UTF-8";
 
@@ -75,6 +79,10 @@ function* rulesOfFile(bytes: Buffer, path: string, options: RuleFileOptions): St
   const invalidLines: number[] = [];
   const rules = yield* rulesOf(bytes, path, options, ({ number }) => void invalidLines.push(number));
   if (options.logger !== undefined) warnOfInvalidLines(options.logger, encodingWarning, path, invalidLines);
+  const authenticators = options.overriddenBy?.join(", ") ?? "";
+  if (authenticators !== "" && rules.denials.rules > 0) {
+    options.logger?.warn(overriddenWarning, { file: path, ...rules.denials, authenticators });
+  }
   return rules;
 }
 

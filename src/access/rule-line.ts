@@ -2,7 +2,7 @@
 
 import { isTenantName, tenantNameRule } from "../base/mod.ts";
 import { parseTemplate, type PatternTemplate } from "./pattern-template.ts";
-import { Action, type Rule } from "./rule.ts";
+import { Action, forbidRank, type Rule } from "./rule.ts";
 import { AddressSet, conditions, type Conditions } from "./subject.ts";
 
 /** The result of parsing a line: empty, a rule, or an error. */
@@ -19,7 +19,7 @@ const actionsByName: Readonly<Record<string, number>> = {
   all: Action.publish | Action.subscribe | Action.receive,
 };
 
-const shape = "expected: allow|deny  publish,subscribe,receive  TOPIC-FILTER  [user=NAME ...]";
+const shape = "expected: allow|deny|forbid  publish,subscribe,receive  TOPIC-FILTER  [user=NAME ...]";
 
 /** Reads one line of an access file: `allow publish,subscribe devices/%c/# group=devices`. */
 export function parseRuleLine(line: string, number: number): ParsedLine {
@@ -29,7 +29,8 @@ export function parseRuleLine(line: string, number: number): ParsedLine {
   const wrong = (what: string): ParsedLine => ({ kind: "malformed", wrong: what });
   const tokens = tokensOf(text);
   if (tokens === null) return wrong("unterminated quotation mark");
-  const [effect, actionList, ...rest] = tokens;
+  const [word, actionList, ...rest] = tokens;
+  const [effect, rank] = word === "forbid" ? ["deny", forbidRank] : [word, 0];
   if ((effect !== "allow" && effect !== "deny") || actionList === undefined) return wrong(shape);
   const actions = parseActions(actionList);
   if (typeof actions === "string") return wrong(actions);
@@ -41,7 +42,7 @@ export function parseRuleLine(line: string, number: number): ParsedLine {
   if (typeof who === "string") return wrong(who);
   return {
     kind: "rule",
-    rule: { effect, actions: withImplied(effect, actions), topics, who, rank: 0, line: number, text },
+    rule: { effect, actions: withImplied(effect, actions), topics, who, rank, line: number, text },
   };
 }
 

@@ -1,7 +1,7 @@
 // In-memory index of an access file, designed for files with up to a million rules.
 
 import { HashedNumbers, type LinedText, LineTable, type TextLine } from "../base/mod.ts";
-import { bindRule, type BoundRule, inOrder, type Rule } from "./rule.ts";
+import { bindRule, type BoundRule, forbidRank, inOrder, type Rule } from "./rule.ts";
 import { SharedRules } from "./shared-rules.ts";
 import { concerns, type Subject } from "./subject.ts";
 
@@ -24,6 +24,10 @@ const listedMax = 200;
 export class RuleSet {
   /** Rules that all clients share, in addition to the rules bound per client; null if there are none. */
   readonly shared: SharedRules | null;
+  /** Only the `forbid` rules; null if there are none. */
+  readonly forbidding: RuleSet | null;
+  /** The `deny` rules for topics, which rights from authentication override. */
+  readonly denials: Readonly<Denials>;
   readonly #lines: LineTable;
   readonly #read: ReadRule;
   /** In evaluation order. */
@@ -39,6 +43,8 @@ export class RuleSet {
     this.#userRules = parts.ofUsers;
     this.#kept = parts.kept;
     this.shared = parts.shared;
+    this.forbidding = parts.forbidding;
+    this.denials = parts.denials;
   }
 
   /** Number of rules in the file. Indexes start at 0. */
@@ -75,6 +81,11 @@ export class RuleSet {
   }
 }
 
+interface Denials {
+  rules: number;
+  firstLine: number;
+}
+
 /** The constructor arguments of a {@link RuleSet}. */
 export interface RuleSetParts {
   readonly lines: LineTable;
@@ -83,6 +94,8 @@ export interface RuleSetParts {
   readonly ofUsers: HashedNumbers;
   readonly kept: ReadonlyMap<number, Rule>;
   readonly shared: SharedRules | null;
+  readonly forbidding: RuleSet | null;
+  readonly denials: Denials;
 }
 
 /** Collects the rules of a file, line by line. */
@@ -93,14 +106,26 @@ export class RuleCollector {
   readonly #userRules = new HashedNumbers();
   readonly #kept = new Map<number, Rule>();
   readonly #shared = new SharedRules();
+  readonly #text: LinedText;
+  readonly #denials: Denials = { rules: 0, firstLine: 0 };
+  #forbidding: RuleCollector | null = null;
 
   constructor(text: LinedText, read: ReadRule) {
+    this.#text = text;
     this.#lines = new LineTable(text);
     this.#read = read;
   }
 
   /** Adds the rule of a line; `heading` as for {@link ReadRule}. */
   add(rule: Rule, line: TextLine, heading: TextLine | null = null): void {
+    this.#add(rule, line, heading);
+    if (rule.rank === forbidRank)
+      (this.#forbidding ??= new RuleCollector(this.#text, this.#read)).#add(rule, line, heading);
+    else if (rule.effect === "deny" && rule.topics !== null && this.#denials.rules++ === 0)
+      this.#denials.firstLine = line.number;
+  }
+
+  #add(rule: Rule, line: TextLine, heading: TextLine | null): void {
     const index = this.#lines.add(line, heading);
     const { users } = rule.who;
     if (users === null && !this.#shared.add(rule)) this.#globalRules.push(rule);
@@ -115,6 +140,7 @@ export class RuleCollector {
    */
   addLatin1Reading(rule: Rule): void {
     if (rule.effect === "deny") this.#globalRules.push(rule);
+    if (rule.rank === forbidRank) this.#forbidding?.addLatin1Reading(rule);
   }
 
   /** @param more implicit rules that have no source line */
@@ -124,6 +150,7 @@ export class RuleCollector {
     const listed = shared === null ? rules.map(({ rule }) => rule) : [];
     const ofEverybody = [...more, ...this.#globalRules, ...listed].toSorted(inOrder);
     const [lines, read, ofUsers, kept] = [this.#lines, this.#read, this.#userRules, this.#kept];
-    return new RuleSet({ lines, read, ofEverybody, ofUsers, kept, shared });
+    const forbidding = this.#forbidding?.finish() ?? null;
+    return new RuleSet({ lines, read, ofEverybody, ofUsers, kept, shared, forbidding, denials: this.#denials });
   }
 }

@@ -5,7 +5,10 @@ import type { TopicPattern } from "./topic-pattern.ts";
 /** Actions as bit flags, so that one rule can cover several. */
 export const Action = { connect: 1, publish: 2, subscribe: 4, receive: 8 } as const;
 
-/** An access rule. */
+/** The rank of `forbid` rules, which come before all other rules, even the rules in a client's credentials. */
+export const forbidRank = -1;
+
+/** An access rule. A `forbid` rule is a deny rule with {@link forbidRank}. */
 export interface Rule {
   readonly effect: "allow" | "deny";
   /** Bits of {@link Action}. */
@@ -31,6 +34,13 @@ export interface BoundRule {
   readonly rule: Rule;
   /** Null: any topic. */
   readonly pattern: TopicPattern | null;
+}
+
+/** Returns a client's rules in evaluation order. Both lists must be in that order. */
+export function withOwnRules(ofFile: readonly BoundRule[], own: readonly BoundRule[]): readonly BoundRule[] {
+  if (own.length === 0) return ofFile;
+  const forbidding = ofFile.findLastIndex(({ rule }) => rule.rank === forbidRank) + 1;
+  return [...ofFile.slice(0, forbidding), ...own, ...ofFile.slice(forbidding)];
 }
 
 /** Binds a rule whose conditions match the client. Returns null if its placeholders cannot be substituted. */

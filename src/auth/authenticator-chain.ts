@@ -44,8 +44,8 @@ export class AuthenticatorChain implements Authenticator {
     return this.#links.some((link) => link.mayKnowUser?.(userName) ?? true);
   }
 
-  get bringsRules(): boolean {
-    return this.#links.some((link) => link.bringsRules === true);
+  get rulesFrom(): Authenticator["rulesFrom"] {
+    return (["login", "lookup"] as const).find((source) => this.#links.some(({ rulesFrom }) => rulesFrom === source));
   }
 
   async assume(request: AuthenticationRequest): Promise<Verdict> {

@@ -81,8 +81,8 @@ export interface Authenticator {
    * cannot look up a user without credentials.
    */
   assume?(request: AuthenticationRequest): Verdict | Promise<Verdict>;
-  /** True if a login can bring access rules that {@link assume} cannot know. */
-  readonly bringsRules?: boolean;
+  /** Where a client's own access rights come from: a `lookup` that {@link assume} can repeat, or only its `login`. */
+  readonly rulesFrom?: "lookup" | "login" | undefined;
   /** For a chain: true if the authenticator is one of its links. */
   includes?(authenticator: object): boolean;
   /** Starts an exchange for an Authentication Method. Returns null if the method is not supported. */

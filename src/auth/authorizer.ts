@@ -71,6 +71,8 @@ export interface ReceiveGate {
 export interface ExternalAccess {
   /** Returns permissions that allow what either the external rights or `configured` allow. */
   extend(configured: Permissions): Permissions;
+  /** Looks up the decision for the next {@link explain}, unless it is cached. */
+  prepare(question: AccessQuestion): Promise<void>;
   /** Explains the external decision from cached results. */
   explain(question: Exclude<AccessQuestion, { readonly action: "connect" }>): AccessAnswer;
 }
@@ -87,6 +89,10 @@ export interface AccessAnswer {
   readonly explanation: string;
   /** The explanation without the text of the deciding rule. Absent: it does not quote a rule. */
   readonly summary?: string;
+  /** The deciding rule after its file and line. */
+  readonly rule?: string;
+  /** True if no rights from authentication can change the decision. */
+  readonly isFinal?: boolean;
 }
 
 /** Authorizes the actions of clients. */

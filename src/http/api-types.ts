@@ -561,11 +561,11 @@ export interface ApiSchemas {
     readonly filters?: readonly string[];
     readonly cause?: "notSubscribed" | "almostSubscribed" | "denied" | "noLocal" | "offlineQos0" | "queueFull" | "slowReader" | "heldBack" | "receiveMaximum" | "sharedGroup" | "dropped" | "notRetained" | "retainedToNoGroup" | "retainedSourceDenied" | "retained" | "waits" | "sentIfOfOthers" | "sent" | "stream" | "queue" | "publisherDenied" | "refused" | "rules" | "authentication" | "hook" | "banned" | "bannedForNow" | "reconnects" | "clientId" | "noListener" | "maxConnections" | "listenerConnections" | "addressConnections" | "connectRate" | "maxSessions" | "maxMemory" | "loopDelay" | "maxQos" | "noRetained" | "badTopic" | "longFilter" | "noShared" | "noWildcards" | "subscriptions" | "subscriptionBytes" | "targetDenied" | "lastAttempt";
     readonly params?: Readonly<Record<string, string | number>>;
-    readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
+    readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "ownRules" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
     /** @deprecated */
     readonly about?: Readonly<Record<string, string | number>>;
     /** @deprecated */
-    readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
+    readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "ownRules" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
   };
   readonly Definition: {
     readonly text?: string;
@@ -643,7 +643,7 @@ export interface ApiSchemas {
   readonly AccessRule: {
     readonly line: number;
     readonly text: string;
-    readonly effect: "allow" | "deny";
+    readonly effect: "allow" | "deny" | "forbid";
     readonly actions: readonly ("connect" | "publish" | "subscribe" | "receive" | "all")[];
     readonly topic?: string;
     readonly users?: readonly string[];

@@ -7,12 +7,13 @@ export interface RuleVisibility {
 }
 
 /** Asks the authorizer which rule decides. */
-export function explainAccess(
+export async function explainAccess(
   authorizer: Authorizer,
   principal: Principal,
   question: AccessQuestion,
   { hidesRuleText = false }: RuleVisibility,
-): AccessAnswer {
-  const { allowed, explanation, summary = explanation } = authorizer.explain(principal, question);
-  return { allowed, explanation: hidesRuleText ? summary : explanation };
+): Promise<AccessAnswer> {
+  await principal.identity.externalAccess?.prepare(question);
+  const { allowed, explanation, summary = explanation, isFinal = false } = authorizer.explain(principal, question);
+  return { allowed, explanation: hidesRuleText ? summary : explanation, isFinal };
 }

@@ -52,5 +52,12 @@ export const requestCauses = [
   "targetDenied",
 ] as const;
 
-/** Additional findings about an allowed request. */
-export const requestRemarks = ["takesOver", "readSlowly", "hooksLater", "targetChecked", "targetUnchecked"] as const;
+/** Additional findings about a request. */
+export const requestRemarks = [
+  "takesOver",
+  "readSlowly",
+  "hooksLater",
+  "targetChecked",
+  "targetUnchecked",
+  "ownRules",
+] as const;

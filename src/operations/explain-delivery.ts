@@ -61,7 +61,8 @@ export async function explainDelivery(shard: OperationShard, args: DeliveryArgs)
   if (matching.length === 0) {
     return (await explainConsumer(shard, session, args)) ?? explained(notSubscribed(session, topic));
   }
-  if (!session.mayReceive(topic)) return explained(denied(context, args));
+  const denial = await explainReceiving(context, args);
+  if (!session.mayReceive(topic) || denial !== "") return explained(denied(denial));
   if (retain) return explained(explainRetained(context, matching, topic));
   const own = matching.filter(({ noLocal }) => !(noLocal && publisherId === args.clientId));
   if (own.length === 0) {
@@ -94,7 +95,7 @@ async function explainConsumer(
   if (first === undefined) return null;
   const filters = consumers.map(({ text }) => text);
   if (!session.mayReceive(topic) || session.permissions?.hides?.(topic) === true) {
-    return { ...denied(shard.context, args), filters };
+    return { ...denied(await explainReceiving(shard.context, args)), filters };
   }
   const { kind, name, text: filter } = first;
   const how = kind === "stream" ? "which the client reads" : "and goes to one of its workers; the client is a worker";
@@ -126,14 +127,18 @@ function notSubscribed({ subscriptions }: Session, topic: TopicName): Reason {
   return undelivered("almostSubscribed", text, { filter, difference });
 }
 
-function denied(context: ConnectionContext, args: DeliveryArgs): Reason {
+/** Returns why a connected client may not receive the topic, or "". The session only predicts external rights. */
+async function explainReceiving(context: ConnectionContext, args: DeliveryArgs): Promise<string> {
   const clientId = sessionKeyOf(args);
   const topic = args.topic as TopicName;
   const standing = clientStatusOf(context, clientId);
   const { authorizer } = context.dependencies;
   const access =
-    standing === null ? null : explainAccess(authorizer, standing.principal, { action: "receive", topic }, args);
-  const rule = access?.allowed === false ? access.explanation : "";
+    standing === null ? null : await explainAccess(authorizer, standing.principal, { action: "receive", topic }, args);
+  return access?.allowed === false ? access.explanation : "";
+}
+
+function denied(rule: string): Reason {
   const text = "the access rules do not let the client receive messages on this topic";
   return undelivered("denied", rule === "" ? text : `${text}: ${rule}`, { rule });
 }

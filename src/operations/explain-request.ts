@@ -59,6 +59,9 @@ export interface RequestArgs extends ClientArgs, RuleVisibility {
   readonly isAssumed?: boolean;
 }
 
+/** A request of a client whose own rules may be unknown. */
+type AskedArgs = RequestArgs & { readonly mayHaveOwnRules: boolean };
+
 /** Whether a request would be allowed now, and why. */
 export interface RequestExplanation {
   readonly allowed: boolean;
@@ -90,9 +93,10 @@ const remarkTexts = {
   hooksLater: "hooks may still refuse or change it",
   targetChecked: "if a hook changes the topic, the new topic is checked too",
   targetUnchecked: "a hook may move it to a denied topic, because acl.check_rewritten_topics is false",
+  ownRules: "the client is not connected, and rights from its token, database or service may decide differently",
 } as const;
 
-/** Appends the applicable remarks to an allowing decision. */
+/** Appends the applicable remarks to a decision. */
 function withRemarks(
   decision: AccessAnswer,
   isTrue: Partial<Record<keyof typeof remarkTexts, boolean>>,
@@ -121,13 +125,21 @@ export async function explainRequest(shard: OperationShard, args: RequestArgs): 
   }
   if (args.action === "connect") return explainConnect(context, args, listener);
   const standing = hasIdentity(args) ? null : clientStatusOf(context, sessionKeyOf(args));
-  const requester = standing ?? assumed(args, listener, identityOf(args));
+  const known = standing === null ? await lookUpIdentity(args, listener) : null;
+  const requester = standing ?? assumed(args, listener, known ?? identityOf(args));
+  // Without a lookup, the rights in a database or service are unknown too.
+  const { rulesFrom } = listener.authenticator;
+  const isUnknown = rulesFrom === "login" || (rulesFrom === "lookup" && args.hidesRuleText === true);
+  const asked = {
+    ...args,
+    mayHaveOwnRules: standing === null && known === null && args.userName !== undefined && isUnknown,
+  };
   const loaded = context.streams === null ? null : await import("./streams/explain-consumers.ts");
   const { topic = "" } = args;
   const text = args.action === "subscribe" ? (parseFilter(topic)?.filter ?? topic) : topic;
   const addressed = (await loaded?.addressedBy(shard, args.tenant, text)) ?? null;
-  if (args.action === "subscribe") return explainSubscribe(context, args, requester, addressed);
-  if (addressed === null) return explainPublish(context, args, requester);
+  if (args.action === "subscribe") return explainSubscribe(context, asked, requester, addressed);
+  if (addressed === null) return explainPublish(context, asked, requester);
   const reason = `this is the address of the ${addressed.kind} ${addressed.name}; publish to a topic that it stores`;
   return denied("badTopic", reason, { reason });
 }
@@ -140,6 +152,17 @@ function hasIdentity({ userName, groups, address, listener }: RequestArgs): bool
 function identityOf({ userName, groups = [], tenant: choice }: RequestArgs): AuthenticationResult {
   const tenant = checkedTenant(choice);
   return { userName: userName ?? null, groups, ...(tenant === undefined ? {} : { tenant }) };
+}
+
+/** Returns the identity from the user's file or database, or null. A viewer must not learn which users exist. */
+async function lookUpIdentity(args: RequestArgs, listener: ListenerContext): Promise<AuthenticationResult | null> {
+  const { clientId, userName, groups } = args;
+  if (userName === undefined || args.hidesRuleText === true) return null;
+  const tenant = listener.tenant ?? checkedTenant(args.tenant);
+  const request = { clientId, userName, password: null, peer: peerOf(args), listener: listener.name, tenant };
+  const verdict = await listener.authenticator.assume?.(request);
+  if (verdict?.kind !== "accepted" || (tenant !== undefined && (verdict.tenant ?? tenant) !== tenant)) return null;
+  return { ...identityOf(args), ...verdict, ...(groups === undefined ? {} : { groups }) };
 }
 
 function peerOf({ address = "127.0.0.1" }: RequestArgs): Peer {
@@ -181,7 +204,10 @@ async function explainConnect(
   const { authorizer, admission, sessions } = context.dependencies;
   const denial = checkAdmission(context, args, listener);
   if (denial !== null) return denial;
-  const verdict = await authenticate(context, args, listener);
+  const known =
+    args.password === undefined && args.isAuthenticated !== true ? await lookUpIdentity(args, listener) : null;
+  const verdict: Verdict =
+    known === null ? await authenticate(context, args, listener) : { ...known, kind: "accepted" };
   if (verdict.kind !== "accepted") {
     const reason = verdict.kind === "refused" ? verdict.reason : "no authenticator recognizes the client";
     return denied("authentication", `authentication: ${reason}`, { reason });
@@ -204,7 +230,7 @@ async function explainConnect(
   );
   if (!joined.ok) return denied("authentication", `authentication: ${joined.error}`, { reason: joined.error });
   const clientId = qualified(joined.tenant, ownId);
-  const access = explainAccess(authorizer, principal, { action: "connect" }, args);
+  const access = await explainAccess(authorizer, principal, { action: "connect" }, args);
   if (!access.allowed) return byRules(access);
   const { userName } = principal.identity;
   if (admission.kept?.hasInTenant("client", clientId) === true) {
@@ -333,7 +359,7 @@ async function authenticate(
 
 async function explainPublish(
   { dependencies, settings }: ConnectionContext,
-  args: RequestArgs,
+  args: AskedArgs,
   { client, principal, limits, isResting }: ClientStatus,
 ): Promise<RequestExplanation> {
   const { topic: name = "", qos = 0, retain = false } = args;
@@ -349,21 +375,22 @@ async function explainPublish(
   const topic = router.topics.findName(routedTopicOf({ topic: name, tenant: args.tenant }));
   const refusal = topicLimit(limits, topic.levels, Buffer.byteLength(name)) ?? topic.localRefusal;
   if (refusal !== null) return denied("badTopic", refusal.reason, { reason: refusal.reason });
-  const access = explainAccess(authorizer, principal, { action: "publish", topic: name }, args);
-  if (!access.allowed) return byRules(access);
+  const access = await explainAccess(authorizer, principal, { action: "publish", topic: name }, args);
+  const ownRules = args.mayHaveOwnRules && access.isFinal !== true;
+  if (!access.allowed) return withRemarks(access, { ownRules });
   if (hooks.authorizePublish !== null) {
     const decision = await hooks.decide(hooks.authorizePublish, { client, topic: name, qos, retain, will: false });
     if (decision?.kind === "refused") return refusedByHook(decision);
   }
   const hooksLater = hooks.beforePublish !== null && hooks.wants(name);
-  const remarks = { readSlowly: isResting, hooksLater };
+  const remarks = { readSlowly: isResting, hooksLater, ownRules };
   const prediction = hooksLater ? predictTopic(hooks.modules, name, client) : null;
   const target = prediction === null ? name : prediction.kind === "unknown" ? null : prediction.topic;
   if (target === name) return withRemarks(access, remarks);
   const { checksRewrittenTopics } = settings;
   const isKnown = target !== null && isTopicName(target);
   const targetAccess = isKnown
-    ? explainAccess(authorizer, principal, { action: "publish", topic: target }, args)
+    ? await explainAccess(authorizer, principal, { action: "publish", topic: target }, args)
     : null;
   if (isKnown && targetAccess?.allowed === false && (checksRewrittenTopics || prediction?.kind === "delayed")) {
     const rule = targetAccess.explanation;
@@ -380,7 +407,7 @@ async function explainPublish(
 
 async function explainSubscribe(
   context: ConnectionContext,
-  args: RequestArgs,
+  args: AskedArgs,
   { client, principal, limits }: ClientStatus,
   addressed: Addressed | null,
 ): Promise<RequestExplanation> {
@@ -389,8 +416,9 @@ async function explainSubscribe(
   if (target === null) throw new TypeError(`not a topic filter: ${filter}`.slice(0, 200));
   const { authorizer, hooks, sessions } = context.dependencies;
   const checked = addressed === null ? target : { ...target, filter: addressed.withoutPosition };
-  const access = explainAccess(authorizer, principal, { action: "subscribe", target: checked }, args);
-  if (!access.allowed) return byRules(access);
+  const access = await explainAccess(authorizer, principal, { action: "subscribe", target: checked }, args);
+  const ownRules = args.mayHaveOwnRules && access.isFinal !== true;
+  if (!access.allowed) return withRemarks(access, { ownRules });
   const isShared = addressed !== null && target.shareName !== null;
   const problem = isShared ? "streams and queues cannot be shared subscriptions" : (addressed?.problem ?? null);
   if (problem !== null) return denied("badTopic", problem, { reason: problem });
@@ -419,7 +447,7 @@ async function explainSubscribe(
     const text = "subscription memory has reached max_subscription_bytes";
     return denied("subscriptionBytes", text);
   }
-  return withRemarks(access, { hooksLater: hooks.beforeSubscribe !== null });
+  return withRemarks(access, { hooksLater: hooks.beforeSubscribe !== null, ownRules });
 }
 
 function secondsIn(milliseconds: number): number {

@@ -1,13 +1,15 @@
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { readRuleFile } from "../access/mod.ts";
 import { type Logger, readPemFile, systemClock, AkasaError } from "../base/mod.ts";
-import { acmeFilesOf, allHooksOf, type Config, ruleConfigsOf, tlsListeners } from "../config/mod.ts";
+import { acmeFilesOf, allHooksOf, type Config, clientListeners, tlsListeners } from "../config/mod.ts";
 import type { StoreView } from "../store/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
 import { loadModules } from "./hook-set.ts";
 import { Authenticators, type ReconnectReport } from "./authenticators.ts";
 import { requireAuthentication } from "./require-authentication.ts";
+import type { AssumedClient, OfflineAccess } from "./offline-access.ts";
+import { brokerRuleOptions, listenerRuleOptions } from "./rule-options.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
 
 /**
@@ -24,6 +26,10 @@ export async function problemsInFiles(
 ): Promise<readonly AkasaError[]> {
   const services = { clock: systemClock, logger };
   const modules: HookModule[] = [];
+  const ofListeners = clientListeners(config.listeners).flatMap(
+    (listener) => listenerRuleOptions(config, listener) ?? [],
+  );
+  const ruleOptions = [brokerRuleOptions(config), ...ofListeners];
   const problems: AkasaError[] = [];
   const checks: readonly (() => unknown)[] = [
     async () => {
@@ -31,8 +37,8 @@ export async function problemsInFiles(
       if (onEstimate !== undefined) for (const report of await authenticators.estimateReconnect()) onEstimate(report);
       authenticators.close();
     },
-    ...ruleConfigsOf(config).map(({ file, format, default: fallback }) => () => {
-      return file !== null && readRuleFile(file, { format, fallback, logger });
+    ...ruleOptions.map(({ file, ...options }) => () => {
+      return file !== null && readRuleFile(file, { ...options, logger });
     }),
     async () => config.bans_file !== null && (await import("./kept-bans.ts")).readBans(config.bans_file),
     ...tlsListeners(config.listeners, acmeFilesOf(config)).map(({ name, tls }) => () => {
@@ -68,4 +74,10 @@ export async function problemsInFiles(
 export async function settleStore(view: StoreView, config: Config): Promise<void> {
   const loaded = await import("./settle-store.ts");
   return loaded.settleStore(view, config);
+}
+
+/** Loads `offline-access.ts` on demand, because only `akasa explain` needs it. */
+export async function openOfflineAccess(config: Config, client: AssumedClient): Promise<OfflineAccess> {
+  const loaded = await import("./offline-access.ts");
+  return loaded.openOfflineAccess(config, client);
 }

@@ -1,4 +1,4 @@
-import { type RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
+import type { RuleAuthorizer } from "../access/mod.ts";
 import { AkasaError, type Clock, type Logger } from "../base/mod.ts";
 import { type AcmeFiles, type ClientListener, clientListeners, type Config } from "../config/mod.ts";
 import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
@@ -6,6 +6,7 @@ import type { Transport } from "../transport/mod.ts";
 import type { Authenticators } from "./authenticators.ts";
 import { ListenerGate } from "./listener-gate.ts";
 import { attachListener, type ListenerDependencies, type OpenListener, openListener } from "./open-listeners.ts";
+import { listenerRuleOptions } from "./rule-options.ts";
 import type { Shard } from "./shard.ts";
 import { namespaceOf } from "./listener-limits.ts";
 import {
@@ -153,8 +154,7 @@ export class ListenerSet {
   ): Promise<Open> {
     const { shard, authenticators, authorizer, ...others } = this.#dependencies;
     const { name } = client;
-    const { acl } = client.settings;
-    await authorizer.setListenerRules(name, acl === null ? null : ruleOptionsOf(acl));
+    await authorizer.setListenerRules(name, listenerRuleOptions(config, client));
     const gate = this.#gateOf(client, config);
     let opened: OpenListener | null = null;
     let lineage = "";

@@ -23,7 +23,7 @@ export {
   obstacleCauses,
   type RefusedNode,
 } from "./cluster-reading.ts";
-export { problemsInFiles, settleStore } from "./check-files.ts";
+export { openOfflineAccess, problemsInFiles, settleStore } from "./check-files.ts";
 export { type DrainProgress, drainShard, type DrainStep } from "./drain-shard.ts";
 export { BrokerMethods, subscriptionTargets } from "./client-methods.ts";
 export { type BrokerState, Lifetime } from "./lifetime.ts";

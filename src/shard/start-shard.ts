@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { RuleAuthorizer, ruleOptionsOf } from "../access/mod.ts";
+import { RuleAuthorizer } from "../access/mod.ts";
 import {
   type Clock,
   type Logger,
@@ -45,6 +45,7 @@ import { countQueued } from "./queued-totals.ts";
 import { gaugesOf } from "./read-shard.ts";
 import { requireAuthentication } from "./require-authentication.ts";
 import { restoreShard, settledUnlessFull } from "./restore-shard.ts";
+import { brokerRuleOptions } from "./rule-options.ts";
 import { RunningShard } from "./running-shard.ts";
 import { settingsOf } from "./settings.ts";
 import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
@@ -218,7 +219,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
     { clock, logger, counters, onChange },
   );
   await authenticators.logReconnectTime(logger);
-  const authorizer = await RuleAuthorizer.open(ruleOptionsOf(config.acl), { clock, logger, onChange }).catch(
+  const authorizer = await RuleAuthorizer.open(brokerRuleOptions(config), { clock, logger, onChange }).catch(
     (error: unknown) => {
       authenticators.close();
       throw error;

@@ -90,6 +90,18 @@ async function checkRights(site: Site): Promise<void> {
   assert.equal((await ann.receive()).topic, "in/open");
 }
 
+/** @param spellings names that the query treats as equal to `ann` */
+async function checkIdentity(site: Site, password_query: string, spellings: readonly string[]): Promise<void> {
+  const bans_file = join(temporaryFolder("bans"), "bans");
+  writeFileSync(bans_file, "user ann\n");
+  const authenticators = [site.authenticator({ password_query })];
+  await using broker = await startRunningBroker({ auth: { enable: true }, bans_file, authenticators });
+  // Without the stored name, other spellings are refused before the ban is checked.
+  const refusal = password_query.includes("(SELECT") ? 0x86 : 0x8a;
+  for (const name of spellings) assert.equal(await codeFor(broker, name), refusal, `${password_query}: ${name}`);
+  assert.deepEqual([await codeFor(broker, "ann"), await codeFor(broker, "root")], [0x8a, 0]);
+}
+
 async function checkHang(site: Site): Promise<void> {
   const authenticators = [site.authenticator({ timeout_milliseconds: 300 }), { name: "open", anyone: {} }];
   const listeners = { mqtt: { addr: "127.0.0.1:0", authenticators: [...Object.keys(site.authenticator()), "open"] } };
@@ -111,6 +123,13 @@ async function checkSite(site: Site): Promise<void> {
   for (const sql of tables) await site.run(sql);
   await checkLogins(site);
   await checkRights(site);
+  await checkIdentity(site, "SELECT a.pass FROM account a WHERE LOWER(a.name) = LOWER($1) LIMIT 1", ["ANN"]);
+  await checkIdentity(
+    site,
+    "SELECT pass, name AS user_name FROM account WHERE name = SUBSTR($1, 1, 4) OR (name = 'ann' AND $1 = 'a@example.org')",
+    ["a@example.org"],
+  );
+  await checkIdentity(site, "SELECT (SELECT pass FROM account WHERE name = LOWER($1))", ["Ann"]);
   await checkHang(site);
 }
 
@@ -135,6 +154,7 @@ scenario("PostgreSQL authenticates and authorizes clients, and an outage refuses
     hang: (isHung) => server.hang(isHung),
   };
   await checkSite(site);
+  await checkIdentity(site, "SELECT pass FROM account WHERE name::bpchar = $1", ["ann "]);
   await checkRestart(site, server);
 });
 
@@ -147,6 +167,7 @@ scenario("MariaDB authenticates and authorizes clients, and an outage refuses th
     hang: (isHung) => server.hang(isHung),
   };
   await checkSite(site);
+  await checkIdentity(site, "SELECT pass FROM account WHERE `name` = ?", ["ann ", "ANN", "ánn"]);
   await checkRestart(site, server);
 });
 

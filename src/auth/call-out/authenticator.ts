@@ -75,7 +75,7 @@ const onFailure: Readonly<Record<OnFailure, Verdict>> = {
  * responses are handled as configured, and are not cached.
  */
 export class CallOutAuthenticator implements Authenticator {
-  readonly bringsRules = true;
+  readonly rulesFrom = "login";
   readonly #options: CallOutOptions;
   readonly #services: CallOutDependencies;
   readonly #work: BoundedWork;

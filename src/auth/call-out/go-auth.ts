@@ -89,6 +89,10 @@ export class GoAuthHttpAuthenticator implements Authenticator {
     return userName === null ? unknown : this.#accept({ username: userName, clientid: clientId }, null);
   }
 
+  get rulesFrom(): "lookup" | undefined {
+    return (this.#settings.acl_url ?? this.#settings.superuser_url) === null ? undefined : "lookup";
+  }
+
   get canLookUp(): boolean {
     return this.#settings.recheck_url !== null;
   }

@@ -115,6 +115,10 @@ export class DatabaseAuthenticator implements Authenticator {
     return this.#logIn({ request, userName, clientId, password: Buffer.from(password) });
   }
 
+  get rulesFrom(): "lookup" | undefined {
+    return (this.#settings.acl_query ?? this.#settings.superuser_query) === null ? undefined : "lookup";
+  }
+
   async assume({ userName, clientId }: AuthenticationRequest): Promise<Verdict> {
     if (userName === null) return unknown;
     const found = await this.#find(userName);

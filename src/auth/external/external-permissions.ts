@@ -3,7 +3,14 @@
 import type { Clock } from "../../base/mod.ts";
 import type { FilterTarget, TopicName } from "../../protocol/mod.ts";
 import type { AclAction } from "../authentication-result.ts";
-import { allowed, type Decision, type ExternalAccess, type Permissions, type ReceiveGate } from "../authorizer.ts";
+import {
+  type AccessQuestion,
+  allowed,
+  type Decision,
+  type ExternalAccess,
+  type Permissions,
+  type ReceiveGate,
+} from "../authorizer.ts";
 import { type Expiring, ExpiringCache } from "./expiring-cache.ts";
 
 /** The numbers that mosquitto and its plugins use for the actions. */
@@ -48,6 +55,8 @@ const heldBytesMax = 8 * 1024 * 1024;
 export class ClientAccess implements ExternalAccess {
   readonly #source: RightsSource;
   readonly #clock: Clock;
+  /** The results of {@link prepare}, which the source may be configured not to cache. */
+  #prepared: WeakMap<AccessQuestion, RightsAnswer | null> | null = null;
 
   constructor(source: RightsSource, clock: Clock) {
     this.#source = source;
@@ -58,11 +67,17 @@ export class ClientAccess implements ExternalAccess {
     return new ExternalPermissions(this.#source, configured, this.#clock);
   }
 
+  async prepare(question: AccessQuestion): Promise<void> {
+    if (question.action === "connect") return;
+    const topic = question.action === "subscribe" ? textOf(question.target) : question.topic;
+    const answer = this.#source.cached(question.action, topic) ?? (await this.#source.lookUp(question.action, topic));
+    (this.#prepared ??= new WeakMap()).set(question, answer);
+  }
+
   explain(question: Parameters<ExternalAccess["explain"]>[0]): ReturnType<ExternalAccess["explain"]> {
     const topic = question.action === "subscribe" ? textOf(question.target) : question.topic;
-    const answer = this.#source.cached(question.action, topic);
-    if (answer === null)
-      return { allowed: false, explanation: "the authenticator decides, and has no cached decision" };
+    const answer = this.#prepared?.get(question) ?? this.#source.cached(question.action, topic);
+    if (answer === null) return { allowed: false, explanation: "the authenticator decides, and cannot be reached" };
     return { allowed: answer.isAllowed, explanation: `the authenticator ${answer.isAllowed ? "allows" : "denies"} it` };
   }
 }

@@ -75,7 +75,7 @@ const unavailable: Verdict = {
  * if the token's key cannot be fetched.
  */
 export class JwtAuthenticator implements Authenticator {
-  readonly bringsRules = true;
+  readonly rulesFrom = "login";
   readonly #keys: TokenKeys;
   readonly #options: JwtOptions;
   readonly #clock: Clock;

@@ -3,10 +3,9 @@
 import { isIP } from "node:net";
 import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 
-import { explain, noRules, readRuleFile, type RuleSet, type Subject } from "../../access/mod.ts";
 import type { AccessQuestion } from "../../auth/mod.ts";
 import { AkasaError } from "../../base/mod.ts";
-import { clientListeners, type Config } from "../../config/mod.ts";
+import { type ClientListener, clientListeners, type Config } from "../../config/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../../protocol/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi } from "../api-connection.ts";
 import { asConfigError } from "../config-error.ts";
@@ -33,6 +32,8 @@ interface ExplainResult {
   readonly explanation: string;
   /** True if the explanation quotes a rule with its file and line. */
   readonly isRule?: boolean;
+  /** Contains `ownRules` if the client may have rights that could not be evaluated. */
+  readonly notes?: readonly string[];
   /** Additional fields from the API, passed through to --json. */
   readonly [name: string]: unknown;
 }
@@ -41,8 +42,8 @@ const more = `
   akasa explain subscribe --config akasa.yaml --user ann --client panel-7 --topic 'devices/+/state'
   allowed by access.acl:12: allow subscribe devices/# user=ann
 
-With --config, checks the rules in the file with the same code as the broker. Rules that a token or an HTTP
-authenticator supplies for a client come before them, and are not included here.
+With --config, checks the rules with the same code as the broker, and looks the user up in the configured files and
+databases. Rules from a token or an HTTP authenticator need --password; without it, the result can be "unknown".
 
   akasa explain connect --client panel-7 --address 192.0.2.7
   denied: 192.0.2.7 is banned for 4 min after failed logins
@@ -64,7 +65,7 @@ export function addExplain(program: Command): void {
     .addArgument(new Argument("<action>", "the request").choices(["publish", "subscribe", "receive", "connect"]))
     .option("-c, --config <file>", "evaluate the acl.file of this configuration instead of querying a broker")
     .option("--user <name>", "authenticated user name (default: none)")
-    .option("--password <password>", "for connect, without --config: checks this password as well")
+    .option("--password <password>", "password or token to log in with; without --config only for connect")
     .option("--client <id>", "client identifier", "")
     .option("--topic <topic>", "topic, or topic filter for subscribe")
     .option("--group <name>", "group of the user; may be repeated", collect, [])
@@ -81,7 +82,9 @@ export function addExplain(program: Command): void {
     const { isRule = false, ...output } = result;
     const isDelivery = action === "receive" && config === undefined;
     const [yes, no] = isDelivery ? ["delivered", "not delivered"] : ["allowed", "denied"];
-    const text = `${output.allowed ? yes : no}${isRule ? " by" : ":"} ${safeText(output.explanation)}`;
+    const isUnknown = !output.allowed && output.notes?.includes("ownRules") === true;
+    const outcome = isUnknown ? "unknown:" : `${output.allowed ? yes : no}${isRule ? " by" : ":"}`;
+    const text = `${outcome} ${safeText(output.explanation)}`;
     process.stdout.write(`${options.json === true ? JSON.stringify(output) : text}\n`);
   });
 }
@@ -110,10 +113,12 @@ function clientAddress(text: string): string {
 }
 
 /** @throws AkasaError `usage` if the listener does not exist */
-function listenerOf({ listeners }: Config, wanted: string | undefined): string {
-  const names = clientListeners(listeners).map(({ name }) => name);
-  if (wanted === undefined || names.includes(wanted)) return wanted ?? names[0] ?? "mqtt";
-  throw new AkasaError("usage", `--listener ${wanted}: there is none; there are ${names.join(", ")}`);
+function listenerOf({ listeners }: Config, wanted: string | undefined): ClientListener {
+  const all = clientListeners(listeners);
+  const found = all.find(({ name }) => name === (wanted ?? name));
+  if (found !== undefined) return found;
+  const names = all.map(({ name }) => name);
+  throw new AkasaError("usage", `--listener ${wanted ?? ""}: there is none; there are ${names.join(", ")}`);
 }
 
 async function explainFromConfig(
@@ -121,42 +126,44 @@ async function explainFromConfig(
   action: AccessQuestion["action"],
   options: ExplainOptions,
 ): Promise<ExplainResult> {
-  const { password, qos, publisher, retain } = options;
-  const brokerOnlyOption = Object.entries({ password, qos, publisher, retain }).find(
-    ([, value]) => value !== undefined,
-  )?.[0];
+  const { qos, publisher, retain } = options;
+  const brokerOnlyOption = Object.entries({ qos, publisher, retain }).find(([, value]) => value !== undefined)?.[0];
   if (brokerOnlyOption !== undefined)
     throw new AkasaError("usage", `--${brokerOnlyOption} is for a running broker, not --config`);
   const { config } = loadConfigFile(file);
   const listener = listenerOf(config, options.listener);
-  const settings = clientListeners(config.listeners).find(({ name }) => name === listener)?.settings;
-  const acl = { ...config.acl, ...settings?.acl };
+  const acl = { ...config.acl, ...listener.settings.acl };
   const question = questionOf(action, options.topic);
   if (question.action === "publish" && isReservedTopic(question.topic)) {
     return { allowed: false, explanation: "topics that begin with $SYS are reserved for the broker" };
   }
-  if (acl.file === null && acl.default !== "deny") {
-    return { allowed: true, explanation: "acl.file is not set, so all actions are allowed" };
-  }
-  const subject: Subject = {
+  const { openOfflineAccess } = await import("../../broker/mod.ts");
+  using access = await openOfflineAccess(config, {
+    listener,
     clientId: options.client,
     userName: options.user ?? null,
+    password: options.password ?? null,
     groups: options.group,
     address: options.address ?? "127.0.0.1",
-    listener,
-    tenant: options.tenant ?? settings?.tenant ?? undefined,
-    allowsSlash: acl.allow_slash_in_names,
+    tenant: options.tenant ?? listener.settings.tenant ?? undefined,
+  }).catch((error: unknown) => {
+    throw asConfigError(error);
+  });
+  if (access.refusal !== null) return { allowed: false, explanation: `authentication: ${access.refusal}` };
+  const { identity } = access.principal;
+  const hasNoRules =
+    acl.file === null && acl.default !== "deny" && identity.acl === undefined && identity.externalAccess === undefined;
+  const evaluate = async (request: AccessQuestion): Promise<ExplainResult> => {
+    const { allowed, explanation, rule, isFinal = false } = await access.explain(request);
+    const text = hasNoRules && allowed ? "acl.file is not set, so all actions are allowed" : (rule ?? explanation);
+    const result = { allowed, explanation: text, isRule: rule !== undefined };
+    if (access.doubt === null || isFinal || request.action === "connect") return result;
+    return withNote({ ...result, notes: ["ownRules"] }, access.doubt);
   };
-  const rules = rulesOf(acl);
-  const evaluate = (request: AccessQuestion): ExplainResult => {
-    const { allowed, line, text } = explain(rules, subject, request, acl.default ?? "deny");
-    return line === 0
-      ? { allowed, explanation: text }
-      : { allowed, explanation: `${acl.file}:${line}: ${text}`, isRule: true };
-  };
-  const result = evaluate(question);
+  const result = await evaluate(question);
+  if (hasNoRules && config.acl.file === null) return result;
   if (question.action !== "publish" || !result.allowed) return result;
-  const client = { id: subject.clientId, userName: subject.userName };
+  const client = { id: options.client, userName: identity.userName };
   const prediction = await predictConfiguredTopic(config, question.topic, client).catch((error: unknown) => {
     throw asConfigError(error);
   });
@@ -168,7 +175,7 @@ async function explainFromConfig(
   if (prediction.topic === question.topic) return result;
   const change = `a hook changes the topic to ${prediction.topic}`;
   if (!isChecked) return withNote(result, `${change}, which ${unchecked}`);
-  return withNote(evaluate({ action: "publish", topic: prediction.topic }), change);
+  return withNote(await evaluate({ action: "publish", topic: prediction.topic }), change);
 }
 
 function withNote(result: ExplainResult, note: string): ExplainResult {
@@ -185,13 +192,4 @@ function questionOf(action: AccessQuestion["action"], topic: string | undefined)
   }
   if (!isTopicName(topic)) throw new AkasaError("usage", `"${topic}" is not a topic name`);
   return { action, topic };
-}
-
-function rulesOf({ file, format, default: fallback }: Config["acl"]): RuleSet {
-  if (file === null) return noRules();
-  try {
-    return readRuleFile(file, { format, fallback });
-  } catch (error) {
-    throw asConfigError(error);
-  }
 }

@@ -6,7 +6,7 @@ export const ruleActions = ["connect", "publish", "subscribe", "receive", "all"]
 
 /** The parts of a rule. A list of conditions matches if any of its values does. */
 export interface RuleFields {
-  readonly effect: "allow" | "deny";
+  readonly effect: "allow" | "deny" | "forbid";
   readonly actions: readonly (typeof ruleActions)[number][];
   /** Absent for `connect`. */
   readonly topic?: string;
@@ -71,7 +71,7 @@ export function fieldsOf([effect, actionList = "", ...rest]: readonly string[]):
     return values.length === 0 ? [] : [[key, values] as const];
   });
   return {
-    effect: effect === "allow" ? "allow" : "deny",
+    effect: effect === "allow" || effect === "forbid" ? effect : "deny",
     actions,
     ...(topic === undefined ? {} : { topic }),
     ...Object.fromEntries(lists),
@@ -85,7 +85,7 @@ export function ruleWordsProblem(words: readonly string[]): string | null {
   if (words.some((word) => unwritable.test(word) || !word.isWellFormed())) return unwritableError;
   const parsed = parseRuleLine(words.map(quoted).join(" "), 1);
   if (parsed.kind === "rule") return null;
-  return parsed.kind === "malformed" ? parsed.wrong : "expected allow or deny";
+  return parsed.kind === "malformed" ? parsed.wrong : "expected allow, deny or forbid";
 }
 
 /** Applies an edit. A rule moves together with its comment; the comment of a removed rule stays. */

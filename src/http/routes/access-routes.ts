@@ -30,7 +30,7 @@ const written = { 204: Type.Null({ description: "The rules are in effect. ETag i
 
 const values = (description: string) => Type.Optional(Type.Array(Type.String(), { maxItems: 1000, description }));
 const ruleFields = {
-  effect: oneOf(["allow", "deny"]),
+  effect: oneOf(["allow", "deny", "forbid"], { description: "forbid comes before all other rules and rights." }),
   actions: Type.Array(oneOf(ruleActions), { minItems: 1, maxItems: ruleActions.length }),
   topic: Type.Optional(Type.String({ description: "Topic filter, with %c and %u. Absent for connect." })),
   users: values("User names. Each list of conditions must match, with any one of its values."),

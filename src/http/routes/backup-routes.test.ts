@@ -29,6 +29,7 @@ async function startBackups(data_dir: string): Promise<TestBackups> {
     reload: () => assert.fail("nobody asks for a reload"),
   };
   const app = fastify();
+  app.decorateRequest("isStillAuthorized", () => true);
   const clock = new ManualClock();
   addBackupRoutes(app, { control, clock }, { debug: () => {}, info: () => {}, warn: () => {}, error: note });
   const url = `${await app.listen({ host: "127.0.0.1", port: 0 })}/backup`;

@@ -1,0 +1,102 @@
+// Evaluates the requests of one client without a running broker, with the broker's authenticators and authorizer.
+
+import { RuleAuthorizer } from "../access/mod.ts";
+import {
+  type AccessAnswer,
+  type AccessQuestion,
+  AuthenticationCounters,
+  type Principal,
+  type Verdict,
+} from "../auth/mod.ts";
+import { AkasaError, type Peer, silentLogger, systemClock } from "../base/mod.ts";
+import type { ClientListener, Config } from "../config/mod.ts";
+import { ReasonCode } from "../protocol/mod.ts";
+import { Authenticators } from "./authenticators.ts";
+import { brokerRuleOptions, listenerRuleOptions, ruleSuppliersOf } from "./rule-options.ts";
+
+/** The client to evaluate. */
+export interface AssumedClient {
+  readonly listener: ClientListener;
+  readonly clientId: string;
+  readonly userName: string | null;
+  /** Null: the client is assumed to know its password. */
+  readonly password: string | null;
+  /** Empty: the groups that authentication reports. */
+  readonly groups: readonly string[];
+  readonly address: string;
+  readonly tenant: string | undefined;
+}
+
+/** A client as the broker would see it. */
+export interface OfflineAccess extends Disposable {
+  readonly principal: Principal;
+  /** Why authentication refuses the client; null if it does not. */
+  readonly refusal: string | null;
+  /** Why the client may have access rights that are not known here; null if all are known. */
+  readonly doubt: string | null;
+  explain(question: AccessQuestion): Promise<AccessAnswer>;
+}
+
+const services = { clock: systemClock, logger: silentLogger };
+
+/** @throws AkasaError if an access file is invalid, or if a password is given and an authenticator cannot be opened */
+export async function openOfflineAccess(config: Config, client: AssumedClient): Promise<OfflineAccess> {
+  const { listener, clientId, userName, password, groups } = client;
+  using stack = new DisposableStack();
+  const authorizer = stack.adopt(await RuleAuthorizer.open(brokerRuleOptions(config), services), (one) => one.close());
+  await authorizer.setListenerRules(listener.name, listenerRuleOptions(config, listener));
+  const peer: Peer = { address: client.address, port: 0, proxy: null, tls: null, certificate: null, identity: null };
+  const { verdict, doubt } = await identify(config, client, peer, stack);
+  const known = verdict.kind === "accepted" ? verdict : { userName };
+  const identity = groups.length === 0 ? known : { ...known, groups };
+  const tenant = client.tenant ?? (verdict.kind === "accepted" ? verdict.tenant : undefined);
+  const principal: Principal = { clientId, identity, peer, listener: listener.name, tenant };
+  const owned = stack.move();
+  return {
+    principal,
+    refusal: verdict.kind === "refused" && (password !== null || doubt === null) ? verdict.reason : null,
+    doubt,
+    async explain(question) {
+      await principal.identity.externalAccess?.prepare(question);
+      return authorizer.explain(principal, question);
+    },
+    [Symbol.dispose]: () => owned.dispose(),
+  };
+}
+
+async function identify(
+  config: Config,
+  { listener, clientId, userName, password, tenant }: AssumedClient,
+  peer: Peer,
+  stack: DisposableStack,
+): Promise<{ readonly verdict: Verdict; readonly doubt: string | null }> {
+  const unknown: Verdict = { kind: "unknown" };
+  if (password === null && (userName === null || !config.auth.enable)) return { verdict: unknown, doubt: null };
+  let authenticators: Authenticators;
+  try {
+    authenticators = await Authenticators.open(config, { ...services, counters: new AuthenticationCounters() });
+  } catch (error) {
+    if (!(error instanceof AkasaError) || password !== null) throw error;
+    // The access file can be tried on a machine that lacks the broker's users and secrets.
+    const hasSuppliers = ruleSuppliersOf(config, [listener]).length > 0;
+    return { verdict: unknown, doubt: hasSuppliers ? `the user's own rights cannot be read (${error.message})` : null };
+  }
+  const chain = stack.adopt(authenticators, (all) => all.close()).chain(listener);
+  const request = {
+    clientId,
+    userName,
+    password: password === null ? null : Buffer.from(password),
+    peer,
+    listener: listener.name,
+    tenant,
+  };
+  if (password !== null) return { verdict: await chain.authenticate(request), doubt: null };
+  const verdict = (await chain.assume?.(request)) ?? unknown;
+  if (verdict.kind === "refused" && verdict.reasonCode === ReasonCode.serverUnavailable) {
+    return { verdict, doubt: "the user's own rights cannot be looked up now" };
+  }
+  const needsLogin = verdict.kind === "unknown" && chain.rulesFrom === "login";
+  const doubt =
+    "a token or an HTTP authenticator can supply rules that come first; pass the token or password with --password";
+  return { verdict, doubt: needsLogin ? doubt : null };
+}

@@ -1,0 +1,193 @@
+/** Rules that bind every client, `explain`, changed groups, the rate of disconnects, and outages at login. */
+import assert from "node:assert/strict";
+import { pbkdf2Sync } from "node:crypto";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { DatabaseSync } from "node:sqlite";
+import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { pause, systemClock } from "../../src/base/mod.ts";
+import { type ConfigSettings, createConfig } from "../../src/config/mod.ts";
+import { startTestAdmin } from "../kit/admin-under-test.ts";
+import { startHttpServer } from "../kit/http-server.ts";
+import { type ConnectOptions, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { akasa } from "./akasa-process.ts";
+import { passwordLine } from "./password-file.ts";
+import { replace } from "./revocation-sources.ts";
+import { startRunningBroker } from "./running-broker.ts";
+import { scenario } from "./scenario.ts";
+
+const salt = Buffer.from("0123456789abcdef");
+const hash = `PBKDF2$sha512$10$${salt.toString("base64")}$${pbkdf2Sync("pw", salt, 10, 32, "sha512").toString("base64")}`;
+const secret = "0123456789abcdef0123456789abcdef";
+const ann = { userName: "ann", password: "pw" };
+
+function file(content: string): string {
+  const path = join(temporaryFolder("revocation"), "file");
+  writeFileSync(path, content);
+  return path;
+}
+
+function runSql(path: string, sql: string): void {
+  using database = new DatabaseSync(path, { timeout: 10_000 });
+  database.exec(sql);
+}
+
+/** A database in which `ann` may use every topic but those below `other`. */
+function users(): {
+  readonly file: string;
+  readonly password_query: string;
+  readonly acl_query: string;
+  readonly timeout_milliseconds: number;
+} {
+  const path = file("");
+  runSql(path, `CREATE TABLE account (name, pass, groups); INSERT INTO account VALUES ('ann', '${hash}', 'staff')`);
+  const acl_query = "SELECT 'locks/#' UNION SELECT 'doors/#'";
+  return {
+    file: path,
+    password_query: "SELECT pass, groups FROM account WHERE name = ?",
+    acl_query,
+    timeout_milliseconds: 20_000,
+  };
+}
+
+async function mayPublish(client: RawClient, topic: string): Promise<boolean> {
+  return (await client.publishAcked(topic, "x", { qos: 1 })).reasonCode !== 0x87;
+}
+
+async function codeFor(target: Target, login: ConnectOptions): Promise<number> {
+  return (await (await RawClient.open(target, 5)).connect(login)).reasonCode;
+}
+
+scenario("forbid binds every client, deny warns that it does not, and explain agrees with the broker", async () => {
+  const rules = file("deny publish doors/#\nallow subscribe #\nforbid publish locks/#\nforbid receive doors/secret\n");
+  const addr = "127.0.0.1:0";
+  const settings: ConfigSettings = {
+    listeners: { mqtt: [{ addr }, { addr: "localhost:0", name: "own", acl: { file: file("allow all #\n") } }] },
+    auth: { enable: true },
+    acl: { file: rules },
+    authenticators: [{ jwt: { secret_file: file(secret) } }, { sqlite: users() }],
+  };
+  await using running = await startRunningBroker(settings);
+  const acl = [{ effect: "allow", actions: ["publish"], topics: ["locks/#", "doors/#"] }];
+  const signed = new SignJWT({ sub: "tom", acl }).setProtectedHeader({ alg: "HS256" }).setExpirationTime("1h");
+  const token = await signed.sign(Buffer.from(secret));
+  const own = { ...running, port: running.broker.listeners[1]?.port ?? 0, host: "localhost" };
+  const fromDatabase = await RawClient.connected(running, 5, ann);
+  const fromToken = await RawClient.connected(running, 5, { password: token });
+  for (const client of [fromDatabase, fromToken, await RawClient.connected(own, 5, ann)]) {
+    assert.deepEqual([await mayPublish(client, "locks/1"), await mayPublish(client, "doors/1")], [false, true]);
+  }
+  await fromDatabase.subscribe("doors/#");
+  for (const topic of ["doors/secret", "doors/open"]) await mayPublish(fromToken, topic);
+  assert.equal((await fromDatabase.receive()).topic, "doors/open");
+  const warning = (await running.logged()).find(({ message }) => message.startsWith("deny rules do not bind"));
+  assert.deepEqual(warning?.fields, { file: rules, firstLine: 1, rules: 1, authenticators: "jwt, sqlite" });
+
+  for (const [topic, allowed] of [
+    ["locks/1", false],
+    ["doors/1", true],
+    ["other", false],
+  ] as const) {
+    const question = { action: "publish", clientId: "new", userName: "ann", topic, isAssumed: true } as const;
+    assert.equal((await running.broker.call("explainRequest", question))?.allowed, allowed, topic);
+  }
+  const config = file(JSON.stringify(settings));
+  const explain = async (topic: string, ...who: readonly string[]): Promise<string> => {
+    const { output, errors } = await akasa("explain", "publish", "--config", config, "--topic", topic, ...who).finished;
+    return output + errors;
+  };
+  assert.match(await explain("doors/1", "--user", "ann"), /^allowed: the authenticator allows it/);
+  assert.match(await explain("doors/1", "--password", token), /^allowed by a rule in the client's credentials/);
+  assert.match(await explain("doors/1", "--user", "tom"), /^unknown: .*:1: deny publish doors\/#.*--password/);
+  assert.match(await explain("locks/1", "--user", "tom"), /^denied by .*:3: forbid publish locks\/#\n$/);
+});
+
+scenario("new groups in a user database apply to a connected client", async () => {
+  const sqlite = { ...users(), acl_query: null };
+  const acl = { file: file("allow publish a group=staff\n") };
+  await using running = await startRunningBroker({ auth: { enable: true }, acl, authenticators: [{ sqlite }] });
+  const client = await RawClient.connected(running, 5, ann);
+  assert.ok(await mayPublish(client, "a"));
+  runSql(sqlite.file, "UPDATE account SET groups = 'guests'");
+  await running.broker.reload();
+  while (await mayPublish(client, "a")) await pause(systemClock, 50);
+  await client.ping();
+});
+
+for (const disconnects of [false, true]) {
+  scenario(
+    `a new password ${disconnects ? "disconnects with" : "keeps clients without"} disconnect_on_password_change`,
+    async () => {
+      const line = (name: string, password = "pw"): string => `${passwordLine(name, password, "sha256")}\n`;
+      const password_file = file(line("ann") + line("bob") + line("cy"));
+      await using running = await startRunningBroker({
+        auth: { enable: true, password_file, disconnect_on_password_change: disconnects },
+      });
+      const connect = (userName: string): Promise<RawClient> => RawClient.connected(running, 5, { ...ann, userName });
+      // The newest connection is checked first, so the disconnect of the oldest shows that all have been checked.
+      const [removed, changed, bystander] = [await connect("cy"), await connect("ann"), await connect("bob")];
+      replace(password_file, line("ann", "new") + line("bob"));
+      await running.broker.reload();
+      await removed.expectDisconnect(0x87);
+      await (disconnects ? changed.expectDisconnect(0x87) : changed.ping());
+      await bystander.ping();
+    },
+  );
+}
+
+scenario("disconnects are rate-limited, and correcting the file stops them", async () => {
+  const [both, onlyBob] = [["ann", "bob"], ["bob"]].map((names) =>
+    names.map((name) => `${passwordLine(name, "pw", "sha256")}\n`).join(""),
+  );
+  const password_file = file(both ?? "");
+  await using admin = await startTestAdmin(
+    { auth: { enable: true, password_file, max_revocations_per_second: 1 } },
+    { manualClock: true },
+  );
+  const clients = await Promise.all([1, 2, 3].map(() => RawClient.connected(admin, 5, ann)));
+  const revoked = (): Promise<number> => admin.metric("akasa_connections_revoked_total");
+  replace(password_file, onlyBob ?? "");
+  await admin.broker.reload();
+  await Promise.any(clients.map((client) => client.arrival()));
+  assert.equal(await revoked(), 1);
+  await admin.advance(1000);
+  while ((await revoked()) < 2);
+  replace(password_file, both ?? "");
+  await admin.broker.reload();
+  await admin.advance(2000);
+  await Promise.any(clients.map((client) => client.ping()));
+  assert.equal(await revoked(), 2);
+});
+
+scenario("a reload that ends anonymous access disconnects only the anonymous clients", async () => {
+  const auth = { enable: true, password_file: file(`${passwordLine("ann", "pw", "sha256")}\n`) };
+  const listenersWith = (allow_anonymous: boolean): ConfigSettings => ({
+    auth,
+    listeners: { mqtt: { addr: "127.0.0.1:0", name: "plant", allow_anonymous } },
+  });
+  await using running = await startRunningBroker(listenersWith(true));
+  const [anonymous, user] = [await RawClient.connected(running, 5), await RawClient.connected(running, 5, ann)];
+  await running.broker.applyConfig({ ...running.config, listeners: createConfig(listenersWith(false)).listeners });
+  await anonymous.expectDisconnect(0x87);
+  await user.ping();
+});
+
+scenario("a JWKS server that is down at start causes 0x88 and a health warning, but no ban", async () => {
+  const pair = await generateKeyPair("ES256");
+  const body = JSON.stringify({ keys: [await exportJWK(pair.publicKey)] });
+  let status = 503;
+  await using server = await startHttpServer(() => ({ status, body }));
+  const settings = { auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] };
+  await using admin = await startTestAdmin({ ...settings, max_failed_logins_per_address: 2 });
+  const warnings = async (): Promise<unknown> =>
+    ((await (await fetch(`${admin.url}/health`)).json()) as { readonly warnings?: unknown }).warnings;
+  const password = await new SignJWT({ sub: "ann" })
+    .setProtectedHeader({ alg: "ES256" })
+    .setExpirationTime("1h")
+    .sign(pair.privateKey);
+  for (let attempt = 0; attempt < 4; attempt++) assert.equal(await codeFor(admin, { password }), 0x88);
+  assert.deepEqual(await warnings(), ["authentication: a JWKS server is unavailable"]);
+  status = 200;
+  while ((await warnings()) !== undefined) await pause(systemClock, 100);
+  assert.equal(await codeFor(admin, { password }), 0);
+});
