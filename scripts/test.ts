@@ -70,6 +70,8 @@ const fixedShardTests = [
   "start-cost",
   "stream-archive",
   "stream-storage",
+  "tenant-lifecycle",
+  "tenant-quotas",
   "tenant-sources",
   "tensorflow",
   "user-databases",

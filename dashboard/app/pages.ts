@@ -1,5 +1,6 @@
 import {
   Braces,
+  Building2,
   Gauge,
   History,
   KeyRound,
@@ -110,6 +111,13 @@ export const pages: readonly PageEntry[] = [
     icon: ShieldCheck,
     group: "manage",
     load: async () => (await import("../pages/access/page.tsx")).AccessPage,
+  },
+  {
+    name: "tenants",
+    title: { en: "Tenants", zh: "租户" },
+    icon: Building2,
+    group: "manage",
+    load: async () => (await import("../pages/tenants/page.tsx")).TenantsPage,
   },
   {
     name: "limits",

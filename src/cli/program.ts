@@ -52,6 +52,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
   ],
   Administration: [
     ["clients disconnect", async () => (await import("./commands/clients.ts")).addClients],
+    ["tenants", async () => (await import("./commands/tenants.ts")).addTenants],
     ["sessions", async () => (await import("./commands/sessions.ts")).addSessions],
     ["bans", async () => (await import("./commands/bans.ts")).addBans],
     ["cluster", async () => (await import("./commands/cluster.ts")).addCluster],

@@ -48,6 +48,14 @@ interface TenantQuota {
 export type TenantQuotaName =
   | "max_connections"
   | "max_sessions"
+  | "max_subscriptions"
+  | "max_subscription_bytes"
+  | "max_will_bytes"
+  | "max_delayed_messages"
+  | "max_retained_messages"
+  | "max_flow_bytes"
+  | "max_dead_letters"
+  | "max_streams"
   | "messages_per_second"
   | "bytes_per_second"
   | "messages_out_per_second"
@@ -67,6 +75,14 @@ export const tenantQuotaKeys: Readonly<Record<TenantQuotaName, TenantQuota>> = {
   bytes_out_per_second: quota("Bytes per second to all clients of the tenant, on average.", inBytes),
   max_queued_bytes: quota("Size of the tenant's queued and delayed messages, in memory and on disk.", inBytes),
   max_retained_bytes: quota("Size of the tenant's retained messages.", inBytes),
+  max_retained_messages: quota("Retained messages of the tenant.", {}),
+  max_subscriptions: quota("Subscriptions of the tenant's sessions.", {}),
+  max_subscription_bytes: quota("Length of the filters of the tenant's subscriptions.", inBytes),
+  max_will_bytes: quota("Size of the wills of the tenant's clients.", inBytes),
+  max_delayed_messages: quota("Delayed messages of the tenant.", {}),
+  max_flow_bytes: quota("Size of the tenant's messages in the queues of all flows.", inBytes),
+  max_dead_letters: quota("Messages of the tenant among the dead letters of all flows.", {}),
+  max_streams: quota("Streams and queues of the tenant. Even without this quota, a tenant can create at most 100.", {}),
 };
 
 /** Per-client and global resource limits. */

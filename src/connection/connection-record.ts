@@ -1,5 +1,5 @@
 // Describes connections for the client list, and remembers the connections that left no session behind.
-import { ReasonCode } from "../protocol/mod.ts";
+import { ReasonCode, tenantOf } from "../protocol/mod.ts";
 import type { Session } from "../session/mod.ts";
 import { type DisconnectCause, encodeLastConnection, type LastConnection } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
@@ -83,6 +83,11 @@ export class EndedConnections {
     this.#clientIds[this.#next] = clientId;
     this.#connections[this.#next] = connection;
     this.#next = (this.#next + 1) % endedMax;
+  }
+
+  /** Forgets the connections of a tenant. No session key contains U+0000. */
+  forgetTenant(tenant: string): void {
+    for (const [at, key] of this.#clientIds.entries()) if (tenantOf(key) === tenant) this.#clientIds[at] = "\0";
   }
 
   /** Returns the client's most recent connection, or null. */

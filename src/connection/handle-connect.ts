@@ -35,6 +35,8 @@ import { permissionsOf } from "./principal.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { Hold } from "./state.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
+import { checkTenantLock } from "./locked-tenants.ts";
+import { checkTenantWill } from "./tenant-quotas.ts";
 
 /** The result of a session claim. */
 interface Claimed {
@@ -86,6 +88,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const identity = checkLogin(connection, verdict);
   const terms = withUserNameAsClientId(connection, wanted, requested, identity.userName);
   joinTenant(connection, identity);
+  checkTenantLock(connection);
 
   // 4. Access rules, and hooks that authorize the will.
   connection.permissions = permissionsOf(connection, terms.clientId, identity);
@@ -106,6 +109,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   checkUserBan(connection);
   checkFlapping(connection, keyed.clientId);
   checkWillSize(connection, keyed.clientId, keyed.will);
+  checkTenantWill(connection, keyed.clientId, keyed.will);
   applyLimits(connection, identity);
   // A full store can still hand a session off, so the check then waits until the session is here.
   const { onlyDeletes = false } = connection.context.dependencies.journal;
@@ -116,6 +120,8 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const { isOnOtherShard, claimedAt } =
     claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
   if (onlyDeletes) checkStore(connection, keyed);
+  // The tenant may have been suspended during the claim.
+  checkTenantLock(connection);
   checkSessionCount(connection, keyed.clientId);
   checkTenantQuotas(connection, keyed.clientId);
 

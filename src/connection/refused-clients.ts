@@ -67,6 +67,10 @@ export class RefusedClients {
     if (this.#entries.size > entriesMax) this.#entries.delete(this.#entries.keys().next().value as string);
   }
 
+  forgetTenant(tenant: string): void {
+    for (const [key, refused] of this.#entries) if (refused.tenant === tenant) this.#entries.delete(key);
+  }
+
   /** Returns the refusals of the last hour, newest first. */
   list(): RefusedClient[] {
     const now = this.#wallTime();

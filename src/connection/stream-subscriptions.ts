@@ -26,6 +26,8 @@ export interface StreamSubscriptions {
   subscribed(connection: Connection, session: Session, subscription: Subscription, from: number | null): void;
   /** Adds and starts the readers and workers for the subscriptions of a resumed session. */
   resumed(connection: Connection, session: Session): void;
+  /** Returns the number of streams and queues of each tenant that has any. */
+  countByTenant(): ReadonlyMap<string, number>;
   /** The shard must call this after each commit. */
   onCommitted(): void;
 }

@@ -20,6 +20,7 @@ import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
 import { addPendingRetained, PendingRetained } from "./pending-retained.ts";
 import { hasRetainAsPublished } from "./retain-seen.ts";
+import { admitsSubscription } from "./tenant-quotas.ts";
 
 /** Maximum length of a share name, which is kept with every message queued for the shared subscription. */
 const shareNameBytesMax = 1024;
@@ -90,6 +91,7 @@ export function subscribe(
     connection.context.statistics.reached(reached);
     return ReasonCode.quotaExceeded;
   }
+  if (isNew && !admitsSubscription(connection, session, local.filter)) return ReasonCode.quotaExceeded;
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
   const subscription = subscribeSession(session, dependencies.router, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);

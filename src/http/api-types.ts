@@ -384,10 +384,17 @@ export interface ApiSchemas {
   };
   readonly Tenant: {
     readonly tenant: string;
+    readonly state?: "active" | "suspended" | "deleting";
     readonly clients: number;
     readonly sessions: number;
     readonly subscriptions: number;
     readonly queuedBytes: number;
+    readonly subscriptionBytes?: number;
+    readonly willBytes?: number;
+    readonly delayedMessages?: number;
+    readonly flowBytes?: number;
+    readonly deadLetters?: number;
+    readonly streams?: number;
     readonly retainedMessages: number;
     readonly retainedBytes: number;
     readonly messagesReceived: number;
@@ -401,6 +408,14 @@ export interface ApiSchemas {
       readonly sessions: number | null;
       readonly queuedBytes: number | null;
       readonly retainedBytes: number | null;
+      readonly retainedMessages?: number | null;
+      readonly subscriptions?: number | null;
+      readonly subscriptionBytes?: number | null;
+      readonly willBytes?: number | null;
+      readonly delayedMessages?: number | null;
+      readonly flowBytes?: number | null;
+      readonly deadLetters?: number | null;
+      readonly streams?: number | null;
     };
   };
   readonly Topic: {
@@ -682,6 +697,14 @@ export interface ApiSchemas {
     readonly name: string;
     readonly role: "viewer" | "operator" | "admin";
     readonly tenant?: string;
+  };
+  readonly DeletedTenant: {
+    readonly sessions: number;
+    readonly retainedMessages: number;
+    readonly delayedMessages: number;
+    readonly flowMessages: number;
+    readonly streams: number;
+    readonly credentials: number;
   };
   readonly Capabilities: {
     readonly authenticators: readonly string[];

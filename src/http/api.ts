@@ -53,7 +53,8 @@ import { addTopicExplorerRoutes } from "./routes/topic-explorer-routes.ts";
 import { addTraceRoutes } from "./routes/trace-routes.ts";
 import { addTopicRoutes } from "./routes/topic-routes.ts";
 import { addUserRoutes } from "./routes/user-routes.ts";
-import { addTenantParameter, checkTenantParameter } from "./auth/tenant-scope.ts";
+import { addTenantParameter, checkTenantActive, checkTenantParameter } from "./auth/tenant-scope.ts";
+import { addTenantChangeRoutes } from "./routes/tenant-change-routes.ts";
 import { addTenantRoutes } from "./routes/tenant-routes.ts";
 
 /** Dependencies of the API under /api/v1. */
@@ -114,6 +115,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
         checkTenantParameter(request);
         // A stopping broker would respond as if it had no clients.
         checkRunning(request);
+        await checkTenantActive(request, broker);
       });
       api.addHook("preHandler", async ({ owner, raw }) => {
         if (owner !== null) raw.socket.setTimeout(responseTimeoutMilliseconds);
@@ -189,6 +191,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addAccessRoutes(api, files);
       addUserRoutes(api, files, dependencies.valuesMax ?? defaultValuesMax);
       addAccountRoutes(api, files);
+      addTenantChangeRoutes(api, files);
       addCapabilityRoutes(api, files);
       addConfigRoutes(api, files);
       addTalkerRoutes(api, files);

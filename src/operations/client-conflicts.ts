@@ -94,6 +94,13 @@ export class ClientConflicts implements WheelEntry {
     return [...this.#conflicts].filter(([key]) => isSelected(tenant, key)).map(([key, each]) => conflictOf(key, each));
   }
 
+  forgetTenant(tenant: string): void {
+    for (const histories of [this.#suspects, this.#conflicts]) {
+      for (const key of histories.keys()) if (isSelected(tenant, key)) histories.delete(key);
+    }
+    this.onWheel();
+  }
+
   /** Removes expired histories, and updates the gauge. */
   onWheel(): void {
     this.#expire();

@@ -229,6 +229,9 @@ async function explainConnect(
     principal.identity,
   );
   if (!joined.ok) return denied("authentication", `authentication: ${joined.error}`, { reason: joined.error });
+  if (context.dependencies.retained.lockedTenants.has(joined.tenant ?? "")) {
+    return denied("banned", `the tenant ${joined.tenant} is suspended`, { who: joined.tenant ?? "" });
+  }
   const clientId = qualified(joined.tenant, ownId);
   const access = await explainAccess(authorizer, principal, { action: "connect" }, args);
   if (!access.allowed) return byRules(access);

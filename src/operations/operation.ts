@@ -3,6 +3,7 @@ import type { FlowAssignment, Flows, SlotReport } from "../flow/mod.ts";
 import type { Streams } from "../streams/mod.ts";
 import type { ClientConflicts } from "./client-conflicts.ts";
 import type { StreamOperations } from "./streams/stream-operations.ts";
+import type { DeletedData, TenantStep } from "./tenant-change-args.ts";
 import type { Watches } from "./watches.ts";
 
 /** The shard that an operation runs on. */
@@ -18,6 +19,8 @@ export interface OperationShard {
   /** The operations on streams and queues, loaded on first use. */
   readonly streamOperations: () => Promise<StreamOperations>;
   readonly conflicts: ClientConflicts;
+  /** Runs a step of a change to a tenant on all shards. */
+  readonly callTenantStep: (step: TenantStep) => Promise<readonly DeletedData[] | null>;
   /** Live event watches, loaded on first use. */
   readonly watches: () => Promise<Watches>;
   /**

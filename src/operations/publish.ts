@@ -34,6 +34,7 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
   const isSystem = message.topic.startsWith("$SYS/");
   const run = (): Promise<PublishReport> =>
     shard.act(refused, async () => {
+      if (isBeingDeleted(shard, message)) return refused;
       journal.begin();
       if (isSystem) shard.context.statistics.systemMessagesPublished++;
       const outcome = dispatcher.publish(publication, topic);
@@ -41,6 +42,12 @@ export function publish(shard: OperationShard, message: OutgoingMessage): Promis
       return reports.get(outcome) ?? refused;
     });
   return publication.qos === 0 ? run() : whenShardsReady(shard, refused, run);
+}
+
+/** A message that must not make the messages of other tenants wait. */
+interface TenantLimited {
+  /** Called if a limit of the message's own tenant refuses the message, which then counts as accepted. */
+  readonly onTenantLimit?: () => void;
 }
 
 /**
@@ -61,8 +68,15 @@ export function publishInOrder<Message extends OutgoingMessage>(
       const topic = router.topics.findName(routedTopicOf(message));
       const limit = limitOf(router, topic);
       if (limit !== null) throw new TypeError(`not a topic name: ${limit}`);
+      if (isBeingDeleted(shard, message)) throw new TypeError("the tenant is being deleted");
       const whenFull = mustTake(message) ? "take" : "refuse";
-      return reports.has(dispatcher.publish(publicationOf(message, topic, turn.now, dispatcher), topic, whenFull));
+      const publication = publicationOf(message, topic, turn.now, dispatcher);
+      const outcome = dispatcher.publish(publication, topic, whenFull);
+      if (reports.has(outcome)) return true;
+      const { onTenantLimit } = message as TenantLimited;
+      if (onTenantLimit === undefined || !dispatcher.isTenantLimit(outcome, publication, topic)) return false;
+      onTenantLimit();
+      return true;
     } catch (error) {
       if (!(error instanceof TypeError)) throw error;
       onImpossible(message, error.message);
@@ -78,6 +92,10 @@ export function publishInOrder<Message extends OutgoingMessage>(
       return taken;
     }),
   );
+}
+
+function isBeingDeleted({ context }: OperationShard, { tenant }: OutgoingMessage): boolean {
+  return context.dependencies.retained.lockedTenants.get(tenant ?? "") === "deleting";
 }
 
 /** Waits until all shards are ready, so that no session misses the message. Returns `otherwise` on timeout. */

@@ -89,6 +89,8 @@ export class ShardOperations implements OperationShard {
     return Promise.resolve(result) as Promise<never>;
   };
 
+  readonly callTenantStep: OperationShard["callTenantStep"] = (step) => this.call("tenantStep", step);
+
   act<Result>(otherwise: Result, run: () => Result | Promise<Result>): Promise<Result> {
     return this.#changes.act(otherwise, run);
   }

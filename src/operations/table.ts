@@ -184,13 +184,14 @@ import {
   type WatchReport,
   type WatchArgs,
 } from "./watch-args.ts";
+import { type TenantOperations, tenantOperations } from "./tenant-lifecycle.ts";
 import { joinTenants, listTenants, routedTopicOf, type TenantArgs, type TenantReport } from "./tenants.ts";
 
 /**
  * The operations on a running broker, with their argument and result types. Embedding applications, hooks, the HTTP API
  * and the CLI call them by these names. To add an operation, add an entry here and a routing entry in `operations`.
  */
-export interface Operations {
+export interface Operations extends TenantOperations {
   /** Lists connected and offline clients. */
   readonly clients: Listing<ClientsArgs, ClientReport>;
   /** Lists clients in a sort order. Every page visits all sessions. */
@@ -406,6 +407,7 @@ function gathering<Args, Part>(run: StreamCall<Args, Part>): Gathering<Args, Par
 }
 
 const operations: Operations = {
+  ...tenantOperations,
   clients: inPages(listClients),
   sortedClients: onAllShards({ ...noItems, total: 0 }, sortClients, joinSorted, 20_000),
   countClients: onAllShards(noTotals, countClients, joinTotals, 20_000),

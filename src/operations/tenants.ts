@@ -1,8 +1,18 @@
 // The `tenant` argument of operations, and the operation that lists tenants.
+import { noRates, Rate } from "../admission/mod.ts";
 import { isTenantName } from "../base/mod.ts";
 import type { TenantChoice } from "../hooks/mod.ts";
-import { isQualified, isStoredTopicName, isTopicName, qualified, tenantOf, type TopicName } from "../protocol/mod.ts";
+import {
+  isQualified,
+  isStateTopic,
+  isStoredTopicName,
+  isTopicName,
+  qualified,
+  tenantOf,
+  type TopicName,
+} from "../protocol/mod.ts";
 import { quotasOf, type Tenant } from "../session/mod.ts";
+import type { TenantLock } from "../store/mod.ts";
 import type { OperationShard } from "./operation.ts";
 
 /**
@@ -43,7 +53,7 @@ export function routedTopicOf({ topic, tenant }: { readonly topic: string } & Te
 
 /** True if a list that selects `tenant` includes this session key or routed topic. */
 export function isSelected(tenant: TenantChoice, name: string): boolean {
-  return tenant === undefined || tenantOf(name) === (tenant ?? undefined);
+  return (tenant === undefined || tenantOf(name) === (tenant ?? undefined)) && !isStateTopic(name);
 }
 
 /** The values of a {@link TenantReport} that are summed over shards. */
@@ -51,7 +61,12 @@ export const tenantSums = [
   "clients",
   "sessions",
   "subscriptions",
+  "subscriptionBytes",
   "queuedBytes",
+  "willBytes",
+  "delayedMessages",
+  "flowBytes",
+  "deadLetters",
   "messagesReceived",
   "payloadBytesReceived",
   "messagesSent",
@@ -59,18 +74,40 @@ export const tenantSums = [
   "messagesDropped",
   "messagesLost",
   "quotaRejections",
+  "deletions",
 ] as const;
+
+/** A tenant is `deleting` from the start of a deletion until that deletion has succeeded. */
+export type TenantState = "active" | TenantLock;
 
 /** The usage and the counters of a tenant in the whole broker. */
 export interface TenantReport extends Readonly<Record<(typeof tenantSums)[number], number>> {
   readonly tenant: string;
+  readonly state: TenantState;
   /** True if the configuration lists the tenant under `tenants`. */
   readonly isListed: boolean;
   readonly retainedMessages: number;
   readonly retainedBytes: number;
+  /** Streams and queues. */
+  readonly streams: number;
   /** Null: no limit. */
-  readonly quotas: Readonly<Record<"connections" | "sessions" | "queuedBytes" | "retainedBytes", number | null>>;
+  readonly quotas: Readonly<Record<keyof typeof quotaFields, number | null>>;
 }
+
+const quotaFields = {
+  connections: "connectionsMax",
+  sessions: "sessionsMax",
+  subscriptions: "subscriptionsMax",
+  subscriptionBytes: "subscriptionBytesMax",
+  queuedBytes: "queuedBytesMax",
+  willBytes: "willBytesMax",
+  delayedMessages: "delayedMessagesMax",
+  retainedMessages: "retainedMessagesMax",
+  retainedBytes: "retainedBytesMax",
+  flowBytes: "flowBytesMax",
+  deadLetters: "deadLettersMax",
+  streams: "destinationsMax",
+} as const;
 
 /** Reports the selected tenant, or all tenants that are configured or that this shard has seen. */
 export function listTenants({ context }: Pick<OperationShard, "context">, args: TenantArgs): readonly TenantReport[] {
@@ -78,24 +115,32 @@ export function listTenants({ context }: Pick<OperationShard, "context">, args: 
   const { all } = statistics.tenants;
   const listed = sessions.settings.tenants?.listed ?? new Map<string, unknown>();
   const only = checkedTenant(args.tenant);
-  const names = only === undefined ? new Set([...listed.keys(), ...all.keys(), ...retained.tenants.keys()]) : [only];
-  return [...names].toSorted().map((tenant) => {
-    const { connectionsMax, sessionsMax, queuedBytesMax, retainedBytesMax } = quotasOf(sessions.settings, tenant);
+  const streams = context.streams?.countByTenant() ?? new Map<string, number>();
+  const known = [listed, retained.tenants, retained.lockedTenants, streams].flatMap((byName) => [...byName.keys()]);
+  for (const record of all.values()) if (!isDeleted(record)) known.push(record.name);
+  const names = only === undefined ? [...new Set(known)] : [only];
+  if (names.length > 0)
+    for (const queue of sessions.local.values()) if (queue.online || queue.load > 0) queue.shares.start();
+  return names.toSorted().map((tenant) => {
+    const quotas = quotasOf(sessions.settings, tenant);
+    const limits = Object.entries(quotaFields).map(([name, field]) => [name, finite(quotas[field])]);
     const usage = retained.tenants.get(tenant);
     return {
       tenant,
+      state: retained.lockedTenants.get(tenant) ?? "active",
       isListed: listed.has(tenant),
       ...sumOfTenants([all.get(tenant)]),
       retainedMessages: usage?.messages ?? 0,
       retainedBytes: usage?.bytes ?? 0,
-      quotas: {
-        connections: finite(connectionsMax),
-        sessions: finite(sessionsMax),
-        queuedBytes: finite(queuedBytesMax),
-        retainedBytes: finite(retainedBytesMax),
-      },
+      streams: streams.get(tenant) ?? 0,
+      quotas: Object.fromEntries(limits) as TenantReport["quotas"],
     };
   });
+}
+
+/** True if nothing has used the name since its tenant was deleted. */
+function isDeleted(tenant: Tenant): boolean {
+  return tenant.deletions > 0 && tenantSums.every((name) => name === "deletions" || tenant[name] === 0);
 }
 
 function finite(limit: number): number | null {
@@ -114,7 +159,36 @@ export function joinTenants(parts: readonly (readonly TenantReport[])[]): readon
   const joined = new Map<string, TenantReport>();
   for (const report of parts.flat()) {
     const known = joined.get(report.tenant);
-    joined.set(report.tenant, known === undefined ? report : { ...known, ...sumOfTenants([known, report]) });
+    joined.set(report.tenant, known === undefined ? report : { ...report, ...known, ...sumOfTenants([known, report]) });
   }
   return [...joined.values()].toSorted((a, b) => (a.tenant < b.tenant ? -1 : 1));
+}
+
+/** Messages that a tenant publishes through an interface other than MQTT. */
+export interface TenantTraffic {
+  readonly tenant: string;
+  readonly messages: number;
+  readonly payloadBytes: number;
+}
+
+/** Counts messages towards a tenant's rates, and returns 0. If a rate is exceeded, returns the milliseconds to wait. */
+export function admitTraffic(
+  { context }: OperationShard,
+  { tenant: name, messages, payloadBytes }: TenantTraffic,
+): number {
+  const { turn, dependencies } = context;
+  const [listener] = context.listeners.values();
+  const tenant = context.statistics.tenants.named(name);
+  const rates = listener?.limits.tenantRates.get(name) ?? listener?.limits.otherTenantRates ?? noRates;
+  const buckets = dependencies.admission.rates.shared("tenant", name, rates);
+  tenant.rateBuckets = buckets;
+  turn.refreshNow();
+  const take = (count: number, bytes: number): number =>
+    Math.max(buckets?.take(Rate.messagesIn, count, turn.now) ?? 0, buckets?.take(Rate.bytesIn, bytes, turn.now) ?? 0);
+  const wait = take(0, 0);
+  if (wait > 0) return wait;
+  take(messages, payloadBytes);
+  tenant.messagesReceived += messages;
+  tenant.payloadBytesReceived += payloadBytes;
+  return 0;
 }

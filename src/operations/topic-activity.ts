@@ -3,6 +3,7 @@
 import { decodeForwardedProperties } from "../codec/mod.ts";
 import {
   isQualified,
+  isStateTopic,
   localName,
   type Properties,
   type Qos,
@@ -69,22 +70,28 @@ export interface ActivityReport {
   readonly missed: number;
   /** True if a shard did not respond. */
   readonly incomplete: boolean;
+  /** Increases when the tenant is deleted. Absent: 0. */
+  readonly deletions?: number;
 }
 
 export const noActivity: ActivityReport = Object.freeze({ topics: [], backlog: 0, missed: 0, incomplete: true });
 
 /** Returns a batch of the topics that were active since the previous call with the same `watch` ID. */
-export async function readActivity({ watches }: OperationShard, args: ActivityArgs): Promise<ActivityReport> {
-  return (await watches()).readActivity(args);
+export async function readActivity({ watches, context }: OperationShard, args: ActivityArgs): Promise<ActivityReport> {
+  const report = (await watches()).readActivity(args);
+  const deletions = context.statistics.tenants.all.get(args.tenant ?? "")?.deletions ?? 0;
+  return deletions === 0 ? report : { ...report, deletions };
 }
 
 /** Concatenates the shards' batches. A topic appears once for each shard on which it was published. */
 export function joinActivity(parts: readonly ActivityReport[], missing: number): ActivityReport {
+  const deletions = Math.max(0, ...parts.map((part) => part.deletions ?? 0));
   return {
     topics: parts.flatMap(({ topics }) => topics),
     backlog: parts.reduce((sum, { backlog }) => sum + backlog, 0),
     missed: parts.reduce((sum, { missed }) => sum + missed, 0),
     incomplete: missing > 0,
+    ...(deletions > 0 && { deletions }),
   };
 }
 
@@ -155,7 +162,7 @@ export function listRetainedSamples({ context }: OperationShard, args: RetainedS
   const itemsOf = (messages: readonly (Publication | null)[], bytesMax: number): RetainedSamples["items"] =>
     messages
       .filter((message): message is Publication => message !== null && message.secondsLeft(turn.now) !== 0)
-      .filter((message) => tenant !== undefined || !isQualified(message.topic.name))
+      .filter(({ topic: { name } }) => (tenant === undefined ? !isQualified(name) : !isStateTopic(name)))
       .map((message) => ({ topic: localName(message.topic.name), sample: sampleOf(message, bytesMax, epoch) }));
   if (topic !== undefined) {
     return { items: itemsOf([retained.get(routedTopicOf({ topic, tenant }))], sampleBytes.followed), next: null };

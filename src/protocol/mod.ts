@@ -26,7 +26,9 @@ export {
   localName,
   localNameStart,
   qualified,
+  isStateTopic,
   spansTenants,
+  stateTopicOf,
   tenantField,
   tenantOf,
 } from "./qualified-name.ts";

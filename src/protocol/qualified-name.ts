@@ -64,3 +64,16 @@ export function spansTenants(filter: string): boolean {
 export function inAllTenants<Filter extends string>(filter: Filter): Filter[] {
   return [filter, qualified("+", filter)];
 }
+
+/**
+ * Returns the retained topic that holds the state of a suspended tenant. Its local name lacks the `$` that its root
+ * implies, so no filter or topic of a client, hook or flow can match it.
+ */
+export function stateTopicOf(tenant: string): string {
+  return `${dollarRoot}${tenant}/state`;
+}
+
+/** True for a result of {@link stateTopicOf}. */
+export function isStateTopic(name: string): boolean {
+  return name.startsWith(dollarRoot) && name[localNameStart(name)] !== "$";
+}

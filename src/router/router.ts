@@ -1,4 +1,5 @@
 import {
+  localNameStart,
   ReasonCode,
   spansTenants,
   type SubscriptionOptions,
@@ -191,10 +192,13 @@ export class Router {
 
   #count({ subscriber, node, group }: Subscription, change: 1 | -1): void {
     this.#subscriptionCount += change;
-    if (subscriber.tenant) subscriber.tenant.subscriptions += change;
     const isSpanning = spansTenants(node.filter);
     if (isSpanning || subscriber.isInternal === true) this.#uncounted += change;
     if (isSpanning && group !== null) this.#spanningSharedCount += change;
+    if (subscriber.tenant) {
+      subscriber.tenant.subscriptions += change;
+      subscriber.tenant.subscriptionBytes += change * (node.filter.length - localNameStart(node.filter));
+    }
   }
 
   #obtainGroup(node: LocalNode, shareName: string): SharedGroup {

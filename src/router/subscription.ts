@@ -5,7 +5,7 @@ import type { SharedGroup } from "./shared-group.ts";
 /** The holder of subscriptions, usually a session. The router reads these fields, and writes the two marks. */
 export interface Subscriber {
   /** Counts the subscriptions of the subscriber's tenant, if it has one. */
-  readonly tenant?: { subscriptions: number } | null;
+  readonly tenant?: { subscriptions: number; subscriptionBytes: number } | null;
   /** True for a part of the broker, such as a flow, whose subscriptions the statistics leave out. */
   readonly isInternal?: boolean;
   readonly clientId: string;

@@ -301,6 +301,26 @@ export class TopicTable {
     return { names, next: null };
   }
 
+  /** Evicts the matching topics. */
+  evict(matches: (name: TopicName) => boolean): void {
+    for (const half of [this.#young, this.#old]) {
+      for (let slot = 0; slot < this.#half; slot++) {
+        let previous: Topic | null = null;
+        for (let topic = half[slot] ?? null; topic !== null;) {
+          const { next }: Topic = topic;
+          if (matches(topic.name)) {
+            if (previous === null) half[slot] = next;
+            else previous.next = next;
+            if (half === this.#young) this.#youngCount--;
+            else this.#oldCount--;
+            topic.leave();
+          } else previous = topic;
+          topic = next;
+        }
+      }
+    }
+  }
+
   /** Accounts for a topic's new route, and re-adds the topic if it was evicted. */
   hold(topic: Topic, bytes: number): void {
     if (!topic.isListed) {

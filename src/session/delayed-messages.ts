@@ -1,11 +1,13 @@
 import type { Loop, WheelEntry } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
+import { tenantOf } from "../protocol/mod.ts";
 import type { Router, Topic } from "../router/mod.ts";
 import type { Journal, Publication, StoredDelayed } from "../store/mod.ts";
 import { type DelayedMessage, DelayedQueue } from "./delayed-queue.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import { dropMessage } from "./drop-message.ts";
+import { shareLeft } from "./fair-share.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
 import { quotasOf } from "./tenants.ts";
 import type { SessionSettings } from "./settings.ts";
@@ -22,7 +24,7 @@ export interface DelayedDependencies {
   readonly settings: Pick<SessionSettings, "tenants">;
 }
 
-/** Limits on delayed messages. A message that would exceed them is rejected. */
+/** Limits on delayed messages. Tenants share them as `shareLeft` describes. */
 export interface DelayLimits {
   readonly messagesMax: number;
   /** Total payload bytes. */
@@ -59,6 +61,7 @@ export class DelayedMessages implements WheelEntry {
   wheelDue = -1;
   readonly #dependencies: DelayedDependencies;
   readonly #queue = new DelayedQueue();
+  readonly #withoutTenant = { delayedMessages: 0, delayedBytes: 0 };
   #lastOrder = 0;
   /** False until all sessions and subscriptions are restored. */
   #isStarted = false;
@@ -77,15 +80,8 @@ export class DelayedMessages implements WheelEntry {
 
   /** Schedules a message, which may be the live publication, for `seconds` from now. `topic` is a topic table entry. */
   add(live: Publication, topic: Topic, seconds: number, limits: DelayLimits): DelayOutcome {
-    const { journal, levels, statistics, loop, settings } = this.#dependencies;
-    const bytes = live.keptBytes;
-    if (statistics.delayedMessages >= limits.messagesMax || statistics.delayedBytes + bytes > limits.bytesMax) {
-      return DelayOutcome.full;
-    }
-    const tenant = statistics.tenants.of(topic.name);
-    if (tenant?.admits("queuedBytes", bytes, quotasOf(settings, tenant.name).queuedBytesMax) === false) {
-      return DelayOutcome.full;
-    }
+    const { journal, levels, loop } = this.#dependencies;
+    if (!this.#hasRoomFor(live.keptBytes, topic, limits)) return DelayOutcome.full;
     const publication = live.keep();
     publication.durable = levels.isDurable(topic);
     const { log } = journal;
@@ -98,6 +94,29 @@ export class DelayedMessages implements WheelEntry {
     if (stored !== null) log?.delayed(stored, log.time.now() + seconds * 1000, publication);
     this.#enqueue({ publication, due: loop.now() + seconds * 1000, order, stored });
     return DelayOutcome.taken;
+  }
+
+  #hasRoomFor(bytes: number, topic: Topic, limits: DelayLimits): boolean {
+    const { statistics, settings } = this.#dependencies;
+    const tenant = statistics.tenants.of(topic.name);
+    const own = tenant ?? this.#withoutTenant;
+    if (shareLeft(own.delayedMessages, statistics.delayedMessages, limits.messagesMax) < 1) return false;
+    if (shareLeft(own.delayedBytes, statistics.delayedBytes, limits.bytesMax) < bytes) return false;
+    if (tenant === null) return true;
+    const { delayedMessagesMax, queuedBytesMax } = quotasOf(settings, tenant.name);
+    return (
+      tenant.admits("delayedMessages", 1, delayedMessagesMax) && tenant.admits("queuedBytes", bytes, queuedBytesMax)
+    );
+  }
+
+  /** Deletes the messages of a tenant, and returns their number. */
+  deleteTenant(tenant: string): number {
+    const removed = this.#queue.remove(({ publication }) => tenantOf(publication.topic.name) === tenant);
+    for (const { publication, stored } of removed) {
+      this.#count(publication, -1);
+      if (stored !== null) this.#dependencies.journal.log?.undelayed(stored);
+    }
+    return removed.length;
   }
 
   /** Restores a stored message at startup. @param due monotonic milliseconds */
@@ -131,7 +150,10 @@ export class DelayedMessages implements WheelEntry {
     statistics.delayedMessages += change;
     statistics.delayedBytes += change * keptBytes;
     const tenant = statistics.tenants.of(topic.name);
-    if (tenant !== null) tenant.queuedBytes += change * keptBytes;
+    (tenant ?? this.#withoutTenant).delayedBytes += change * keptBytes;
+    if (tenant === null) this.#withoutTenant.delayedMessages += change;
+    statistics.tenants.count(tenant, "delayedMessages", change);
+    statistics.tenants.count(tenant, "queuedBytes", change * keptBytes);
   }
 
   #schedule(): void {

@@ -52,6 +52,16 @@ export class DelayedQueue {
     return first;
   }
 
+  /** Removes and returns the matching messages. */
+  remove(matches: (message: DelayedMessage) => boolean): DelayedMessage[] {
+    const removed: DelayedMessage[] = [];
+    for (const message of this.#heap.splice(0)) {
+      if (matches(message)) removed.push(message);
+      else this.add(message);
+    }
+    return removed;
+  }
+
   /** Replaces the root with `message` and sifts it down. */
   #siftDown(message: DelayedMessage): void {
     const heap = this.#heap;

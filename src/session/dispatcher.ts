@@ -12,7 +12,7 @@ import {
   withoutNoLocal,
 } from "../router/mod.ts";
 import type { Journal, Publication, RetainedStore } from "../store/mod.ts";
-import { isReservedTopic, localName } from "../protocol/mod.ts";
+import { isQualified, isReservedTopic, isStateTopic, localName } from "../protocol/mod.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
 import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 import type { ExtractedMessage } from "./outbox.ts";
@@ -26,7 +26,7 @@ import { hasQueueRoom } from "./session-context.ts";
 import type { SessionSettings } from "./settings.ts";
 import { GroupDelivery } from "./group-delivery.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
-import { quotasOf } from "./tenants.ts";
+import { isAtFlowQuota, quotasOf, type Tenant } from "./tenants.ts";
 
 /** The result of publishing a message, which determines the reason code of its acknowledgement. */
 export const PublishOutcome = {
@@ -197,6 +197,12 @@ export class Dispatcher {
     return matched > 0 ? PublishOutcome.matched : PublishOutcome.unmatched;
   }
 
+  /** Sets or deletes a retained message on all shards, without counting or delivering it. */
+  retainOnly(publication: Publication, topic: Topic): void {
+    publication.durable = this.levels.isDurable(topic);
+    this.#retain(publication, topic);
+  }
+
   /** Queues a client event for the flows that want it. The event does not count as a published message. */
   publishEvent(event: Publication, topic: Topic): void {
     const route = this.#router.route(topic);
@@ -287,7 +293,11 @@ export class Dispatcher {
 
   /** Returns false if no in-process client's queue is full, which saves the route lookup. */
   #mayBeFull(publication: Publication): boolean {
-    return this.fullQueues.any || this.#isMemoryFull(publication);
+    return this.fullQueues.any || this.#isMemoryFull(publication) || this.#mayExceedFlowQuota(publication);
+  }
+
+  #mayExceedFlowQuota({ topic }: Publication): boolean {
+    return this.#dependencies.settings.tenants?.limitsFlows === true && isQualified(topic.name);
   }
 
   /** Without a store all queues are in memory, so a message that does not fit would be lost. */
@@ -298,7 +308,21 @@ export class Dispatcher {
   #isFullFor(topic: Topic, publication: Publication): boolean {
     if (this.fullQueues.isFullElsewhere(topic.name)) return true;
     const { direct } = this.#router.route(topic);
-    return direct.some(({ subscriber }) => subscriber instanceof LocalSession && subscriber.refuses(publication));
+    for (let index = 0; index < direct.length; index++) {
+      const { subscriber } = direct[index] as Subscription;
+      if (subscriber instanceof LocalSession && subscriber.refuses(publication)) return true;
+    }
+    return false;
+  }
+
+  /** Returns true if a message was refused because of a quota or a work queue of its own tenant. */
+  isTenantLimit(outcome: PublishOutcome, publication: Publication, topic: Topic): boolean {
+    const tenant = this.#statistics.tenants.of(topic.name);
+    if (tenant === null) return false;
+    if (outcome === PublishOutcome.retainRefused) return !this.#hasRetainedRoom(tenant, publication);
+    if (outcome !== PublishOutcome.queueRefused) return false;
+    if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
+    return this.appender?.wants(topic) === true && this.appender.refusalOf(publication, topic) === outcome;
   }
 
   /** A partitioned node rejects all QoS 1 and 2 messages: other nodes may have subscribers that it does not know of. */
@@ -359,15 +383,22 @@ export class Dispatcher {
     return true;
   }
 
-  /** A message that is not larger than the message that it replaces always fits, even after a quota was lowered. */
-  #fitsRetainedQuota({ topic, keptBytes }: Publication): boolean {
-    const tenant = this.#statistics.tenants.of(topic.name);
-    if (tenant === null || isReservedTopic(localName(topic.name))) return true;
-    const more = keptBytes - (this.#retained.get(topic.name)?.storedBytes ?? 0);
-    const used = this.#retained.tenants.get(tenant.name)?.bytes ?? 0;
-    if (more <= 0 || used + more <= quotasOf(this.#dependencies.settings, tenant.name).retainedBytesMax) return true;
+  #fitsRetainedQuota(publication: Publication): boolean {
+    const tenant = this.#statistics.tenants.of(publication.topic.name);
+    if (tenant === null || this.#hasRetainedRoom(tenant, publication)) return true;
     tenant.quotaRejections++;
     return false;
+  }
+
+  /** A message that is not larger than the message that it replaces always fits, even after a quota was lowered. */
+  #hasRetainedRoom({ name }: Tenant, { topic, keptBytes }: Publication): boolean {
+    if (isReservedTopic(localName(topic.name)) || isStateTopic(topic.name)) return true;
+    const { retainedBytesMax, retainedMessagesMax } = quotasOf(this.#dependencies.settings, name);
+    const old = this.#retained.get(topic.name);
+    const used = this.#retained.tenants.get(name);
+    if (old === null && (used?.messages ?? 0) >= retainedMessagesMax) return false;
+    const more = keptBytes - (old?.storedBytes ?? 0);
+    return more <= 0 || (used?.bytes ?? 0) + more <= retainedBytesMax;
   }
 
   #drop(reason: DropReason, clientId: string | null, publication: Publication): void {

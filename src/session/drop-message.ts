@@ -22,7 +22,8 @@ export function dropMessage(
   publication: Publication,
 ): void {
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + 1;
-  const tenant = statistics.tenants.of(clientId ?? publication.topic.name);
+  // The queue of a flow has no tenant, but its messages do.
+  const tenant = statistics.tenants.of(clientId ?? "") ?? statistics.tenants.of(publication.topic.name);
   if (tenant !== null) tenant.messagesDropped++;
   if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost++;
   if (clientId !== null) statistics.recentDrops.note(clientId, publication.topic.name, reason, publication.receivedAt);

@@ -1,4 +1,4 @@
-import { localName, type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
+import { isStateTopic, localName, type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 
 /** Sets whether messages on matching topics are durable. */
@@ -23,6 +23,7 @@ export class DurabilityLevels {
 
   /** Like {@link isDurable}, for a topic that is seen once and needs no topic table entry. */
   keeps(routed: TopicName): boolean {
+    if (isStateTopic(routed)) return true;
     const name = localName(routed);
     // The broker and its bridges republish their status after each start.
     if (name.startsWith("$SYS/broker/")) return false;

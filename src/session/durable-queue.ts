@@ -317,6 +317,17 @@ export class DurableQueue implements Reader {
     }
   }
 
+  /** Reads a page of stored messages after a sequence number, once everything recorded so far is committed. */
+  async readMessages(after: number): Promise<readonly StoredMessage[]> {
+    await this.#journal.settled();
+    return this.#journal.readQueue({
+      session: this.session,
+      after,
+      messagesMax: 4 * pageMessages,
+      bytesMax: 1024 * 1024,
+    });
+  }
+
   /** Returns true if the number of messages in memory, including those in flight, is low enough to read more. */
   wantsMore(held: number): boolean {
     return this.messages > 0 && !this.#loading && held <= this.#lastBatchSize / 2;

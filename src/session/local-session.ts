@@ -1,10 +1,23 @@
-import { eventTopicOf, isEventRoute, type Qos, qualified, tenantOf } from "../protocol/mod.ts";
+import {
+  eventTopicOf,
+  isEventRoute,
+  localName,
+  type Qos,
+  qualified,
+  spansTenants,
+  tenantOf,
+  type TopicFilter,
+} from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { MessageSlab, Publication, type StateRecord } from "../store/mod.ts";
+import { shareLeft } from "./fair-share.ts";
+import type { Outbox } from "./outbox.ts";
+import { QueueShares } from "./queue-shares.ts";
 import type { SessionContext } from "./session-context.ts";
 import { Session } from "./session.ts";
 import type { QueueLimits } from "./settings.ts";
 import { DropReason, dropReasonNames } from "./statistics.ts";
+import { isAtFlowQuota, quotasOf, type Tenant } from "./tenants.ts";
 
 const reservedPrefixes = ["$flow/", "$dead/", "$births/", "$bridge/"] as const;
 
@@ -48,6 +61,9 @@ export class LocalSession extends Session {
   mustKeep: ((publication: Publication) => boolean) | null = null;
   /** By {@link keyOf}. */
   #records = new Map<string, StateRecord>();
+  /** What each tenant has in this queue. */
+  readonly shares: QueueShares;
+  readonly #settings: SessionContext["settings"];
   readonly #slab = new MessageSlab();
   #isFull = false;
   readonly #noteFull: SessionContext["noteFull"];
@@ -55,6 +71,9 @@ export class LocalSession extends Session {
   constructor(clientId: string, context: SessionContext) {
     super(clientId, context);
     this.#noteFull = context.noteFull;
+    this.#settings = context.settings;
+    const gauge = clientId.startsWith("$dead/") ? "deadLetters" : "flowBytes";
+    this.shares = new QueueShares(this, context.statistics.tenants, gauge);
     // After a restart, other shards deliver acknowledged messages before the client has set its limits. With the
     // default limits for network clients, a long queue would drop all of them.
     this.queueLimits = noLimits;
@@ -108,6 +127,58 @@ export class LocalSession extends Session {
     return !this.#hasCapacityAfter(arriving) || (this.durable === null && !super.hasMemoryFor(0));
   }
 
+  /**
+   * Returns the filters of the messages that publishers on other shards must not send.
+   * @param arriving as for {@link refusesOthers}
+   * @param atQuota the tenants that have reached their quota for flows
+   */
+  refusedFilters(arriving: number, atQuota: readonly Tenant[]): TopicFilter[] {
+    const isFull = this.refusesOthers(arriving);
+    if (!this.refusesWhenFull || (!isFull && atQuota.length === 0)) return [];
+    const filters = Array.from(this.subscriptions, ({ node }) => node.filter);
+    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
+    const hasReserve =
+      shareLeft(0, this.load + arriving, queuedMessagesMax + storedMessagesMax) > 0 &&
+      shareLeft(0, this.queuedBytes, queuedBytesMax) > 0;
+    if (isFull && (!hasReserve || this.#hasCapacityAfter(arriving))) return filters;
+    const isOverShare = (owner: Tenant | null): boolean => isFull && !this.#hasShare(owner, arriving);
+    const tenants = [...new Set([...atQuota, ...[...this.shares.all.keys()].filter(isOverShare)])];
+    return filters.flatMap((filter) => {
+      if (spansTenants(filter)) return tenants.map(({ name }) => qualified(name, localName(filter)));
+      return isOverShare(null) ? [filter] : [];
+    });
+  }
+
+  /** Returns true if a tenant, or the clients without a tenant, may add a message although the queue may be full. */
+  #hasShare(owner: Tenant | null, arriving: number): boolean {
+    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
+    const { load, queuedBytes, shares } = this;
+    const share = owner === null ? undefined : shares.all.get(owner);
+    const messages = owner === null ? load - shares.total.messages : (share?.messages ?? 0);
+    const bytes = owner === null ? Math.max(0, queuedBytes - shares.total.bytes) : (share?.bytes ?? 0);
+    return (
+      shareLeft(messages + arriving, load + arriving, queuedMessagesMax + storedMessagesMax) > 0 &&
+      shareLeft(bytes, queuedBytes, queuedBytesMax) > 0
+    );
+  }
+
+  /** Returns true, and counts a rejection, if the message's tenant has reached its quota for flows. */
+  #exceedsQuota(publication: Publication): boolean {
+    const tenant = this.#settings.tenants?.limitsFlows === true ? this.shares.tenantOf(publication) : null;
+    if (tenant === null || !isAtFlowQuota(this.#settings, tenant) || this.filtersOut(publication)) return false;
+    tenant.quotaRejections++;
+    return true;
+  }
+
+  /** Returns true if this queue of dead letters, with a limit of `messagesMax`, has room for the message's owner. */
+  admitsDeadLetter(publication: Publication, messagesMax: number): boolean {
+    const { shares, load } = this;
+    const tenant = shares.tenantOf(publication);
+    const own = tenant === null ? load - shares.total.messages : (shares.all.get(tenant)?.messages ?? 0);
+    if (shareLeft(own, load, messagesMax) <= 0) return false;
+    return tenant === null || tenant.admits("deadLetters", 1, quotasOf(this.#settings, tenant.name).deadLettersMax);
+  }
+
   #hasCapacityAfter(arriving: number): boolean {
     const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
     // Unacknowledged messages count towards the limit.
@@ -134,7 +205,9 @@ export class LocalSession extends Session {
   /** Returns true if the message must be rejected because this queue would drop it. */
   refuses(publication: Publication): boolean {
     if (!this.refusesWhenFull) return false;
-    const isFull = this.#isFull || (this.durable === null && !super.hasMemoryFor(publication.keptBytes));
+    if (this.#exceedsQuota(publication)) return true;
+    const isOverShare = this.#isFull && !this.#hasShare(this.shares.tenantOf(publication), 0);
+    const isFull = isOverShare || (this.durable === null && !super.hasMemoryFor(publication.keptBytes));
     return isFull && !this.filtersOut(publication);
   }
 
@@ -163,11 +236,47 @@ export class LocalSession extends Session {
     // The publisher was not rejected and is acknowledged, because other shards learn of a full queue with a delay.
     // A client event has no publisher to reject, so nothing else would keep the queue within its limits.
     const isAccepted = this.refusesWhenFull && publication.qos > 0 && !isEvent;
+    if (isAccepted) return this.#deliver(publication, subscription, noLimits, retain);
+    if (this.#exceedsQuota(publication)) return this.drop(DropReason.queueBytesFull, publication);
     // Unacknowledged messages count towards the limit here too.
-    if (!isAccepted && !this.#hasCapacityAfter(0) && !this.filtersOut(publication)) {
-      return this.drop(DropReason.queueFull, publication);
+    const hasCapacity = this.#hasCapacityAfter(0) && this.hasRoomFor(publication.keptBytes);
+    if (hasCapacity || this.filtersOut(publication)) {
+      return this.#deliver(publication, subscription, this.queueLimits, retain);
     }
-    this.#deliver(publication, subscription, isAccepted ? noLimits : this.queueLimits, retain);
+    this.#deliverToReserve(publication, subscription, retain);
+  }
+
+  /** Queues a message beyond the limits if other owners have used them up; see `shareLeft`. */
+  #deliverToReserve(publication: Publication, subscription: Subscription, retain: boolean): void {
+    const { queuedMessagesMax, storedMessagesMax, queuedBytesMax } = this.queueLimits;
+    const tenant = this.shares.tenantOf(publication);
+    const own =
+      tenant === null ? this.queuedBytes - this.shares.total.bytes : (this.shares.all.get(tenant)?.bytes ?? 0);
+    const bytesLeft = shareLeft(Math.max(0, own), this.queuedBytes, queuedBytesMax);
+    const hasShare = this.#hasShare(tenant, 0);
+    if (!hasShare && !this.#hasCapacityAfter(0)) return this.drop(DropReason.queueFull, publication);
+    const limits = {
+      queuedMessagesMax: 2 * (queuedMessagesMax + storedMessagesMax),
+      storedMessagesMax: 0,
+      queuedBytesMax: this.queuedBytes + bytesLeft,
+    };
+    this.#deliver(publication, subscription, limits, retain);
+  }
+
+  override deliverAdmitted(publication: Publication, subscription: Subscription, retain: boolean): void {
+    const { load } = this;
+    super.deliverAdmitted(publication, subscription, retain);
+    if (this.load > load) this.shares.added(publication);
+  }
+
+  protected override removing(outbox: Outbox, position: number): void {
+    if (this.shares.isCounting) this.shares.removing(outbox.publication(position), outbox.sequence(position));
+    super.removing(outbox, position);
+  }
+
+  override clear(): void {
+    this.shares.reset();
+    super.clear();
   }
 
   /**

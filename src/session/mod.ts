@@ -43,6 +43,7 @@ export { SubscriptionSet } from "./subscription-set.ts";
 export type { ArmedWill } from "./will.ts";
 export type { DueWill, WillPeers } from "./will-peers.ts";
 export {
+  isAtFlowQuota,
   quotasOf,
   type Tenant,
   type TenantGauge,
@@ -50,3 +51,6 @@ export {
   type TenantQuotas,
   type TenantSettings,
 } from "./tenants.ts";
+export { shareLeft } from "./fair-share.ts";
+export { bytesOf as willBytesOf } from "./will.ts";
+export { deleteTenantMessages } from "./delete-tenant-messages.ts";

@@ -1,4 +1,4 @@
-import type { TopicName } from "../protocol/mod.ts";
+import { tenantOf, type TopicName } from "../protocol/mod.ts";
 
 /** Number of drops kept. */
 const dropsMax = 1024;
@@ -37,6 +37,11 @@ export class RecentDrops<Reason extends string | number> {
     this.#reasons[at] = reason;
     this.#times[at] = receivedAt;
     if (!isRepeat) this.#next = (this.#next + 1) % dropsMax;
+  }
+
+  /** Forgets the drops on the topics of a tenant. */
+  forgetTenant(tenant: string): void {
+    for (const [at, topic] of this.#topics.entries()) if (tenantOf(topic) === tenant) this.#topics[at] = "";
   }
 
   /** Returns the latest drop on a topic for one client (any client if `clientId` is null), or null if there is none. */

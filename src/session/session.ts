@@ -72,7 +72,7 @@ export class Session implements Receiver {
   }
 
   set will(will: ArmedWill | null) {
-    this.#context.statistics.willBytes += bytesOf(will) - bytesOf(this.#will);
+    this.#countWill(bytesOf(will) - bytesOf(this.#will));
     this.#will?.forget?.();
     this.#will = will;
   }
@@ -80,9 +80,15 @@ export class Session implements Receiver {
   /** Removes and returns the will. Unlike the setter, this leaves the will's record in the store. */
   takeWill(): ArmedWill | null {
     const will = this.#will;
-    this.#context.statistics.willBytes -= bytesOf(will);
+    this.#countWill(-bytesOf(will));
     this.#will = null;
     return will;
+  }
+
+  #countWill(bytes: number): void {
+    const { statistics } = this.#context;
+    statistics.willBytes += bytes;
+    statistics.tenants.count(this.tenant, "willBytes", bytes);
   }
 
   /** Monotonic milliseconds at which it ends, while offline. */
@@ -426,7 +432,7 @@ export class Session implements Receiver {
     const maySend = !expired && this.#maySend(writer, publication);
     if (maySend === null) return false;
     if (!maySend) {
-      this.durable?.finished(outbox, position);
+      this.removing(outbox, position);
       outbox.dropNext();
       this.drop(expired ? DropReason.expired : DropReason.denied, publication);
       return true;
@@ -602,8 +608,13 @@ export class Session implements Receiver {
     return taken;
   }
 
-  #finish(outbox: Outbox, position: number): void {
+  /** Records that the message at `position` is about to leave the outbox permanently. */
+  protected removing(outbox: Outbox, position: number): void {
     this.durable?.finished(outbox, position);
+  }
+
+  #finish(outbox: Outbox, position: number): void {
+    this.removing(outbox, position);
     outbox.finish(position);
   }
 

@@ -7,6 +7,17 @@ export interface TenantQuotas {
   /** Bytes in the queues of the tenant's sessions, in memory and in the store, and in its delayed messages. */
   readonly queuedBytesMax: number;
   readonly retainedBytesMax: number;
+  readonly retainedMessagesMax: number;
+  readonly subscriptionsMax: number;
+  readonly subscriptionBytesMax: number;
+  readonly willBytesMax: number;
+  readonly delayedMessagesMax: number;
+  /** Bytes in the queues of all flows. */
+  readonly flowBytesMax: number;
+  /** Dead letters of all flows. */
+  readonly deadLettersMax: number;
+  /** Streams and queues. */
+  readonly destinationsMax: number;
 }
 
 /** The quotas of all tenants. */
@@ -16,13 +27,29 @@ export interface TenantSettings {
   readonly defaults: TenantQuotas;
   /** Number of unlisted tenants that get their own metrics. */
   readonly metricsMax: number;
+  /** True if any tenant has a {@link TenantQuotas.flowBytesMax}. */
+  readonly limitsFlows: boolean;
 }
 
 /** The gauges that shards exchange, because quotas apply to the whole broker. */
-export const tenantGauges = ["clients", "sessions", "queuedBytes"] as const;
+export const tenantGauges = [
+  "clients",
+  "sessions",
+  "queuedBytes",
+  "subscriptions",
+  "subscriptionBytes",
+  "willBytes",
+  "delayedMessages",
+  "flowBytes",
+  "deadLetters",
+] as const;
 
 /** One of {@link tenantGauges}. */
 export type TenantGauge = (typeof tenantGauges)[number];
+
+function noUsage(): Record<TenantGauge, number> {
+  return Object.fromEntries(tenantGauges.map((gauge) => [gauge, 0])) as Record<TenantGauge, number>;
+}
 
 /** The usage and the counters of one tenant on one shard. */
 export class Tenant {
@@ -38,10 +65,22 @@ export class Tenant {
   clients = 0;
   sessions = 0;
   subscriptions = 0;
+  /** Length of the subscriptions' filters. */
+  subscriptionBytes = 0;
   queuedBytes = 0;
-  readonly otherShards: Record<TenantGauge, number> = { clients: 0, sessions: 0, queuedBytes: 0 };
+  willBytes = 0;
+  delayedMessages = 0;
+  /** The part of `queuedBytes` that is in delayed messages. */
+  delayedBytes = 0;
+  flowBytes = 0;
+  deadLetters = 0;
+  readonly otherShards: Record<TenantGauge, number> = noUsage();
   /** The values that the other shards last got from this shard. */
-  readonly reported: Record<TenantGauge, number> = { clients: 0, sessions: 0, queuedBytes: 0 };
+  readonly reported: Record<TenantGauge, number> = noUsage();
+  /** How often the tenant was deleted since this shard started. */
+  deletions = 0;
+  /** Keeps the shared rate buckets alive while the tenant publishes only through the API. */
+  rateBuckets: object | null = null;
   readonly name: string;
 
   constructor(name: string) {
@@ -53,6 +92,18 @@ export class Tenant {
     if (this[gauge] + this.otherShards[gauge] + more <= max) return true;
     this.quotaRejections++;
     return false;
+  }
+
+  /** Returns true if the broker-wide gauge is at least `max`. */
+  hasReached(gauge: TenantGauge, max: number): boolean {
+    return this[gauge] + this.otherShards[gauge] >= max;
+  }
+
+  /** Resets the counters, so that the next customer of this name starts at zero. */
+  markDeleted(): void {
+    this.deletions++;
+    this.messagesReceived = this.payloadBytesReceived = this.messagesSent = this.payloadBytesSent = 0;
+    this.messagesDropped = this.messagesLost = this.quotaRejections = 0;
   }
 
   /** True if only counters would be lost with this record. */
@@ -67,7 +118,7 @@ const keptMin = 10_000;
 /** The tenants that one shard has seen. */
 export class Tenants {
   readonly all: Map<string, Tenant> = new Map();
-  /** Tenants whose number of clients or sessions has changed. Null unless other shards need to know. */
+  /** Tenants with a gauge that {@link count} has changed. Null unless other shards need to know. */
   changed: Set<Tenant> | null = null;
   #pruneAbove = keptMin;
 
@@ -87,8 +138,8 @@ export class Tenants {
     return name === undefined ? null : this.named(name);
   }
 
-  /** Changes the number of a tenant's clients or sessions. */
-  count(tenant: Tenant | null, gauge: "clients" | "sessions", change: number): void {
+  /** Changes a gauge of a tenant. The other shards get the new value at the end of the turn. */
+  count(tenant: Tenant | null, gauge: TenantGauge, change: number): void {
     if (tenant === null) return;
     tenant[gauge] += change;
     this.changed?.add(tenant);
@@ -105,9 +156,22 @@ const unlimited: TenantQuotas = {
   sessionsMax: Infinity,
   queuedBytesMax: Infinity,
   retainedBytesMax: Infinity,
+  retainedMessagesMax: Infinity,
+  subscriptionsMax: Infinity,
+  subscriptionBytesMax: Infinity,
+  willBytesMax: Infinity,
+  delayedMessagesMax: Infinity,
+  flowBytesMax: Infinity,
+  deadLettersMax: Infinity,
+  destinationsMax: Infinity,
 };
 
 /** Returns the quotas that currently apply to a tenant. */
 export function quotasOf({ tenants }: { readonly tenants?: TenantSettings }, name: string): TenantQuotas {
   return tenants === undefined ? unlimited : (tenants.listed.get(name) ?? tenants.defaults);
+}
+
+/** Returns true if the queues of flows may not take another message of the tenant. */
+export function isAtFlowQuota(settings: { readonly tenants?: TenantSettings }, tenant: Tenant): boolean {
+  return tenant.hasReached("flowBytes", quotasOf(settings, tenant.name).flowBytesMax);
 }

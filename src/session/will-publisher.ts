@@ -130,6 +130,11 @@ export class WillPublisher {
     for (const will of this.#pendingOf(clientId)) if (matches(will)) this.#end(will, "discard");
   }
 
+  /** The clients that have unpublished wills. */
+  clientIds(): Iterable<string> {
+    return this.#pending.keys();
+  }
+
   /** Call after each commit and on each tick. */
   onStoreChanged(): void {
     if (this.#dependencies.journal.refuses) this.gate.wake();

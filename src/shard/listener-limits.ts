@@ -87,6 +87,14 @@ export function tenantSettingsOf({
     };
     return {
       connectionsMax: max("max_connections"),
+      retainedMessagesMax: max("max_retained_messages"),
+      subscriptionsMax: max("max_subscriptions"),
+      subscriptionBytesMax: max("max_subscription_bytes"),
+      willBytesMax: max("max_will_bytes"),
+      delayedMessagesMax: max("max_delayed_messages"),
+      flowBytesMax: max("max_flow_bytes"),
+      deadLettersMax: max("max_dead_letters"),
+      destinationsMax: max("max_streams"),
       sessionsMax: max("max_sessions"),
       queuedBytesMax: max("max_queued_bytes"),
       retainedBytesMax: max("max_retained_bytes"),
@@ -96,6 +104,7 @@ export function tenantSettingsOf({
     listed: new Map(Object.entries(tenants).map(([name, own]) => [name, quotasOf(own)])),
     defaults: quotasOf({}),
     metricsMax,
+    limitsFlows: [defaults, ...Object.values(tenants)].some(({ max_flow_bytes: bytes }) => (bytes ?? 0) > 0),
   };
 }
 

@@ -14,6 +14,7 @@ import { Admission, allocatedBytes, anonymousResidentBytes, MemoryInUse } from "
 import type { Carrier, CreateMesh, Mesh } from "../mesh/mod.ts";
 import {
   closeConnection,
+  closeLockedTenants,
   Connection,
   ConnectionContext,
   type ListenerContext,
@@ -113,6 +114,8 @@ export class Shard {
   /** Steps of the embedding application and of hooks. Each runs once per turn until it returns true. */
   #steps: (() => boolean)[] = [];
   #nextSweep = 0;
+  /** The locks whose clients have been disconnected. */
+  #lockedTenants: RetainedStore["lockedTenants"] | null = null;
   #accepting = true;
 
   constructor(settings: BrokerSettings, services: ShardDependencies) {
@@ -357,8 +360,16 @@ export class Shard {
     if (this.journal.isTaken) this.#disconnectDurableClients();
     this.context.denials.flush();
     this.#sweepRetained();
+    this.#enforceTenantLocks();
     if (this.mesh !== null) this.mesh.onTick();
     if (this.sharedLimits !== null) this.sharedLimits.onTick();
+  }
+
+  /** A shard that was unreachable when a tenant was suspended learns of it from the retained messages. */
+  #enforceTenantLocks(): void {
+    const { lockedTenants } = this.retained;
+    if (lockedTenants.size > 0 && lockedTenants !== this.#lockedTenants) void closeLockedTenants(this.context);
+    this.#lockedTenants = lockedTenants;
   }
 
   /** An estimate of the memory that the clients of all shards and their messages take. */

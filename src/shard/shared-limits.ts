@@ -13,7 +13,7 @@ import type { Router } from "../router/mod.ts";
 import {
   type Dispatcher,
   type FullQueues,
-  type LocalSession,
+  isAtFlowQuota,
   type SessionRegistry,
   type Statistics,
   type Tenant,
@@ -181,6 +181,10 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     const { sessions, fullQueues, journal, limitUpdates } = this.#dependencies;
     this.#queueChanges = fullQueues.changes;
     const arriving = Math.max(0, journal.arriving - arrivingUsually);
+    const { settings } = sessions;
+    const hasQuotas = settings.tenants?.limitsFlows === true && sessions.local.size > 0;
+    const tenants = hasQuotas ? [...this.#dependencies.statistics.tenants.all.values()] : [];
+    const atQuota = tenants.filter((tenant) => isAtFlowQuota(settings, tenant));
     const broadcastQueue = (clientId: string, filters: readonly TopicFilter[]): void => {
       const text = [clientId, ...filters].join(separator);
       if (this.#sentQueues.get(clientId) === text) return;
@@ -188,7 +192,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       limitUpdates.broadcast(Kind.fullQueue, text, 0);
     };
     for (const [clientId, session] of sessions.local) {
-      broadcastQueue(clientId, session.refusesOthers(arriving) ? filtersOf(session) : []);
+      broadcastQueue(clientId, session.refusedFilters(arriving, atQuota));
     }
     for (const clientId of this.#sentQueues.keys()) {
       if (sessions.local.has(clientId)) continue;
@@ -279,10 +283,6 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     const network = kind === Kind.limiter ? null : name.slice(end + 1);
     this.#limiters.get(name.slice(0, end))?.connectionsOnOtherShards(network, more);
   }
-}
-
-function filtersOf({ subscriptions }: LocalSession): readonly TopicFilter[] {
-  return Array.from(subscriptions, ({ node }) => node.filter);
 }
 
 /** Returns the key under which another shard's last value is kept. */

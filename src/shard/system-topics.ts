@@ -58,6 +58,7 @@ export class SystemTopics {
   readonly #published = new Map<string, string>();
   /** The published values of each tenant, in the order of `tenantValues`. */
   #tenants = new Map<string, readonly string[]>();
+  #deletions = new Map<string, number>();
   readonly #counts: number[] = systemLoads.map(() => 0);
   /** For each load, one average per window. */
   readonly #loads: readonly number[][] = systemLoads.map(() => windows.map(() => 0));
@@ -114,6 +115,11 @@ export class SystemTopics {
   #publishTenants(reports: readonly TenantReport[]): void {
     if (this.#stopped) return;
     const before = this.#tenants;
+    // A deletion has removed the topics of a tenant, so its next customer needs all values.
+    const deletions = new Map(reports.map((report) => [report.tenant, report.deletions]));
+    for (const tenant of before.keys())
+      if (deletions.get(tenant) !== this.#deletions.get(tenant)) before.set(tenant, []);
+    this.#deletions = deletions;
     const connected = reports.filter(({ clients }) => clients > 0);
     this.#tenants = new Map(
       connected.map((report) => [report.tenant, tenantValues.map(({ read }) => String(read(report)))]),

@@ -116,3 +116,4 @@ export {
   skipFlowNumbersIfCopied,
   withSkippedNumbers,
 } from "./folder/flow-numbers.ts";
+export type { TenantLock } from "./retained.ts";

@@ -1,5 +1,12 @@
 import { addChild, type Branch, isLeaf, ownText, removeChild, StripedMap } from "../base/mod.ts";
-import { isReservedTopic, localName, tenantOf, type TopicFilter, type TopicName } from "../protocol/mod.ts";
+import {
+  isReservedTopic,
+  isStateTopic,
+  localName,
+  tenantOf,
+  type TopicFilter,
+  type TopicName,
+} from "../protocol/mod.ts";
 import { messageMemoryBytes, type Publication } from "./publication.ts";
 
 /** Why a retained message was refused. */
@@ -12,6 +19,9 @@ export interface RetainedUsage {
   bytes: number;
 }
 
+/** Why the clients of a tenant are refused. It is the payload of the tenant's state topic; see `stateTopicOf`. */
+export type TenantLock = "suspended" | "deleting";
+
 /** The retained messages (MQTT 5.0 section 3.3.1.3): at most one per topic. */
 export interface RetainedStore {
   /** Messages held. */
@@ -20,6 +30,8 @@ export interface RetainedStore {
   readonly bytes: number;
   /** Usage by tenant. Tenants without retained messages are absent. */
   readonly tenants: ReadonlyMap<string, Readonly<RetainedUsage>>;
+  /** The tenants that are not active. Every change replaces the map. */
+  readonly lockedTenants: ReadonlyMap<string, TenantLock>;
   /**
    * Replaces the topic's message with `message.keep()`. Returns null, or the reason for a rejection, in which case the
    * old message stays.
@@ -119,6 +131,7 @@ const sweptPerStep = 1024;
 /** The retained messages in memory, as a tree of topic levels. */
 export class MemoryRetainedStore implements RetainedStore {
   readonly tenants: Map<string, RetainedUsage> = new Map();
+  lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
   readonly #root = makeLevel("");
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
@@ -145,6 +158,8 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   set(message: Publication): RetainedRefusal | null {
+    // The tenant that has filled the store is the one that an operator needs to suspend.
+    if (isStateTopic(message.topic.name)) return this.#put(message.keep(), null);
     // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
     if (this.#count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
     if (this.#exceedsBytes(message)) return "too_many_bytes";
@@ -158,6 +173,7 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   restore(message: Publication): RetainedRefusal | null {
+    if (isStateTopic(message.topic.name)) return this.#put(message, null);
     if (this.#count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
     this.#put(message, null);
     this.#restoredBytesMax = Math.max(this.#restoredBytesMax, this.#bytes * (1 + restoredGrowth));
@@ -193,6 +209,13 @@ export class MemoryRetainedStore implements RetainedStore {
   #countForTenant(topic: TopicName, removed: Publication | null, added: Publication | null): void {
     const tenant = tenantOf(topic);
     if (tenant === undefined || isReservedTopic(localName(topic))) return;
+    if (isStateTopic(topic)) {
+      const locked = new Map(this.lockedTenants);
+      if (added === null) locked.delete(tenant);
+      else locked.set(tenant, added.payload.toString() === "deleting" ? "deleting" : "suspended");
+      this.lockedTenants = locked;
+      return;
+    }
     const usage = this.tenants.get(tenant) ?? { messages: 0, bytes: 0 };
     usage.messages += Number(added !== null) - Number(removed !== null);
     usage.bytes += (added?.storedBytes ?? 0) - (removed?.storedBytes ?? 0);

@@ -7,6 +7,7 @@ import {
   parseAddress,
   parseFilter,
   qualified,
+  tenantOf,
   ReasonCode,
   type SubscribePacket,
   type TopicFilter,
@@ -39,6 +40,15 @@ export class ClientSubscriptions implements StreamSubscriptions {
 
   constructor(streams: Streams) {
     this.#streams = streams;
+  }
+
+  countByTenant(): ReadonlyMap<string, number> {
+    const counts = new Map<string, number>();
+    for (const { destination } of this.#streams.destinations.all.values()) {
+      const tenant = tenantOf(destination.definition.name);
+      if (tenant !== undefined) counts.set(tenant, (counts.get(tenant) ?? 0) + 1);
+    }
+    return counts;
   }
 
   addresses(connection: Connection, filter: TopicFilter | TopicName): boolean {

@@ -111,6 +111,15 @@ export class Streams {
     }
   }
 
+  /** Stores the configured destinations that were deleted with their tenant. */
+  async declareAgain(): Promise<void> {
+    const isMissing = this.#declared.some(
+      ({ kind, name }) =>
+        this.destinations.find(kind, name)?.destination.declaredBy?.includes(this.#dependencies.node) !== true,
+    );
+    if (isMissing) await this.declare(this.#declared);
+  }
+
   /** Notes the destinations of this node's configuration, which another shard of the node has stored. */
   adopt(definitions: readonly DestinationDefinition[]): void {
     this.#declared = definitions;
@@ -135,6 +144,11 @@ export class Streams {
     const { settings } = this.#dependencies.context.dependencies.sessions;
     const tenant = tenantOf(name);
     return tenant === undefined ? Infinity : quotasOf(settings, tenant).queuedBytesMax;
+  }
+
+  /** Returns how many streams and queues the quota of a tenant allows. */
+  destinationsMaxOf(tenant: string): number {
+    return quotasOf(this.#dependencies.context.dependencies.sessions.settings, tenant).destinationsMax;
   }
 
   /** Calls `observer` after destinations were created, updated or deleted. */

@@ -57,7 +57,6 @@ export function addClients(program: Command): void {
     .argument("<client>", "client identifier")
     .option("--reason <text>", "reason string sent to MQTT 5.0 clients");
   addTenantOptions(disconnect).action(disconnectClient);
-  addTenantOptions(program.command("tenants").description("List the tenants of a running broker.")).action(listTenants);
 }
 
 async function listClients(options: ClientsOptions): Promise<void> {
@@ -157,23 +156,4 @@ async function disconnectClient(clientId: string, options: ApiOptions & { readon
   const query = options.reason === undefined ? "" : `?reason=${encodeURIComponent(options.reason)}`;
   await callApi(options, `/clients/${nameInProxiedPath(clientId)}${query}`, { method: "DELETE" });
   if (options.json !== true) process.stdout.write(`${safeText(clientId)} is disconnected\n`);
-}
-
-async function listTenants(options: ApiOptions): Promise<void> {
-  const response = await callApi(options, "/tenants");
-  const { items } = (await response.json()) as { readonly items: readonly ApiSchemas["Tenant"][] };
-  await printItems(items, {
-    json: options.json,
-    head: ["TENANT", "CLIENTS", "SESSIONS", "QUEUED BYTES", "RETAINED BYTES", "RECEIVED", "SENT"],
-    rowOf: ({ tenant, clients, sessions, queuedBytes, retainedBytes, messagesReceived, messagesSent }) =>
-      [
-        tenant,
-        clients,
-        sessions,
-        formatSize(queuedBytes),
-        formatSize(retainedBytes),
-        messagesReceived,
-        messagesSent,
-      ].map(String),
-  });
 }

@@ -59,6 +59,11 @@ export class DeadLetters {
     return this.messages >= this.#options.messagesMax;
   }
 
+  /** Returns false if the queue is full for the message's tenant, or the tenant has reached its quota. */
+  hasRoomFor(publication: Publication): boolean {
+    return this.#session.admitsDeadLetter(publication, this.#options.messagesMax);
+  }
+
   /** Records in the broker's statistics that a message was dropped because this queue is full. */
   drop(publication: Publication): void {
     this.#session.drop(DropReason.queueFull, contentOf(publication));
@@ -66,7 +71,7 @@ export class DeadLetters {
 
   /** The caller must remove the message from the flow's queue in the same turn. */
   add(publication: Publication, reason: string): void {
-    if (this.isFull) return this.drop(publication);
+    if (!this.hasRoomFor(publication)) return this.drop(publication);
     const properties = propertiesOf(publication);
     // [MQTT-1.5.4-2] The reason may contain U+0000 from the payload or from a server's response.
     const text = reason.slice(0, 1000).replaceAll("\0", "\uFFFD");

@@ -470,6 +470,10 @@ export class Flow implements WaitingFlow {
     return this.#recent.take();
   }
 
+  forgetSamples(): void {
+    this.#recent.clear();
+  }
+
   #receive(publication: Publication, number: number): void {
     const { clock, wallTimeOf, suspects } = this.#dependencies;
     this.#recent.note(contentOf(publication));
@@ -593,7 +597,7 @@ export class Flow implements WaitingFlow {
     };
     this.#pausePolicy.onDead(publication, dead);
     for (const part of parts ?? [{ retry, reason }]) {
-      if (this.#deadLetters.isFull) {
+      if (!this.#deadLetters.hasRoomFor(publication)) {
         this.#deadLetters.drop(publication);
         return false;
       }

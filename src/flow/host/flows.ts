@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { type Clock, type Logger, pollFiles, systemReason, type Timer, AkasaError } from "../../base/mod.ts";
+import { type Clock, type Logger, pause, pollFiles, systemReason, type Timer, AkasaError } from "../../base/mod.ts";
 import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
@@ -14,14 +14,14 @@ import { CrashSuspects } from "./crash-suspects.ts";
 import { Flow, type FlowStatus, type FlowTap } from "./flow.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
-import { decodesSparkplug } from "../steps/decode-step.ts";
+import { decodesSparkplug, deletedTenantMarker } from "../steps/decode-step.ts";
 import type { StepStates } from "../steps/flow-steps.ts";
 import { type FlowTrialMessage, publicationOf, type TriedMessage } from "../steps/flow-trial.ts";
 import { IncomingFlow, later, type SentMessage, type SentReport } from "./incoming-flow.ts";
-import { birthsClientIdOf } from "./stored-births.ts";
+import { appendRecord, birthsClientIdOf } from "./stored-births.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
-import { type PublishedMessage, publishedMessageOf } from "./published-message.ts";
+import { type PublishedMessage, publishedMessageOf, servesSeveralTenants } from "./published-message.ts";
 import { readDraft } from "./read-draft.ts";
 import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
 import type { FlowShare } from "../placement/flow-share.ts";
@@ -157,6 +157,8 @@ export class Flows {
   readonly #bridges: Bridges;
   /** The target flows of moves, by name. */
   readonly #suspended = new Map<string, SuspendedFlow>();
+  /** The flows that {@link whileClosed} keeps closed. */
+  readonly #held = new Set<string>();
   #stopping = false;
 
   constructor(dependencies: FlowsDependencies) {
@@ -251,9 +253,7 @@ export class Flows {
       const error = `${to} decodes Sparkplug B and lacks the births of ${from}; restore ${from}.yaml to write its queue`;
       return { ok: false, error };
     }
-    this.#suspended.set(to, { text: JSON.stringify(target.definition), states: {}, pauseReason: target.pauseReason });
-    this.#close(to);
-    this.#next.set(to, target.definition);
+    this.#suspend(target);
     const { started, done } = this.#inactive.move({ from, to });
     await started;
     const timeout = Promise.withResolvers<boolean>();
@@ -261,6 +261,40 @@ export class Flows {
     const isComplete = await Promise.race([done, timeout.promise]);
     timer.cancel();
     return { ...checked, isComplete };
+  }
+
+  /** Closes a flow, runs `work` on its queues, and reopens the flow. Returns null if the queues stay in use. */
+  async whileClosed<Result>(name: string, work: () => Promise<Result>): Promise<Result | null> {
+    if (this.#held.has(name) || this.#inactive.isMoving(name)) return null;
+    const flow = this.get(name);
+    this.#held.add(name);
+    try {
+      if (flow !== null) this.#suspend(flow);
+      while (this.#isClosing(name) && !this.#stopping) await pause(this.#dependencies.clock, 10);
+      this.#inactive.release(name);
+      return this.#stopping ? null : await work();
+    } finally {
+      this.#held.delete(name);
+      this.#beginNext(name);
+    }
+  }
+
+  /** Closes a flow, which continues with its state when its queue is free again. */
+  #suspend({ definition, pauseReason }: Flow): void {
+    this.#suspended.set(definition.name, { text: JSON.stringify(definition), states: {}, pauseReason });
+    this.#close(definition.name);
+    this.#next.set(definition.name, definition);
+  }
+
+  /** Removes the Sparkplug births and the samples of a deleted tenant. */
+  forgetTenant(tenant: string): void {
+    const { sessions, clock } = this.#dependencies;
+    for (const [clientId, queue] of sessions) {
+      const name = clientId.replace("$flow/", "");
+      this.get(name)?.forgetSamples();
+      if (!sessions.has(birthsClientIdOf(name)) || this.#ownerOf(name).kind === "none") continue;
+      appendRecord(queue, deletedTenantMarker(tenant), clock.now());
+    }
   }
 
   /** Deletes an orphaned queue and its dead letters. Returns null if the name is unknown. */
@@ -502,7 +536,7 @@ export class Flows {
   #begin(definition: FlowDefinition, states: StepStates = {}): void {
     const { name } = definition;
     if (this.#stopping) return;
-    if (hasQueue(definition) && this.#inactive.isMoving(name)) {
+    if (hasQueue(definition) && (this.#inactive.isMoving(name) || this.#held.has(name))) {
       this.#next.set(name, definition);
       return;
     }
@@ -609,6 +643,7 @@ export class Flows {
     if (this.#stopping) return { ok: false, error: "the broker is shutting down" };
     // The operator may have just renamed the file.
     this.#checkFiles();
+    if (this.#held.has(name)) return { ok: false, error: "a tenant is being deleted; try again" };
     if (this.#inactive.isMoving(name)) return { ok: false, error: `the queue of ${name} is being moved` };
     const { kind } = this.#ownerOf(name);
     if (kind !== "none") return { ok: false, error: `${name} is not orphaned; remove or rename its file first` };
@@ -670,8 +705,9 @@ export class Flows {
 
   #receive(message: FromFlowThread, reply: (message: ToFlowThread) => void): void {
     if (message.kind === "publish") {
-      void this.#publish(message.flow, message.bytes).then((taken) =>
-        reply({ kind: "published", batch: message.batch, taken }),
+      const overLimit: number[] = [];
+      void this.#publish(message.flow, message.bytes, overLimit).then((taken) =>
+        reply({ kind: "published", batch: message.batch, taken, overLimit }),
       );
       return;
     }
@@ -725,10 +761,17 @@ export class Flows {
     return [...this.#flows.values()].find(({ number }) => number === wanted);
   }
 
-  /** Publishes a flow's output on this broker. Returns the number of messages handled. */
-  async #publish(number: number, bytes: Uint8Array): Promise<number> {
+  /**
+   * Publishes a flow's output on this broker. Returns the number of messages handled.
+   * @param overLimit receives the indexes of the messages that a limit of their tenant has refused
+   */
+  async #publish(number: number, bytes: Uint8Array, overLimit: number[]): Promise<number> {
     const { publish, logger } = this.#dependencies;
-    const messages = readBatch(bytes).map(({ publication }) => publishedMessageOf(publication));
+    const isShared = servesSeveralTenants(this.#byNumber(number)?.flow.definition);
+    const messages = readBatch(bytes).map(({ publication }, index) => {
+      const message = publishedMessageOf(publication);
+      return isShared && message.tenant ? { ...message, onTenantLimit: () => overLimit.push(index) } : message;
+    });
     const onImpossible = ({ topic }: { readonly topic: string }, reason: string): void => {
       logger.warn("flow message permanently rejected by this broker", { topic, reason });
     };

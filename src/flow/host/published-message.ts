@@ -1,6 +1,7 @@
 import { decodeForwardedProperties } from "../../codec/mod.ts";
 import { localName, type Properties, type Qos, tenantField } from "../../protocol/mod.ts";
 import type { Publication } from "../../store/mod.ts";
+import type { FlowDefinition } from "../definition/flow-definition.ts";
 
 /** A message that a flow publishes on this broker. */
 export interface PublishedMessage {
@@ -29,4 +30,10 @@ export function publishedMessageOf(publication: Publication): PublishedMessage {
     publisherId: localName(publisherId),
     ...(userName === null ? {} : { userName }),
   };
+}
+
+/** False if the flow publishes in one fixed tenant, so that waiting for that tenant delays no other. */
+export function servesSeveralTenants(definition: FlowDefinition | undefined): boolean {
+  const { tenant } = (definition?.target ?? {}) as { readonly tenant?: unknown };
+  return typeof tenant !== "string" || !/^\s*(["'])[\w.-]*\1\s*$/.test(tenant);
 }

@@ -25,6 +25,10 @@ export class RecentMessages {
     this.#messages = [...this.#messages.slice(1 - messagesMax), publication.keep()];
   }
 
+  clear(): void {
+    this.#messages = [];
+  }
+
   /** Returns the latest samples as a batch, oldest first, and requests new samples. */
   take(): Uint8Array<ArrayBuffer> {
     this.#wanted = messagesMax;

@@ -154,16 +154,26 @@ export class StoredBirths {
   }
 
   #append(session: LocalSession, content: readonly (string | null)[], topic = "births"): void {
-    const publication = new Publication({
-      topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) },
-      payload: Buffer.from(JSON.stringify(content)),
-      properties: Buffer.alloc(0),
-      qos: 1,
-      retain: false,
-      messageExpiryInterval: -1,
-      receivedAt: this.#options.now(),
-      publisherId: birthsPublisher,
-    });
-    session.takeOver(publication, syntheticSubscription(session));
+    appendRecord(session, content, this.#options.now(), topic);
   }
+}
+
+/** Appends a marker to a flow's queue, or a record to its births. @param now monotonic milliseconds */
+export function appendRecord(
+  session: LocalSession,
+  content: readonly (string | null)[],
+  now: number,
+  topic = "births",
+): void {
+  const publication = new Publication({
+    topic: { name: routedTopicName(topic), bytes: Buffer.from(topic) },
+    payload: Buffer.from(JSON.stringify(content)),
+    properties: Buffer.alloc(0),
+    qos: 1,
+    retain: false,
+    messageExpiryInterval: -1,
+    receivedAt: now,
+    publisherId: birthsPublisher,
+  });
+  session.takeOver(publication, syntheticSubscription(session));
 }

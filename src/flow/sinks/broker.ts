@@ -21,8 +21,11 @@ interface BrokerTarget {
 
 /** Services that the flow thread provides to this driver. */
 export interface BrokerSettings {
-  /** Publishes a batch. Resolves with the number of leading messages that are stored at their durability levels. */
-  readonly publish: (batch: Uint8Array) => Promise<number>;
+  /**
+   * Publishes a batch. Resolves with the number of leading messages that are stored at their durability levels, or
+   * whose index was passed to `onTenantLimit` because a limit of their tenant has refused them.
+   */
+  readonly publish: (batch: Uint8Array, onTenantLimit?: (index: number) => void) => Promise<number>;
   /** True if the messages come from another broker, so that they could loop back to it. */
   readonly isBridge: boolean;
 }
@@ -98,7 +101,11 @@ class BrokerDriver implements Driver {
       batch.add(publication, Number(row.id), row.message.receivedAt);
       indexes.push(index);
     }
-    const count = indexes.length === 0 ? 0 : await this.#settings.publish(batch.take());
+    const onTenantLimit = (at: number): void => {
+      const reason = "a quota or a queue of the message's tenant is full";
+      refusals.push({ row: rows[indexes[at] as number] as Row, reason, summary: reason });
+    };
+    const count = indexes.length === 0 ? 0 : await this.#settings.publish(batch.take(), onTenantLimit);
     const left = indexes[count];
     if (left === undefined) return refusals;
     const error = withSummary(new Error("this broker is refusing messages: a limit is reached, or its store is full"));

@@ -51,6 +51,14 @@ export function retainedBirthMarker(birth: Buffer): readonly string[] {
   return ["#", birth.toString("base64")];
 }
 
+/** No filter contains U+0000. */
+const deletedTenant = "\0deleted tenant";
+
+/** The payload of a marker that removes all births of a tenant. */
+export function deletedTenantMarker(tenant: string): readonly string[] {
+  return [deletedTenant, tenant];
+}
+
 /** What a `decode` step needs in a running flow. A dry run has only some messages, and publishes none. */
 export interface LiveDecoding {
   /** The flow's `from`, or the topics of its source. */
@@ -293,7 +301,8 @@ export class DecodeStep {
     } = publication;
     const marker = publisherId === birthsPublisher ? (JSON.parse(payload.toString()) as readonly string[]) : null;
     if (sparkplugTopicOf(name) === null) {
-      if (marker !== null)
+      if (marker?.[0] === deletedTenant) this.#births.forgetTenant(marker[1] ?? "");
+      else if (marker !== null)
         this.#births.endUnless(this.#contextOf(queued), (key) => matchesBirth(marker, birthTopicOf(key)));
       return;
     }

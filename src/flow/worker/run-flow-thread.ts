@@ -23,6 +23,8 @@ import { ThreadBridges } from "./thread-bridges.ts";
 import type { ThreadHeartbeat } from "./thread-heartbeat.ts";
 import { withDeadline } from "./with-deadline.ts";
 
+type Published = Extract<ToFlowThread, { readonly kind: "published" }>;
+
 /** Timeout of a connection test. It is short because an operator is waiting. */
 const testMilliseconds = 5000;
 
@@ -93,7 +95,7 @@ export function runFlowThread(
         void thread.try(message);
         return;
       case "published":
-        thread.published(message.batch, message.taken);
+        thread.published(message);
         return;
       case "close":
         void thread.close(message.flow);
@@ -118,7 +120,7 @@ class FlowThread {
   /** The latest records of remote sessions by flow, for a source that is paused and resumed. */
   readonly #records = new Map<number, SessionRecord>();
   /** Batches that are being published on this broker. */
-  readonly #publishing = new PendingCalls<number>();
+  readonly #publishing = new PendingCalls<Published>();
   /** Flows with a running module, most recent last. Several can run while others are awaiting. */
   readonly #running: number[] = [];
   readonly #closing = new AbortController();
@@ -145,7 +147,7 @@ class FlowThread {
     const { name, connection, target, timeout_seconds: timeoutSeconds } = definition;
     const secrets = new ConnectionSecrets(connection, { env: process.env, directory });
     const isFromBroker = definition.source?.connection?.system === "mqtt";
-    const own: BrokerSettings = { publish: (bytes) => this.#publish(flow, bytes), isBridge: isFromBroker };
+    const own: BrokerSettings = { publish: (...batch) => this.#publish(flow, ...batch), isBridge: isFromBroker };
     const shared = isBridge(connection) ? { bridge: () => this.bridges.get(connection.name) } : {};
     const onRun = (isRunning: boolean): void => {
       if (isRunning) this.#running.push(flow);
@@ -277,8 +279,8 @@ class FlowThread {
     this.#post({ kind: "tried", test, results });
   }
 
-  published(batch: number, taken: number): void {
-    this.#publishing.resolve(batch, taken);
+  published(result: Published): void {
+    this.#publishing.resolve(result.batch, result);
   }
 
   async close(flow: number): Promise<void> {
@@ -313,8 +315,10 @@ class FlowThread {
     return { debug: forward("debug"), info: forward("info"), warn: forward("warn"), error: forward("error") };
   }
 
-  #publish(flow: number, bytes: Uint8Array): Promise<number> {
-    return this.#publishing.call((batch) => this.#post({ kind: "publish", flow, batch, bytes }));
+  async #publish(flow: number, bytes: Uint8Array, onTenantLimit?: (index: number) => void): Promise<number> {
+    const result = await this.#publishing.call((batch) => this.#post({ kind: "publish", flow, batch, bytes }));
+    for (const index of result.overLimit ?? []) onTenantLimit?.(index);
+    return result.taken;
   }
 
   /** Returns null for flows whose messages come from the shard: local topics, bridges and HTTP sources. */

@@ -40,7 +40,13 @@ export type ToFlowThread =
   | { readonly kind: "pause" | "resume"; readonly flow: number }
   | ConnectionTest
   | StepsTest
-  | { readonly kind: "published"; readonly batch: number; readonly taken: number }
+  | {
+      readonly kind: "published";
+      readonly batch: number;
+      readonly taken: number;
+      /** Indexes of the messages among `taken` that a limit of their tenant has refused. */
+      readonly overLimit?: readonly number[];
+    }
   | { readonly kind: "close"; readonly flow: number }
   | { readonly kind: "stop" };
 

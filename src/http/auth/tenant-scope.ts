@@ -2,10 +2,10 @@
 // query parameter `tenant` is rejected by every route that does not declare it.
 import type { FastifyRequest, RouteOptions } from "fastify";
 import { Type } from "typebox";
-import { tenantNamePattern } from "../../base/mod.ts";
+import { isMisspelling, tenantNamePattern } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { TenantChoice } from "../../hooks/mod.ts";
-import { wrongField } from "../problem.ts";
+import { Problem, wrongField } from "../problem.ts";
 import type { KeyOwner } from "./api-keys.ts";
 
 type TenantRequest = Pick<FastifyRequest, "owner" | "query">;
@@ -27,11 +27,34 @@ export function tenantProblem(
  * @throws Problem
  */
 export function checkTenantParameter({ routeOptions, query, owner, is404 }: FastifyRequest): void {
+  const misspelled = is404 ? undefined : Object.keys(query ?? {}).find(isMisspelledTenant);
+  if (misspelled !== undefined) {
+    throw wrongField(`query.${misspelled.slice(0, 64)}`, "no such parameter; a tenant is selected with tenant=NAME");
+  }
   const { tenant } = query as { readonly tenant?: unknown };
   // An account with a tenant is limited to that tenant on every route.
   if (tenant === undefined || is404 || tenant === owner?.tenant) return;
   const { properties = {} } = (routeOptions.schema?.querystring ?? {}) as { properties?: object };
   if (!("tenant" in properties)) throw wrongField("query.tenant", "no tenant, because this route cannot select one");
+}
+
+/** Matches `Tenant`, `tenant[]`, `tenant_id`, `tennant` and the like. */
+function isMisspelledTenant(key: string): boolean {
+  if (key === "tenant") return false;
+  const words = key
+    .slice(0, 200)
+    .normalize("NFKC")
+    .toLowerCase()
+    .split(/[^a-z]+/);
+  return words.some((word) => word.includes("tenant") || isMisspelling(word, ["tenant"]));
+}
+
+/** @throws Problem if the request's account belongs to a suspended tenant. It can still log in and out. */
+export async function checkTenantActive({ owner, routeOptions }: FastifyRequest, broker: ScopedBroker): Promise<void> {
+  const tenant = owner?.tenant;
+  if (tenant === undefined || routeOptions.url === "/api/v1/session") return;
+  if ((await broker.call("tenantState", { tenant })) === "active") return;
+  throw new Problem("tenant-suspended", `the tenant ${tenant} is suspended`);
 }
 
 const tenantParameter = Type.Optional(

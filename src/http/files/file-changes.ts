@@ -16,6 +16,7 @@ import { systemClock, AkasaError } from "../../base/mod.ts";
 import { addAccount, changeAccount, listAccounts } from "./account-changes.ts";
 import { problemInFile } from "./file-problems.ts";
 import { previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
+import { removeTenantCredentials } from "./tenant-credentials.ts";
 
 /** Selects a page of the user list. */
 export interface UsersArgs {
@@ -94,6 +95,7 @@ interface OtherChanges {
   readonly addAccount: typeof addAccount;
   readonly changeAccount: typeof changeAccount;
   readonly problemInFile: typeof problemInFile;
+  readonly removeTenantCredentials: typeof removeTenantCredentials;
 }
 
 /**
@@ -110,4 +112,5 @@ export const fileChanges: typeof userAndBanChanges & OtherChanges = {
   addAccount,
   changeAccount,
   problemInFile,
+  removeTenantCredentials,
 };

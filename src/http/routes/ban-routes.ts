@@ -2,6 +2,7 @@ import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import { type BanKind, banKinds, banName } from "../../admission/mod.ts";
 import { tenantNamePattern } from "../../base/mod.ts";
+import type { ResultOf } from "../../operations/mod.ts";
 import { qualified } from "../../protocol/mod.ts";
 import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
@@ -118,6 +119,16 @@ export function addBanRoutes(api: FastifyInstance, files: ConfiguredFiles): void
       return reply.code(204).send();
     },
   );
+}
+
+/** Removes the bans that apply only in one tenant. */
+export async function endBansOfTenant(files: ConfiguredFiles, ofTenant: string): Promise<void> {
+  for (let after: string | null = null; ;) {
+    const page: ResultOf<"bans"> = await files.broker.call("bans", { tenant: ofTenant, after });
+    for (const ban of page.items) await endBan(files, ban.cause, qualified(ofTenant, ban.name));
+    if (page.next === null) return;
+    after = page.next;
+  }
 }
 
 async function endBan(files: ConfiguredFiles, kind: Static<typeof cause>, given: string): Promise<boolean> {

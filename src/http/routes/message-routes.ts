@@ -112,9 +112,27 @@ export function addMessageRoutes(api: FastifyInstance, broker: Broker): void {
       // Validate all messages first, so that an invalid request publishes nothing.
       const messages = body.map((message, index) => messageOf(message, (field) => `body[${index}].${field}`));
       for (const [index, { topic }] of messages.entries()) checkLength(incoming, topic, `body[${index}].topic`);
+      await checkTenantRate(broker, incoming, messages);
       return { items: await publishAll(inTenant(broker, incoming), messages) };
     },
   );
+}
+
+/** @throws Problem if the account is limited to a tenant that has exceeded its rate */
+async function checkTenantRate(
+  broker: Broker,
+  { owner }: FastifyRequest,
+  messages: readonly OutgoingMessage[],
+): Promise<void> {
+  if (owner?.tenant === undefined) return;
+  const payloadBytes = messages.reduce((sum, { payload = "" }) => sum + Buffer.byteLength(payload), 0);
+  const wait = await broker.call("admitTenantTraffic", {
+    tenant: owner.tenant,
+    messages: messages.length,
+    payloadBytes,
+  });
+  const seconds = Math.ceil(wait / 1000);
+  if (seconds > 0) throw new Problem("tenant-rate", `try again in ${seconds} s`, { retryAfterSeconds: seconds });
 }
 
 /** Publishes messages in order, in batches. */
@@ -134,6 +152,8 @@ export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void
   type OfTopic = { Params: Static<typeof topicParameter> };
   const set = async (request: FastifyRequest, message: OutgoingMessage): Promise<void> => {
     checkLength(request, message.topic, "path.topic");
+    // Deleting is how a tenant gets back within its quotas.
+    if (request.method !== "DELETE") await checkTenantRate(broker, request, [message]);
     const { outcome } = await inTenant(broker, request).publish(message);
     if (outcome === "refused")
       throw new Problem("store-refuses", "the retained message was not changed: a limit was reached");

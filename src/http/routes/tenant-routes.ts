@@ -2,17 +2,28 @@ import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
 import type { Broker } from "../../broker/mod.ts";
 import { inTenant } from "../auth/tenant-scope.ts";
-import { orNull } from "../schemas/schema-types.ts";
+import { oneOf, orNull } from "../schemas/schema-types.ts";
 
 const quota = orNull(Type.Integer(), { description: "Null: no limit." });
 
 const Tenant = Type.Object(
   {
     tenant: Type.String(),
+    state: Type.Optional(
+      oneOf(["active", "suspended", "deleting"], {
+        description: "deleting: a deletion is running, or has failed and must be repeated.",
+      }),
+    ),
     clients: Type.Integer({ description: "Connected clients." }),
     sessions: Type.Integer(),
     subscriptions: Type.Integer(),
     queuedBytes: Type.Integer({ description: "Size of the queued and delayed messages." }),
+    subscriptionBytes: Type.Optional(Type.Integer({ description: "Length of the subscriptions' filters." })),
+    willBytes: Type.Optional(Type.Integer()),
+    delayedMessages: Type.Optional(Type.Integer()),
+    flowBytes: Type.Optional(Type.Integer({ description: "Size of the messages in the queues of flows." })),
+    deadLetters: Type.Optional(Type.Integer({ description: "Dead letters of flows." })),
+    streams: Type.Optional(Type.Integer({ description: "Streams and queues." })),
     retainedMessages: Type.Integer(),
     retainedBytes: Type.Integer(),
     messagesReceived: Type.Integer(),
@@ -21,7 +32,20 @@ const Tenant = Type.Object(
     payloadBytesSent: Type.Integer(),
     messagesDropped: Type.Integer(),
     quotaRejections: Type.Integer({ description: "Connections and messages that exceeded a quota other than a rate." }),
-    quotas: Type.Object({ connections: quota, sessions: quota, queuedBytes: quota, retainedBytes: quota }),
+    quotas: Type.Object({
+      connections: quota,
+      sessions: quota,
+      queuedBytes: quota,
+      retainedBytes: quota,
+      retainedMessages: Type.Optional(quota),
+      subscriptions: Type.Optional(quota),
+      subscriptionBytes: Type.Optional(quota),
+      willBytes: Type.Optional(quota),
+      delayedMessages: Type.Optional(quota),
+      flowBytes: Type.Optional(quota),
+      deadLetters: Type.Optional(quota),
+      streams: Type.Optional(quota),
+    }),
   },
   { $id: "Tenant" },
 );

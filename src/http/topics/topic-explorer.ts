@@ -116,6 +116,8 @@ export class TopicExplorer {
   #nextScanAt = Infinity;
   #last = { backlog: 0, incomplete: false };
   #missed = 0;
+  /** How often the tenant had been deleted when the index began. */
+  #deletions: number | null = null;
   /** The value of `#missed` when the shards' topic caches were last read. */
   #missedAtSeed = -1;
 
@@ -164,6 +166,8 @@ export class TopicExplorer {
       timer.cancel();
     }
     await this.#poll();
+    // An index that has just ended is released in a later step.
+    if (this.#hasEnded()) await this.#queue;
   }
 
   /** Returns the matching topics. In a large index that keeps changing, a result is reused for up to two seconds. */
@@ -252,7 +256,13 @@ export class TopicExplorer {
       const hasMore = await this.#exclusively(async () => {
         if (this.#hasEnded()) return false;
         const args = { watch: this.#watch, tenant: this.#tenant, follow: [...this.#followed.keys()] };
-        const { topics, backlog, missed, incomplete } = await this.#dependencies.broker.call("topicActivity", args);
+        const report = await this.#dependencies.broker.call("topicActivity", args);
+        const { topics, backlog, missed, incomplete, deletions = 0 } = report;
+        // The index has the payloads of a customer who is gone.
+        if (deletions > (this.#deletions ??= deletions)) {
+          this.end();
+          return false;
+        }
         const { elapsed } = this;
         for (const activity of topics) {
           this.index.record(activity, elapsed, this.#followed.has(activity.topic) ? "followed" : "usual");

@@ -71,6 +71,21 @@ export class DestinationChanges {
     });
   }
 
+  /** Deletes all streams and queues of a tenant, including those that are configured. Returns their number. */
+  deleteTenant(tenant: string): Promise<number> {
+    return this.#inOrder(async () => {
+      const lookup = this.#lookup;
+      const streams = await lookup.load();
+      if (streams === null) return 0;
+      await lookup.within(streams.destinations.refresh("all"));
+      const all = Array.from(streams.destinations.all.values(), ({ destination }) => destination);
+      const owned = all.filter(({ definition }) => tenantOf(definition.name) === tenant);
+      for (const { id } of owned) await lookup.commit(streams, { kind: "delete", id }, { freesSpace: true });
+      if (await lookup.call("refreshDestinations", null)) return owned.length;
+      throw new OperationFailure("unavailable", "a shard did not respond");
+    });
+  }
+
   /** Loads the changes of all nodes on this shard. Returns false if the store does not respond. */
   async refresh(): Promise<boolean> {
     try {
@@ -161,8 +176,9 @@ function checkQuota(
   const others = [...streams.destinations.all.values()].filter(
     (other) => other !== before && tenantOf(other.destination.definition.name) === tenant,
   );
-  if (before === null && others.length >= tenantDestinationsMax) {
-    throw new OperationFailure("limit", `a tenant can have at most ${tenantDestinationsMax} streams and queues`);
+  const countMax = Math.min(tenantDestinationsMax, streams.destinationsMaxOf(tenant));
+  if (before === null && others.length >= countMax) {
+    throw new OperationFailure("limit", `a tenant can have at most ${countMax} streams and queues`);
   }
   const quota = streams.quotaOf(definition.name);
   if (quota === Infinity) return {};

@@ -1,4 +1,5 @@
 /** Remembers the aliases and data types that Sparkplug births define. */
+import { tenantOf } from "../../protocol/mod.ts";
 import { isSequenceKey, type SequencedMessage, SequenceTable } from "./sequence-table.ts";
 
 /** A metric of a birth. Only a template has members. */
@@ -82,7 +83,7 @@ export interface MessageOrder extends Position {
 /** Which messages of an edge node reach a decoder: all, or all except DDEATH, which each device may have sent once. */
 export type SequenceCheck = "all" | "withoutDeaths";
 
-/** Limits of one table. Beyond them, the scopes with the oldest births are forgotten. */
+/** Limits of one table. Beyond them, the tenant that uses the most loses the scopes with its oldest births. */
 export const birthLimits = { scopes: 20_000, characters: 32_000_000 } as const;
 
 const generationsMax = 5;
@@ -98,6 +99,8 @@ export class BirthTable {
   readonly #entries = new Map<string, Entry>();
   /** The keys of each edge node. */
   readonly #nodes = new Map<string, Set<string>>();
+  /** The keys of each tenant, least recently changed first, and the size of their entries. */
+  readonly #tenants = new Map<string | undefined, { readonly keys: Set<string>; characters: number }>();
   /** Keys that have changed since {@link takeChanges}; null if the table is not stored. */
   readonly #changed: Set<string> | null;
   readonly #sequences = new SequenceTable((key) => this.#changed?.add(key));
@@ -195,6 +198,11 @@ export class BirthTable {
       if (!isCurrent(key)) this.#append(key, order, { metrics: null });
   }
 
+  /** Removes the births of a tenant, including those that have ended. */
+  forgetTenant(tenant: string): void {
+    for (const key of Array.from(this.#tenants.get(tenant)?.keys ?? [])) this.#forget(key);
+  }
+
   /** All births, without the sequences. */
   records(): BirthRecord[] {
     return Array.from(this.#entries.keys(), (key) => this.#recordOf(key));
@@ -208,12 +216,20 @@ export class BirthTable {
   }
 
   #evict(): void {
-    for (const key of this.#entries.keys()) {
-      if (this.#entries.size <= birthLimits.scopes && this.#characters <= birthLimits.characters) break;
-      this.#remove(key);
-      this.#changed?.add(key);
-      if (!this.#nodes.has(nodeOf(key))) this.#sequences.forget(nodeOf(key));
+    while (this.#entries.size > birthLimits.scopes || this.#characters > birthLimits.characters) {
+      const isByCount = this.#entries.size > birthLimits.scopes;
+      const largest = [...this.#tenants.values()].reduce((one, other) =>
+        (isByCount ? other.keys.size > one.keys.size : other.characters > one.characters) ? other : one,
+      );
+      const [key = ""] = largest.keys;
+      this.#forget(key);
     }
+  }
+
+  #forget(key: string): void {
+    this.#remove(key);
+    this.#changed?.add(key);
+    if (!this.#nodes.has(nodeOf(key))) this.#sequences.forget(nodeOf(key));
   }
 
   /** A retried birth or death must not replace what later messages have defined. */
@@ -245,12 +261,20 @@ export class BirthTable {
     const characters = key.length + JSON.stringify(scope).length;
     this.#entries.set(key, { ...scope, characters, owner });
     this.#characters += characters;
+    const usage = this.#tenants.get(tenantOf(key)) ?? { keys: new Set<string>(), characters: 0 };
+    usage.keys.add(key);
+    usage.characters += characters;
+    this.#tenants.set(tenantOf(key), usage);
     const node = nodeOf(key);
     this.#nodes.set(node, (this.#nodes.get(node) ?? new Set<string>()).add(key));
   }
 
   #remove(key: string): void {
-    this.#characters -= this.#entries.get(key)?.characters ?? 0;
+    const characters = this.#entries.get(key)?.characters ?? 0;
+    this.#characters -= characters;
+    const usage = this.#tenants.get(tenantOf(key));
+    if (usage?.keys.delete(key) === true) usage.characters -= characters;
+    if (usage?.keys.size === 0) this.#tenants.delete(tenantOf(key));
     this.#entries.delete(key);
     const keys = this.#nodes.get(nodeOf(key));
     keys?.delete(key);

@@ -38,7 +38,7 @@ interface Failures {
 /** Counts the failures of one version of a module. Times are in monotonic milliseconds. */
 export class FailureBreaker {
   readonly #clients = new Map<string, Failures>();
-  readonly #classes = new Map<number, Failures>();
+  readonly #classes = new Map<string, Failures>();
   #disabledUntil = 0;
 
   /** False if the module is enabled for all messages. Does not need the time, so that most messages skip the clock. */
@@ -50,14 +50,14 @@ export class FailureBreaker {
   disabledFor({ publisherId, tenant, payloadBytes }: BreakerMessage, now: number): "client" | "size" | null {
     if (now >= this.#disabledUntil) this.#disabledUntil = 0;
     if (isDisabled(this.#clients.get(qualified(tenant, publisherId)), now)) return "client";
-    return isDisabled(this.#classes.get(sizeClassOf(payloadBytes)), now) ? "size" : null;
+    return isDisabled(this.#classes.get(classKeyOf(tenant, payloadBytes)), now) ? "size" : null;
   }
 
   /** Counts a failed call that took `milliseconds`. */
   count({ publisherId, tenant, payloadBytes }: BreakerMessage, now: number, milliseconds: number): void {
     const client = currentOf(this.#clients, qualified(tenant, publisherId), now);
     if (++client.count >= clientFailuresMax) this.#disable(client, now);
-    const sizeClass = currentOf(this.#classes, sizeClassOf(payloadBytes), now);
+    const sizeClass = currentOf(this.#classes, classKeyOf(tenant, payloadBytes), now);
     sizeClass.milliseconds += Math.max(failureMillisecondsMin, milliseconds);
     sizeClass.clients.add(qualified(tenant, publisherId));
     if (sizeClass.milliseconds >= classMillisecondsMax && sizeClass.clients.size >= classClientsMin) {
@@ -83,6 +83,11 @@ function currentOf<Key>(records: Map<Key, Failures>, key: Key, now: number): Fai
   const failures = records.get(key) ?? fresh;
   records.set(key, failures);
   return failures;
+}
+
+/** Each tenant has its own classes, so that its failures do not disable the module for other tenants. */
+function classKeyOf(tenant: string | undefined, bytes: number): string {
+  return qualified(tenant, String(sizeClassOf(bytes)));
 }
 
 /** The classes end at 1, 4, 16, 64 and 256 KiB. The last class has all larger payloads. */
