@@ -42,6 +42,8 @@ export interface PeerCertificate {
   readonly alternativeNames: readonly string[];
   /** SHA-256 of the certificate as colon-separated hexadecimal pairs; null if a proxy terminated TLS. */
   readonly fingerprint256: string | null;
+  /** The keys of the listener's `tenant_issuers` whose CAs have signed the certificate. Absent if there are none. */
+  readonly issuerTenants?: readonly string[];
 }
 
 /** Formats address and port: `192.0.2.7:51234`, `[2001:db8::1]:51234`, `unix`. */

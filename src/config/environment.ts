@@ -8,6 +8,7 @@ import { isSection, keyAt, type KeySchema, listAsSection } from "./key-schema.ts
 import { dotted, type Problem } from "./problem.ts";
 import { keyPaths, valueAt } from "./validate.ts";
 import type { ConfigWarning } from "./warnings.ts";
+import { emptyTenantSource, tenantSourceKeys } from "./yaml-source.ts";
 
 const prefix = "AKASA_";
 
@@ -65,6 +66,9 @@ export function withEnvironment(
       if (similar !== undefined) problems.push({ path: [], message: `environment ${name}: ${message}${similar}` });
       else warnings.push({ key: `environment ${name}`, line: undefined, message });
       continue;
+    }
+    if (text.trim() === "" && tenantSourceKeys.has(path.at(-1))) {
+      problems.push({ path: [], message: `environment ${name}: ${emptyTenantSource}` });
     }
     const value = environmentValue(keyAt(schema, path) as KeySchema, text);
     if (!setAt(schema, values, path, value)) {

@@ -256,6 +256,15 @@ export const tlsKeys = {
       "mosquitto, so the clients of a revoked intermediate CA are accepted.",
     ],
   },
+  tenant_issuers: {
+    type: ["object", "null"],
+    additionalProperties: { type: "string", description: "PEM file with the CAs that sign the tenant's certificates." },
+    default: null,
+    description: [
+      'For tenant_from_certificate: by tenant, the CAs that directly sign its client certificates. The CAs under "*" may',
+      "sign for every tenant. Other certificates are refused. null: every trusted CA may sign for every tenant.",
+    ],
+  },
   identity_format: {
     enum: ["standard", "mosquitto"],
     default: "standard",

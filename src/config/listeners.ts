@@ -112,6 +112,7 @@ export function tlsConfigOf(
       caFile: settings.ca_file,
       crlFile: settings.crl_file,
       crlCheck: mqtt?.crl_check ?? "chain",
+      ...(mqtt?.tenant_issuers ? { tenantIssuers: mqtt.tenant_issuers } : {}),
       pskFile,
       automaticFile,
     },

@@ -83,6 +83,13 @@ function singleProblems(listener: ClientListener): Problem[] {
   if (settings.tenant_from_certificate !== null && !verifies && settings.proxy_mode !== "TlsTermination") {
     refuse("tenant_from_certificate", "expected null: this listener does not verify client certificates");
   }
+  if ("tenant_issuers" in settings && settings.tenant_issuers !== null) {
+    if (settings.tenant_from_certificate === null || !verifies || settings.proxy_mode === "TlsTermination") {
+      refuse("tenant_issuers", "needs tenant_from_certificate and verify_peer, without TLS termination by a proxy");
+    } else if (Object.keys(settings.tenant_issuers).some((name) => name !== "*" && !isTenantName(name))) {
+      refuse("tenant_issuers", `expected the key "*", or names of ${tenantNameRule}`);
+    }
+  }
   if (settings.use_identity_as_username === "psk") {
     const hasKeys = "psk_file" in settings && settings.psk_file !== null;
     if (!hasKeys) refuse("use_identity_as_username", "psk needs a TLS listener with psk_file");

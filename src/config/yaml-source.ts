@@ -52,6 +52,7 @@ export function readYaml(given: string): YamlSource {
   const problems = [...document.errors, ...document.warnings].map((error): Problem => {
     return { path: [], message: yamlErrorText(error.code), ...positionAt(error.pos[0], lines) };
   });
+  if (/tenant|streams|queues/.test(text)) problems.push(...readTenantsLiterally(document, lines));
   problems.push(...repeatedKeys(document, lines));
   // Invalid bytes are harmless in comments.
   if (text.includes(undecodable)) problems.push(...undecodableScalars(document, lines));
@@ -106,6 +107,35 @@ function bracketDepth(text: string): number {
     deepest = Math.max(deepest, depth);
   }
   return deepest;
+}
+
+/** The sections whose keys are or contain tenant names. */
+const sectionsByName: ReadonlySet<unknown> = new Set(["tenants", "tenant_issuers", "streams", "queues"]);
+
+/** The keys that assign a tenant. */
+export const tenantSourceKeys: ReadonlySet<unknown> = new Set(["tenant", "tenant_from_certificate", "tenant_claim", "tenant_field"]);
+
+/** An empty value is usually a template variable that was not set, and would put clients outside their tenant. */
+export const emptyTenantSource = "expected a value; write null for no tenant";
+
+/** Keeps names such as `007` and `1.0` as they are written. Returns a problem for each empty source of tenants. */
+function readTenantsLiterally(document: Yaml.Document, lines: Yaml.LineCounter): Problem[] {
+  const problems: Problem[] = [];
+  const { isMap, isPair, isScalar, visit } = library();
+  visit(document, {
+    Pair(_, { key, value }, ancestors) {
+      const path = [...ancestors.filter(isPair).map((pair) => pair.key), key].map((one) => String(one));
+      // The options of hooks and the columns of a sink belong to the user.
+      const isOwn = path[0] === "listeners" || path[0] === "authenticators" || path.join() === "to,tenant";
+      const isEmpty = value === null || (isScalar(value) && value.value === null && (value.source ?? "") === "");
+      if (isOwn && isEmpty && tenantSourceKeys.has(path.at(-1))) {
+        problems.push({ path, message: emptyTenantSource, line: 1, ...startOf(key, lines) });
+      }
+      if (!isMap(value) || !sectionsByName.has(path.at(-1)) || (path.length > 1 && !isOwn)) return;
+      for (const { key: name } of value.items) if (isScalar(name)) name.value = name.source ?? name.value;
+    },
+  });
+  return problems;
 }
 
 function repeatedKeys(document: Yaml.Document, lines: Yaml.LineCounter): Problem[] {

@@ -5,7 +5,7 @@ import type { Peer, PeerCertificate } from "../base/mod.ts";
 export type IdentityPart = "cn" | "dn" | "san" | "mosquitto_cn" | "mosquitto_dn";
 
 /** Extracts the identifying fields of a verified certificate. */
-export function readCertificate(certificate: X509Certificate): PeerCertificate {
+export function readCertificate(certificate: X509Certificate, issuerTenants: readonly string[] = []): PeerCertificate {
   // Despite its type, the property is undefined for an empty subject.
   const subject = (certificate.subject as string | undefined) ?? "";
   return {
@@ -14,6 +14,7 @@ export function readCertificate(certificate: X509Certificate): PeerCertificate {
     subject: subject === "" ? null : subject.split("\n").toReversed().join(","),
     alternativeNames: alternativeNames(certificate.subjectAltName),
     fingerprint256: certificate.fingerprint256,
+    ...(issuerTenants.length === 0 ? {} : { issuerTenants }),
   };
 }
 

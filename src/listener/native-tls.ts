@@ -90,7 +90,7 @@ export class NativeTls {
       channel.destroy();
       return;
     }
-    const read = parsed && readCertificate(parsed);
+    const read = parsed && readCertificate(parsed, this.#material.issuerTenantsOf(parsed));
     const proven = certified(read, clients.identityPart);
     const { peer } = carrier;
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.

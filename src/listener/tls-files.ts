@@ -15,6 +15,8 @@ export interface TlsFiles {
   readonly crlFile: string | null;
   /** Which certificates of a client the CRLs apply to. Default: `chain`. */
   readonly crlCheck?: "chain" | "leaf";
+  /** By tenant, the file with the CAs that sign its client certificates. */
+  readonly tenantIssuers?: Readonly<Record<string, string>>;
   /** The pre-shared keys of a listener without certificates. */
   readonly pskFile?: string | null;
   /** The entry of `certificates` that comes from ACME. It is skipped until it is usable. */
@@ -45,6 +47,8 @@ export interface LoadedTlsFiles {
   readonly listedAuthorities: readonly ListedAuthority[];
   /** By identity; null for a listener with certificates. */
   readonly preSharedKeys: PreSharedKeys | null;
+  /** The CAs of {@link TlsFiles.tenantIssuers}. */
+  readonly tenantIssuers: readonly (readonly [tenant: string, issuer: X509Certificate])[];
   /** A hash of all files, to detect changes. */
   readonly digest: string;
 }
@@ -84,6 +88,11 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   const isLeafOnly = crlFile !== null && crlCheck === "leaf";
   const lists = crlFile === null ? null : yield* LeafRevocations.read(crlFile, revocations, trusted);
   const listed = crlFile === null ? [] : listedAuthorities(trusted, revocations);
+  const tenantIssuers: [string, X509Certificate][] = [];
+  for (const [tenant, file] of Object.entries(files.tenantIssuers ?? {})) {
+    yield;
+    for (const pem of blocksOf(read(file), "CERTIFICATE", file)) tenantIssuers.push([tenant, parseCertificate(pem, file)]);
+  }
   const preSharedKeys = pskFile === null ? null : yield* readPskFile(pskFile, digest);
   return {
     certificates: loaded,
@@ -94,14 +103,15 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
     // A CA that signs only other CAs needs no CRL then.
     listedAuthorities: isLeafOnly ? listed.filter(({ listedUntil }) => listedUntil !== null) : listed,
     preSharedKeys,
+    tenantIssuers,
     digest: digest.digest("hex"),
   };
 }
 
 /** All files, each once. */
-export function pathsOf({ certificates, caFile, crlFile, pskFile = null }: TlsFiles): string[] {
+export function pathsOf({ certificates, caFile, crlFile, pskFile = null, tenantIssuers = {} }: TlsFiles): string[] {
   const all = [...certificates.flatMap(({ certFile, keyFile }) => [certFile, keyFile]), caFile, crlFile, pskFile];
-  return [...new Set(all.filter((path) => path !== null))];
+  return [...new Set([...all, ...Object.values(tenantIssuers)].filter((path) => path !== null))];
 }
 
 function loadCertificate(certFile: string, pem: string, keyFile: string, key: string): LoadedCertificate {

@@ -137,6 +137,16 @@ export class TlsMaterial {
     return digestOfKey(key) === credential.keyDigest ? valid : { kind: "passwordChanged" };
   }
 
+  /**
+   * Returns the tenants whose CAs have signed a client certificate. Only the signature counts: a client can send any
+   * chain, and a CA can give a sub-CA any name.
+   */
+  issuerTenantsOf(certificate: X509Certificate): string[] {
+    return this.#loaded.tenantIssuers
+      .filter(([, issuer]) => certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey))
+      .map(([tenant]) => tenant);
+  }
+
   /** Returns the context of the first certificate that matches the host name, or null to use the default. */
   contextFor(serverName: string): SecureContext | null {
     const index = this.certificates.findIndex(({ leaf }) => leaf.checkHost(serverName) !== undefined);

@@ -5,6 +5,7 @@ import { acmeFilesOf, allHooksOf, type Config, clientListeners, tlsListeners } f
 import type { StoreView } from "../store/mod.ts";
 import type { HookModule } from "../hooks/mod.ts";
 import { checkTlsFiles } from "../listener/mod.ts";
+import { warnOfUnboundIssuers } from "./listener-limits.ts";
 import { loadModules } from "./hook-set.ts";
 import { Authenticators, type ReconnectReport } from "./authenticators.ts";
 import { requireAuthentication } from "./require-authentication.ts";
@@ -62,6 +63,7 @@ export async function problemsInFiles(
     }
   }
   warnOfUncheckedRewrites(config, modules, logger);
+  warnOfUnboundIssuers(config, logger);
   await warnOfUncheckedFlows(config, modules, logger);
   if (config.flows_dir === null) return problems;
   const { checkFlowFolder } = await import("../flow/mod.ts");

@@ -1,8 +1,8 @@
 import type { ConnectionLimits, Rates } from "../admission/mod.ts";
-import type { ClientListener, Config, ListenerLimitsConfig, TenantQuotasConfig } from "../config/mod.ts";
+import { type ClientListener, clientListeners, type Config, type ListenerLimitsConfig, type TenantQuotasConfig } from "../config/mod.ts";
 import type { ClientLimits, ListenerContext } from "../connection/mod.ts";
 import type { TenantQuotas, TenantSettings } from "../session/mod.ts";
-import type { Peer } from "../base/mod.ts";
+import type { Logger, Peer } from "../base/mod.ts";
 
 /** Returns the client limits of a listener: its own values, with the global values as defaults. */
 export function clientLimitsOf(config: Config, own: ListenerLimitsConfig): ClientLimits {
@@ -113,11 +113,30 @@ export function namespaceOf({
   settings,
 }: ClientListener): Pick<ListenerContext, "mountPoint" | "tenant" | "certificateTenant"> {
   const { mount_point: mountPoint, tenant, tenant_from_certificate: field } = settings;
+  const isTrusted = (name: string, { certificate }: Peer): boolean =>
+    !bindsIssuers(settings) || certificate?.issuerTenants?.some((bound) => bound === name || bound === "*") === true;
+  const tenantIn = (peer: Peer, part: "cn" | "o" | "ou"): string | null => {
+    const name = subjectField(peer, part);
+    return name !== null && isTrusted(name, peer) ? name : null;
+  };
   return {
     ...(mountPoint === null ? {} : { mountPoint }),
     ...(tenant === null ? {} : { tenant }),
-    ...(field === null ? {} : { certificateTenant: (peer: Peer) => subjectField(peer, field) }),
+    ...(field === null ? {} : { certificateTenant: (peer: Peer) => tenantIn(peer, field) }),
   };
+}
+
+function bindsIssuers(settings: ClientListener["settings"]): boolean {
+  return "tenant_issuers" in settings && settings.tenant_issuers !== null;
+}
+
+/** Warns of each listener on which any trusted CA can choose the tenant. */
+export function warnOfUnboundIssuers({ listeners }: Config, logger: Logger): void {
+  for (const { name, settings } of clientListeners(listeners)) {
+    if (settings.tenant_from_certificate === null || settings.tenant !== null || bindsIssuers(settings)) continue;
+    const advice = settings.proxy_mode === "TlsTermination" ? "the proxy must check issuers" : "set tenant_issuers";
+    logger.warn(`tenant_from_certificate lets every trusted CA sign for every tenant; ${advice}`, { listener: name });
+  }
 }
 
 /** Returns the only value of a field in the subject of the client's certificate; null if there are none or several. */

@@ -37,6 +37,7 @@ import type { CertificateService } from "./certificate-service.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
 import { type BrokerState, Lifetime } from "./lifetime.ts";
+import { warnOfUnboundIssuers } from "./listener-limits.ts";
 import { ListenerSet } from "./listener-set.ts";
 import { renewedConfig, renewSettings } from "./live-config.ts";
 import { openJournal } from "./open-journal.ts";
@@ -287,6 +288,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
       hooks.modules.map((module) => module.hooks),
     );
     if (warns) {
+      warnOfUnboundIssuers(config, logger);
       await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
         // The flows report an unreadable folder themselves, and it does not prevent the start.
       });

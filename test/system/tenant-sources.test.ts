@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { appendFileSync } from "node:fs";
 import { join } from "node:path";
 import { insertScramUser, newCredential, readScramFile } from "../../src/auth/mod.ts";
 import { startBroker } from "../../src/broker/mod.ts";
@@ -29,6 +30,33 @@ scenario("a field of the client certificate sets the tenant, and must occur exac
   assert.deepEqual(exitCodes, [0, 0, 0x87, 0x87, 0x87, 0x87, 0x87]);
   const { items } = await broker.call("retained", {});
   assert.deepEqual(items.map(({ tenant, topic }) => `${tenant} ${topic}`).toSorted(), ["acme from/0", "zeta from/1"]);
+});
+
+scenario("a CA that is bound to a tenant cannot sign for another, even under the other CA's name", async () => {
+  using root = new TestAuthority();
+  using acme = new TestAuthority("acme", root);
+  using zeta = new TestAuthority("zeta", root);
+  using impostor = new TestAuthority("zeta", acme);
+  const { certFile, keyFile } = root.server();
+  const tls = { cert_file: certFile, key_file: keyFile, ca_file: root.caFile, verify_peer: true };
+  const issuers = { acme: acme.caFile, zeta: zeta.caFile, "*": root.caFile };
+  const mqtts = { addr: "127.0.0.1:0", ...tls, tenant_from_certificate: "o", tenant_issuers: issuers } as const;
+  await using broker = await startBroker(createConfig({ listeners: { mqtts }, auth: { enable: false }, durability: "memory" }));
+  const port = String(broker.listeners.find(({ name }) => name === "mqtts")?.port);
+  const attempts = [
+    ["acme", [acme], 0],
+    ["zeta", [acme], 0x87],
+    ["unlisted", [acme], 0x87],
+    ["zeta", [impostor, acme], 0x87],
+    ["zeta", [root], 0],
+  ] as const;
+  for (const [tenant, chain, expected] of attempts) {
+    const issued = chain[0].issue(tenant, { subject: `/O=${tenant}/CN=a` });
+    appendFileSync(issued.certFile, chain.map(({ caPem }) => caPem).join(""));
+    const server = ["-h", "127.0.0.1", "-p", port, "--cafile", root.caFile, "-V", "5", "-t", "a", "-m", "x"];
+    const run = await mosquittoPub([...server, "--cert", issued.certFile, "--key", issued.keyFile]).finished;
+    assert.equal(run.exitCode, expected, run.errors);
+  }
 });
 
 scenario("a SCRAM user has its tenant with both mechanisms, and keeps it when the password changes", async () => {

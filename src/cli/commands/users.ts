@@ -149,7 +149,13 @@ async function wantedUsers(names: readonly string[], { from, count, tenant }: Ad
     if (names.length > 0 || count !== undefined) throw usage("--from cannot be combined with names or --count");
     const { parseUserList } = await import("../../http/mod.ts");
     const text = from === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(from);
-    users = parseUserList(text, from === "-" ? "standard input" : from);
+    users = parseUserList(text, from === "-" ? "standard input" : from, {
+      hasDefaultTenant: tenant !== undefined,
+      onIgnored(columns) {
+        const names = safeText(columns.join(", "));
+        process.stderr.write(`akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${names}\n`);
+      },
+    });
   } else if (count !== undefined) {
     if (names.length !== 1) throw usage("--count needs exactly one name, which is the prefix");
     const numbered = (index: number): string => `${names[0]}${String(index + 1).padStart(String(count).length, "0")}`;

@@ -9,7 +9,7 @@ it("reads lists and tables with any line ending, separator and spacing", () => {
     { userName: "d,e" },
   ]);
   for (const separator of [",", ";", "\t"]) {
-    const text = 'Site,Tenant,"User Name"\r\nx, acme , "a""b"\r\ny,,c\r\n,,\r\n'.replaceAll(",", separator);
+    const text = 'Site,Tenant,"User Name"\r\nx, acme , "a""b"\r\ny,(none),c\r\n,,\r\n'.replaceAll(",", separator);
     assert.deepEqual(parseUserList(text, "x"), [{ userName: 'a"b', tenant: "acme" }, { userName: "c" }]);
   }
 });
@@ -24,6 +24,20 @@ it("refuses a misnamed tenant column instead of creating users without a tenant"
   for (const column of ["tennant", "Tenant ID", "tenants"]) {
     assert.throws(() => parseUserList(`user_name,${column}\na,acme`, "x"), /line 1: .* must be named "tenant"/);
   }
+});
+
+it("never takes an empty cell or a column of customers for no tenant", () => {
+  assert.throws(() => parseUserList("user_name,tenant\na,acme\nb,", "x"), /line 3: the tenant is empty/);
+  assert.throws(() => parseUserList("user_name,Customer\na,acme", "x"), /must be named "tenant"/);
+  const ignored: string[] = [];
+  parseUserList("user_name,site\na,acme", "x", { onIgnored: (columns) => void ignored.push(...columns) });
+  assert.deepEqual(ignored, ["site"]);
+});
+
+it("reads Excel's sep= line and line breaks in quoted cells", () => {
+  const text = 'sep=;\r\nnote, long;user_name;tenant\r\n"one\r\ntwo";a;007\r\n';
+  assert.deepEqual(parseUserList(text, "x"), [{ userName: "a", tenant: "007" }]);
+  assert.throws(() => parseUserList(`${text};b;`, "x"), /line 5: the tenant is empty/);
 });
 
 it("writes no formula, and reads its own output", () => {

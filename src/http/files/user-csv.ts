@@ -6,7 +6,11 @@ import { csvLine, AkasaError, undecodable } from "../../base/mod.ts";
 const nameColumn = /^(?:user[ _-]?name|user|name)$/;
 
 /** Ignoring such a column would create users outside their tenants. */
-const misnamedTenantColumn = /^tenn?[ae]nn?t/;
+const misnamedTenantColumn =
+  /tenn?[ae]nn?t|customer|^client$|^org(?![a-z])|organi[sz]ation|company|^account|namespace|workspace|realm|vhost|mandant|kunde|租户|客户(?!端)/;
+
+/** The cell of a user without a tenant. No tenant has this name. */
+const noTenant = "(none)";
 
 /**
  * Formats the secrets, with a header. The `tenant` column is present only if a user has a tenant. Lines end with LF,
@@ -18,36 +22,39 @@ export function secretsCsv(users: readonly GeneratedUser[]): string {
   return rows.map((row) => `${csvLine(row.slice(0, width)).trimEnd()}\n`).join("");
 }
 
+/** Options of {@link parseUserList}. */
+export interface UserListOptions {
+  /** True if the caller has a tenant for the users whose row names none. */
+  readonly hasDefaultTenant?: boolean;
+  /** Called with the ignored columns of a table that names no tenants. */
+  readonly onIgnored?: (columns: readonly string[]) => void;
+}
+
+interface Row {
+  /** The line on which the row starts. */
+  readonly number: number;
+  readonly cells: readonly string[];
+}
+
+type Malformed = (line: number, problem: string) => AkasaError;
+
 /**
  * Parses one name per line, or a table with a header that has the column `user_name` and optionally `tenant`. Cells are
- * separated by commas, semicolons or tabs.
+ * separated by commas, semicolons or tabs, or as a first line `sep=` says.
  *
  * @param source names the input in errors
  * @throws AkasaError `file_malformed`
  */
-export function parseUserList(text: string, source: string): WantedUser[] {
-  const malformed = (number: number, problem: string): AkasaError =>
-    new AkasaError("file_malformed", `${source}: line ${number}: ${problem}`);
-  const lines = text.split(/\r\n|\n|\r/);
-  const separator = /[,;\t]/.exec(lines.find((line) => line.trim() !== "") ?? "")?.[0] ?? ",";
-  const rows = lines.flatMap((line, index) => {
-    if (line.includes(undecodable)) throw malformed(index + 1, "not UTF-8 or UTF-16");
-    const cells = cellsOf(line, separator);
-    if (cells === null) throw malformed(index + 1, "misplaced or unclosed quote");
-    return cells.every((cell) => cell === "") ? [] : [{ number: index + 1, cells }];
-  });
+export function parseUserList(text: string, source: string, options: UserListOptions = {}): WantedUser[] {
+  const malformed: Malformed = (line, problem) => new AkasaError("file_malformed", `${source}: line ${line}: ${problem}`);
+  const rows = rowsOf(text, malformed);
   const header = rows[0]?.cells.map((cell) => cell.toLowerCase()) ?? [];
   const nameAt = header.findIndex((cell) => nameColumn.test(cell));
-  if (nameAt >= 0 && header.includes("password")) {
-    throw malformed(
-      rows[0]?.number ?? 1,
-      "passwords cannot be imported, because secrets are generated; remove the column",
-    );
-  }
+  const problem = nameAt < 0 ? null : headerProblem(header, nameAt, options);
+  if (problem !== null) throw malformed(rows[0]?.number ?? 1, problem);
   const [width, tenantAt] = nameAt < 0 ? [1, -1] : [header.length, header.indexOf("tenant")];
-  const misnamed = nameAt >= 0 && tenantAt < 0 ? header.find((cell) => misnamedTenantColumn.test(cell)) : undefined;
-  if (misnamed !== undefined) throw malformed(rows[0]?.number ?? 1, 'the column for tenants must be named "tenant"');
   return rows.slice(nameAt < 0 ? 0 : 1).map(({ number, cells }) => {
+    if (cells.some((cell) => /^user[ _-]name$/i.test(cell))) throw malformed(number, "only the first row can be a header");
     if (cells.slice(width).some((cell) => cell !== "")) {
       throw malformed(number, "too many cells; several columns need a header such as user_name,tenant");
     }
@@ -55,19 +62,47 @@ export function parseUserList(text: string, source: string): WantedUser[] {
     const userName = (cells[Math.max(0, nameAt)] ?? "").replace(/^'(?=[=+\-@＝＋－＠])/, "");
     if (userName === "") throw malformed(number, "the user name is empty");
     const tenant = cells[tenantAt] ?? "";
-    return tenant === "" ? { userName } : { userName, tenant };
+    if (tenant === "" && tenantAt >= 0 && options.hasDefaultTenant !== true) {
+      throw malformed(number, `the tenant is empty; write ${noTenant} for a user without a tenant`);
+    }
+    return tenant === "" || tenant === noTenant ? { userName } : { userName, tenant };
   });
 }
 
-/** Returns the trimmed cells of a line, or null if its quotes are invalid. */
-function cellsOf(line: string, separator: string): string[] | null {
-  if (!line.includes('"')) return line.split(separator).map((cell) => cell.trim());
-  const cell = new RegExp(`(?: *"((?:[^"]|"")*)" *|([^"${separator}]*))(${separator}|$)`, "y");
-  const cells: string[] = [];
+function headerProblem(header: readonly string[], nameAt: number, options: UserListOptions): string | null {
+  if (header.includes("password")) return "passwords cannot be imported, because secrets are generated; remove the column";
+  if (header.indexOf("tenant") !== header.lastIndexOf("tenant")) return 'two columns are named "tenant"';
+  if (header.includes("tenant")) return null;
+  const ignored = header.filter((cell, index) => index !== nameAt && cell !== "" && cell !== "secret");
+  const misnamed = ignored.find((cell) => misnamedTenantColumn.test(cell));
+  if (misnamed !== undefined) {
+    const name = JSON.stringify(misnamed.slice(0, 64));
+    return `the column for tenants must be named "tenant"; rename or remove the column ${name}`;
+  }
+  if (ignored.length > 0 && options.hasDefaultTenant !== true) options.onIgnored?.(ignored);
+  return null;
+}
+
+/** Returns the rows that are not empty, with trimmed cells. A quoted cell may span lines. */
+function rowsOf(given: string, malformed: Malformed): Row[] {
+  const text = given.replaceAll(/\r\n?/g, "\n");
+  const [declaration = "", declared] = /^"?sep=([,;\t|])"?[,;\t ]*(?:\n|$)/i.exec(text) ?? [];
+  const firstRow = /\S[^\n]*/.exec(text.slice(0, 65_536).replaceAll(/"[^"]*"/g, "x"))?.[0] ?? "";
+  const separator = declared ?? /[,;\t]/.exec(firstRow)?.[0] ?? ",";
+  const cell = new RegExp(`(?: *"([^"]*(?:""[^"]*)*)" *|([^"\\n${separator}]*))([\\n${separator}]|$)`, "y");
+  cell.lastIndex = declaration.length;
+  const rows: Row[] = [];
+  let line = declaration === "" ? 1 : 2;
+  let row = { number: line, cells: [] as string[] };
   for (;;) {
-    const match = cell.exec(line);
-    if (match === null) return null;
-    cells.push((match[1]?.replaceAll('""', '"') ?? match[2] ?? "").trim());
-    if (match[3] === "") return cells;
+    const [whole, quoted, plain = "", end] = cell.exec(text) ?? [];
+    if (whole === undefined) throw malformed(line, "misplaced or unclosed quote");
+    if (whole.includes(undecodable)) throw malformed(line, "not UTF-8 or UTF-16");
+    row.cells.push((quoted?.replaceAll('""', '"') ?? plain).trim());
+    line += whole.split("\n").length - 1;
+    if (end === separator) continue;
+    if (row.cells.some((each) => each !== "")) rows.push(row);
+    if (end === "") return rows;
+    row = { number: line, cells: [] };
   }
 }

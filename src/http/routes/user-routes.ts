@@ -168,13 +168,14 @@ function conditionOf(headers: FastifyRequest["headers"]): { readonly mustExist?:
 
 /** @param scope a separate scope, because no other route reads CSV */
 function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, valuesMax: number): void {
-  scope.addContentTypeParser("text/csv", { parseAs: "buffer" }, async (_request: unknown, body: Buffer) => {
+  const ignored = new WeakMap<FastifyRequest, readonly string[]>();
+  scope.addContentTypeParser("text/csv", { parseAs: "buffer" }, async (request: FastifyRequest, body: Buffer) => {
     try {
       const text = decodeText(body);
       if (text.split(/\r\n?|[\n,;\t]/, valuesMax + 1).length > valuesMax) {
         throw new Problem("too-large", `the body has more than ${valuesMax} cells (listeners.http.max_values)`);
       }
-      return { users: parseUserList(text, "the body") };
+      return { users: parseUserList(text, "the body", { onIgnored: (columns) => void ignored.set(request, columns) }) };
     } catch (error) {
       throw error instanceof AkasaError ? new Problem("bad-request", error.message) : error;
     }
@@ -204,6 +205,8 @@ function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, values
       }
       await files.broker.reload();
       void reply.code(201).header("cache-control", "no-store");
+      const columns = ignored.get(reply.request)?.join(",").slice(0, 200).toWellFormed();
+      if (columns !== undefined) void reply.header("akasa-ignored-columns", encodeURI(columns));
       if (format !== "csv") return { items: result.users };
       return reply.type("text/csv; charset=utf-8").send(secretsCsv(result.users));
     },
