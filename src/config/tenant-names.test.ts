@@ -8,7 +8,8 @@ it("keeps tenant names that look like numbers or booleans as they are written", 
 });
 
 it("refuses an empty or numeric tenant instead of guessing, and accepts null", () => {
-  const load = (value: string): unknown => loadConfig({ text: `listeners:\n  mqtt:\n    tenant:${value}\n`, env: {} });
+  const load = (value: string): unknown =>
+    loadConfig({ text: `listeners:\n  mqtt:\n    tenant:${value}\n    addr: 127.0.0.1:0\n`, env: {} });
   for (const value of ["", " # acme", ' ""', " 007"]) assert.throws(() => load(value), /line 3.*tenant/, value);
   assert.throws(() => loadConfig({ env: { AKASA_LISTENERS_MQTT_TENANT: "" } }), /write null for no tenant/);
   assert.doesNotThrow(() => load(" null"));

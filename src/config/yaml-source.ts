@@ -113,7 +113,12 @@ function bracketDepth(text: string): number {
 const sectionsByName: ReadonlySet<unknown> = new Set(["tenants", "tenant_issuers", "streams", "queues"]);
 
 /** The keys that assign a tenant. */
-export const tenantSourceKeys: ReadonlySet<unknown> = new Set(["tenant", "tenant_from_certificate", "tenant_claim", "tenant_field"]);
+export const tenantSourceKeys: ReadonlySet<unknown> = new Set([
+  "tenant",
+  "tenant_from_certificate",
+  "tenant_claim",
+  "tenant_field",
+]);
 
 /** An empty value is usually a template variable that was not set, and would put clients outside their tenant. */
 export const emptyTenantSource = "expected a value; write null for no tenant";

@@ -26,7 +26,11 @@ export function resolveTenant(
   identity: AuthenticationResult,
 ): TenantResult {
   const ofCertificate = listener.certificateTenant?.(channel.peer);
-  if (ofCertificate === null) return { ok: false, error: "the client has no certificate with exactly one tenant, signed by an issuer of that tenant" };
+  if (ofCertificate === null)
+    return {
+      ok: false,
+      error: "the client has no certificate with exactly one tenant, signed by an issuer of that tenant",
+    };
   // Hooks may be plain JavaScript, in which null means the same as an absent field.
   const tenant = identity.tenant ?? listener.tenant ?? ofCertificate;
   if (tenant === undefined) return noTenant;

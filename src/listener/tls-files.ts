@@ -91,7 +91,8 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   const tenantIssuers: [string, X509Certificate][] = [];
   for (const [tenant, file] of Object.entries(files.tenantIssuers ?? {})) {
     yield;
-    for (const pem of blocksOf(read(file), "CERTIFICATE", file)) tenantIssuers.push([tenant, parseCertificate(pem, file)]);
+    for (const pem of blocksOf(read(file), "CERTIFICATE", file))
+      tenantIssuers.push([tenant, parseCertificate(pem, file)]);
   }
   const preSharedKeys = pskFile === null ? null : yield* readPskFile(pskFile, digest);
   return {

@@ -117,7 +117,10 @@ export class TlsStage {
       return;
     }
     const tls = { version: socket.getProtocol(), serverName: textOrNull(socket.servername) };
-    const proven = certificate === undefined ? {} : certified(readCertificate(certificate, this.#material.issuerTenantsOf(certificate)), identityPart);
+    const proven =
+      certificate === undefined
+        ? {}
+        : certified(readCertificate(certificate, this.#material.issuerTenantsOf(certificate)), identityPart);
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.
     const described = connection.peer.tls === null ? { ...connection.peer, tls, ...proven } : connection.peer;
     const material = this.#materials.get(connection) ?? this.#material;

@@ -1,5 +1,11 @@
 import type { ConnectionLimits, Rates } from "../admission/mod.ts";
-import { type ClientListener, clientListeners, type Config, type ListenerLimitsConfig, type TenantQuotasConfig } from "../config/mod.ts";
+import {
+  type ClientListener,
+  clientListeners,
+  type Config,
+  type ListenerLimitsConfig,
+  type TenantQuotasConfig,
+} from "../config/mod.ts";
 import type { ClientLimits, ListenerContext } from "../connection/mod.ts";
 import type { TenantQuotas, TenantSettings } from "../session/mod.ts";
 import type { Logger, Peer } from "../base/mod.ts";

@@ -150,7 +150,7 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   get count(): number {
-    return this.#count;
+    return this.#count - this.lockedTenants.size;
   }
 
   get bytes(): number {
@@ -161,7 +161,7 @@ export class MemoryRetainedStore implements RetainedStore {
     // The tenant that has filled the store is the one that an operator needs to suspend.
     if (isStateTopic(message.topic.name)) return this.#put(message.keep(), null);
     // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
-    if (this.#count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
+    if (this.count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
     if (this.#exceedsBytes(message)) return "too_many_bytes";
     return this.#put(message.keep(), this.#limits);
   }
@@ -174,7 +174,7 @@ export class MemoryRetainedStore implements RetainedStore {
 
   restore(message: Publication): RetainedRefusal | null {
     if (isStateTopic(message.topic.name)) return this.#put(message, null);
-    if (this.#count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
+    if (this.count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
     this.#put(message, null);
     this.#restoredBytesMax = Math.max(this.#restoredBytesMax, this.#bytes * (1 + restoredGrowth));
     return null;

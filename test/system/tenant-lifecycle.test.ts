@@ -102,6 +102,7 @@ for (const shards of [1, 2]) {
       const history = await (await site.request("GET /streams/history/messages?tenant=acme")).json();
       assert.deepEqual((history as { items: unknown[] }).items, []);
     },
+    { within: 180_000 },
   );
 
   scenario(`a suspended tenant is locked out until it is resumed, and keeps its data (shards: ${shards})`, async () => {

@@ -41,7 +41,9 @@ scenario("a CA that is bound to a tenant cannot sign for another, even under the
   const tls = { cert_file: certFile, key_file: keyFile, ca_file: root.caFile, verify_peer: true };
   const issuers = { acme: acme.caFile, zeta: zeta.caFile, "*": root.caFile };
   const mqtts = { addr: "127.0.0.1:0", ...tls, tenant_from_certificate: "o", tenant_issuers: issuers } as const;
-  await using broker = await startBroker(createConfig({ listeners: { mqtts }, auth: { enable: false }, durability: "memory" }));
+  await using broker = await startBroker(
+    createConfig({ listeners: { mqtts }, auth: { enable: false }, durability: "memory" }),
+  );
   const port = String(broker.listeners.find(({ name }) => name === "mqtts")?.port);
   const attempts = [
     ["acme", [acme], 0],

@@ -153,7 +153,9 @@ async function wantedUsers(names: readonly string[], { from, count, tenant }: Ad
       hasDefaultTenant: tenant !== undefined,
       onIgnored(columns) {
         const names = safeText(columns.join(", "));
-        process.stderr.write(`akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${names}\n`);
+        process.stderr.write(
+          `akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${names}\n`,
+        );
       },
     });
   } else if (count !== undefined) {

@@ -4,7 +4,7 @@ import { type Outcome, PendingCalls } from "../../runtime/mod.ts";
 import type { LocalClient, LocalClientOptions, LocalSession } from "../../session/mod.ts";
 import type { BirthRecord, ShadowStats } from "../../rules/mod.ts";
 import type { Streams } from "../../streams/mod.ts";
-import { BatchWriter, readBatch } from "../batch.ts";
+import { BatchWriter } from "../batch.ts";
 import { sourceBridgeOf } from "../bridge/mqtt-settings.ts";
 import { hasQueue } from "../definition/has-queue.ts";
 import type { BridgeStorage } from "./bridge-storage.ts";
@@ -21,12 +21,11 @@ import { IncomingFlow, later, type SentMessage, type SentReport } from "./incomi
 import { appendRecord, birthsClientIdOf } from "./stored-births.ts";
 import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
-import { type PublishedMessage, publishedMessageOf, servesSeveralTenants } from "./published-message.ts";
+import { type OutputDependencies, publishOutput } from "./publish-output.ts";
 import { readDraft } from "./read-draft.ts";
 import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
 import type { FlowShare } from "../placement/flow-share.ts";
 import { movingStatus } from "../placement/moving-status.ts";
-import { isDeadlocked } from "./deadlock.ts";
 import { type ThreadCrash, WriterThread } from "../worker/writer-thread.ts";
 
 /** Dependencies of {@link Flows}. */
@@ -39,11 +38,7 @@ export interface FlowsDependencies {
    * are stored at their durability levels. That number includes permanently rejected messages, which are reported to
    * `onImpossible`. Full queues exceed their limits for messages for which `mustTake` returns true.
    */
-  readonly publish: (
-    messages: readonly PublishedMessage[],
-    onImpossible: (message: { readonly topic: string }, reason: string) => void,
-    mustTake?: (message: PublishedMessage) => boolean,
-  ) => Promise<number>;
+  readonly publish: OutputDependencies["publish"];
   /** Sessions of in-process clients. */
   readonly sessions: ReadonlyMap<string, LocalSession>;
   /** Absent: bridges can only send. */
@@ -705,9 +700,9 @@ export class Flows {
 
   #receive(message: FromFlowThread, reply: (message: ToFlowThread) => void): void {
     if (message.kind === "publish") {
-      const overLimit: number[] = [];
-      void this.#publish(message.flow, message.bytes, overLimit).then((taken) =>
-        reply({ kind: "published", batch: message.batch, taken, overLimit }),
+      const flow = this.#byNumber(message.flow)?.flow;
+      void publishOutput({ ...this.#dependencies, flows: this.#flows }, flow, message.bytes).then((result) =>
+        reply({ kind: "published", batch: message.batch, ...result }),
       );
       return;
     }
@@ -759,43 +754,6 @@ export class Flows {
 
   #byNumber(wanted: number): OpenFlow | undefined {
     return [...this.#flows.values()].find(({ number }) => number === wanted);
-  }
-
-  /**
-   * Publishes a flow's output on this broker. Returns the number of messages handled.
-   * @param overLimit receives the indexes of the messages that a limit of their tenant has refused
-   */
-  async #publish(number: number, bytes: Uint8Array, overLimit: number[]): Promise<number> {
-    const { publish, logger } = this.#dependencies;
-    const isShared = servesSeveralTenants(this.#byNumber(number)?.flow.definition);
-    const messages = readBatch(bytes).map(({ publication }, index) => {
-      const message = publishedMessageOf(publication);
-      return isShared && message.tenant ? { ...message, onTenantLimit: () => overLimit.push(index) } : message;
-    });
-    const onImpossible = ({ topic }: { readonly topic: string }, reason: string): void => {
-      logger.warn("flow message permanently rejected by this broker", { topic, reason });
-    };
-    let taken = await publish(messages, onImpossible);
-    const flow = this.#byNumber(number)?.flow;
-    // Messages from a source wait at the source, so they cannot be part of a deadlock.
-    if (!(flow instanceof Flow)) return taken;
-    const isInCycle = (message: PublishedMessage): boolean => {
-      flow.refusedBy(this.#fullFor(message));
-      return isDeadlocked(flow);
-    };
-    const refused = messages[taken];
-    if (refused !== undefined && isInCycle(refused) && flow.mayOverfill) {
-      // Each message published this way also leaves this flow's own queue.
-      taken += await publish(messages.slice(taken), onImpossible, isInCycle);
-    }
-    if (taken === messages.length) flow.refusedBy([]);
-    return taken;
-  }
-
-  /** Flows whose full queues would refuse a message. */
-  #fullFor(message: PublishedMessage): readonly Flow[] {
-    const flows = Array.from(this.#flows.values(), ({ flow }) => flow);
-    return flows.filter((flow): flow is Flow => flow instanceof Flow && flow.refuses(message));
   }
 
   #poll(): void {

@@ -33,7 +33,7 @@ export function publishedMessageOf(publication: Publication): PublishedMessage {
 }
 
 /** False if the flow publishes in one fixed tenant, so that waiting for that tenant delays no other. */
-export function servesSeveralTenants(definition: FlowDefinition | undefined): boolean {
-  const { tenant } = (definition?.target ?? {}) as { readonly tenant?: unknown };
+export function servesSeveralTenants(definition: FlowDefinition): boolean {
+  const { tenant } = definition.target as { readonly tenant?: unknown };
   return typeof tenant !== "string" || !/^\s*(["'])[\w.-]*\1\s*$/.test(tenant);
 }

@@ -6,8 +6,10 @@ import { csvLine, AkasaError, undecodable } from "../../base/mod.ts";
 const nameColumn = /^(?:user[ _-]?name|user|name)$/;
 
 /** Ignoring such a column would create users outside their tenants. */
-const misnamedTenantColumn =
-  /tenn?[ae]nn?t|customer|^client$|^org(?![a-z])|organi[sz]ation|company|^account|namespace|workspace|realm|vhost|mandant|kunde|租户|客户(?!端)/;
+const misnamedTenantColumn = new RegExp(
+  "tenn?[ae]nn?t|customer|^client$|^org(?![a-z])|organi[sz]ation|company|^account|namespace|workspace|realm|vhost|" +
+    "mandant|kunde|租户|客户(?!端)",
+);
 
 /** The cell of a user without a tenant. No tenant has this name. */
 const noTenant = "(none)";
@@ -46,7 +48,8 @@ type Malformed = (line: number, problem: string) => AkasaError;
  * @throws AkasaError `file_malformed`
  */
 export function parseUserList(text: string, source: string, options: UserListOptions = {}): WantedUser[] {
-  const malformed: Malformed = (line, problem) => new AkasaError("file_malformed", `${source}: line ${line}: ${problem}`);
+  const malformed: Malformed = (line, problem) =>
+    new AkasaError("file_malformed", `${source}: line ${line}: ${problem}`);
   const rows = rowsOf(text, malformed);
   const header = rows[0]?.cells.map((cell) => cell.toLowerCase()) ?? [];
   const nameAt = header.findIndex((cell) => nameColumn.test(cell));
@@ -54,7 +57,8 @@ export function parseUserList(text: string, source: string, options: UserListOpt
   if (problem !== null) throw malformed(rows[0]?.number ?? 1, problem);
   const [width, tenantAt] = nameAt < 0 ? [1, -1] : [header.length, header.indexOf("tenant")];
   return rows.slice(nameAt < 0 ? 0 : 1).map(({ number, cells }) => {
-    if (cells.some((cell) => /^user[ _-]name$/i.test(cell))) throw malformed(number, "only the first row can be a header");
+    if (cells.some((cell) => /^user[ _-]name$/i.test(cell)))
+      throw malformed(number, "only the first row can be a header");
     if (cells.slice(width).some((cell) => cell !== "")) {
       throw malformed(number, "too many cells; several columns need a header such as user_name,tenant");
     }
@@ -70,7 +74,8 @@ export function parseUserList(text: string, source: string, options: UserListOpt
 }
 
 function headerProblem(header: readonly string[], nameAt: number, options: UserListOptions): string | null {
-  if (header.includes("password")) return "passwords cannot be imported, because secrets are generated; remove the column";
+  if (header.includes("password"))
+    return "passwords cannot be imported, because secrets are generated; remove the column";
   if (header.indexOf("tenant") !== header.lastIndexOf("tenant")) return 'two columns are named "tenant"';
   if (header.includes("tenant")) return null;
   const ignored = header.filter((cell, index) => index !== nameAt && cell !== "" && cell !== "secret");
