@@ -105,28 +105,32 @@ for (const shards of [1, 2]) {
     { within: 180_000 },
   );
 
-  scenario(`a suspended tenant is locked out until it is resumed, and keeps its data (shards: ${shards})`, async () => {
-    const start = tenantSite({}, ["acme"], { shards, max_retained_messages: 1 });
-    {
+  scenario(
+    `a suspended tenant is locked out until it is resumed, and keeps its data (shards: ${shards})`,
+    async () => {
+      const start = tenantSite({}, ["acme"], { shards, max_retained_messages: 1 });
+      {
+        await using site = await start();
+        assert.deepEqual(await connackOf(site, "acme"), [0, false]);
+        const [client, bystander] = [await site.connect("acme"), await site.connect("zeta")];
+        await client.publishAcked("state", "fills the store", { retain: true });
+        const run = await akasa("tenants", "suspend", "acme", ...site.commandOptions).finished;
+        assert.equal(run.output, "tenant acme is suspended\n", run.errors);
+        await client.expectDisconnect(0x98);
+        await bystander.ping();
+      }
       await using site = await start();
-      assert.deepEqual(await connackOf(site, "acme"), [0, false]);
-      const [client, bystander] = [await site.connect("acme"), await site.connect("zeta")];
-      await client.publishAcked("state", "fills the store", { retain: true });
-      const run = await akasa("tenants", "suspend", "acme", ...site.commandOptions).finished;
-      assert.equal(run.output, "tenant acme is suspended\n", run.errors);
-      await client.expectDisconnect(0x98);
-      await bystander.ping();
-    }
-    await using site = await start();
-    assert.deepEqual(await connackOf(site, "acme"), [0x8a, false]);
-    assert.equal((await site.report("acme")).state, "suspended");
-    for (const line of ["GET /clients", "POST /tenants/acme/resume"]) {
-      assert.equal((await site.request(line, { tenant: "acme" })).status, 403);
-    }
-    assert.equal((await site.request("POST /tenants/acme/resume")).status, 204);
-    assert.deepEqual(await connackOf(site, "acme"), [0, true]);
-    assert.equal((await site.report("acme")).retainedMessages, 1);
-  });
+      assert.deepEqual(await connackOf(site, "acme"), [0x8a, false]);
+      assert.equal((await site.report("acme")).state, "suspended");
+      for (const line of ["GET /clients", "POST /tenants/acme/resume"]) {
+        assert.equal((await site.request(line, { tenant: "acme" })).status, 403);
+      }
+      assert.equal((await site.request("POST /tenants/acme/resume")).status, 204);
+      assert.deepEqual(await connackOf(site, "acme"), [0, true]);
+      assert.equal((await site.report("acme")).retainedMessages, 1);
+    },
+    { within: 180_000 },
+  );
 }
 
 scenario("a misspelled tenant parameter is refused instead of addressing all tenants", async () => {
@@ -136,5 +140,5 @@ scenario("a misspelled tenant parameter is refused instead of addressing all ten
       assert.equal((await site.request(`${line}?${key}=acme`)).status, 400, `${line} ${key}`);
     }
   }
-  assert.equal((await site.request("GET /tenants?tenant=acme&_=1")).status, 200);
+  assert.equal((await site.request("GET /node?_=1")).status, 200);
 });

@@ -152,9 +152,9 @@ async function wantedUsers(names: readonly string[], { from, count, tenant }: Ad
     users = parseUserList(text, from === "-" ? "standard input" : from, {
       hasDefaultTenant: tenant !== undefined,
       onIgnored(columns) {
-        const names = safeText(columns.join(", "));
+        const listed = safeText(columns.join(", "));
         process.stderr.write(
-          `akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${names}\n`,
+          `akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${listed}\n`,
         );
       },
     });
