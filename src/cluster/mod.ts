@@ -21,7 +21,7 @@ export { NodeLog } from "./log/node-log.ts";
 export { ReplicatedWriter } from "./log/replicated-writer.ts";
 export { localNodeInfo } from "./node/node-info.ts";
 export { homeSlots, slotsMax } from "./node/slot-homes.ts";
-export { catchUp } from "./log/catch-up.ts";
+export { catchUp, hasPartialSnapshot } from "./log/catch-up.ts";
 export { type ClusterState, type Progress, readClusterState } from "./node/membership.ts";
 export { requestChange } from "./configuration/change-requests.ts";
 export type { DocumentCatalog, DocumentFile, LineFormat } from "./configuration/document.ts";

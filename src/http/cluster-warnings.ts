@@ -19,7 +19,7 @@ const conditions: readonly (readonly [text: string, applies: (node: NodeStatus) 
  * Returns the cluster warnings for /health. The endpoint is unauthenticated: node names already appear in /metrics, but
  * rejected machines are only counted.
  */
-export function clusterWarnings({ nodes, leader, refused, drift = [] }: ClusterStatus): string[] {
+export function clusterWarnings({ nodes, leader, refused, drift = [], storeRepairs = 0 }: ClusterStatus): string[] {
   const ofNodes = nodes.flatMap((node) =>
     conditions.flatMap(([text, applies]) => (applies(node) ? [`cluster: ${node.name} ${text}`] : [])),
   );
@@ -30,6 +30,7 @@ export function clusterWarnings({ nodes, leader, refused, drift = [] }: ClusterS
       ? [`cluster: only ${storageNodes} of ${nodes.length} nodes are storage nodes; no fault tolerance`]
       : []),
     ...(leader === null ? ["cluster: etcd has no leader"] : []),
+    ...(storeRepairs === 0 ? [] : ["store: was corrupt and has been replaced; check the disk of this node"]),
     ...ofNodes,
     ...Array.from(new Set(drift.map(({ node }) => node)), (node) => `cluster: ${node} has configuration drift`),
     ...(refused.length === 0 ? [] : [`cluster: machines that could not join: ${refused.length}`]),

@@ -85,6 +85,8 @@ export interface ClusterStatus {
   readonly refused: readonly RefusedNode[];
   /** The configuration files of running nodes that differ from the other nodes' files. Default: none. */
   readonly drift?: readonly ConfigurationDrift[];
+  /** How often the reporting node has replaced a corrupt store in the last hour. Default: 0. */
+  readonly storeRepairs?: number;
   /** True until a starting node has applied the configuration changes that it has missed. Default: false. */
   readonly hasOldFiles?: boolean;
   /** True once the node has been cut off for longer than `cluster.refuse_logins_after_seconds`. Default: false. */

@@ -8,6 +8,7 @@ export {
 } from "./events/event-log.ts";
 export { LastTopic, messageBytesMax, readMessage, writeMessage } from "./events/message-bytes.ts";
 export { damagedStore } from "./events/damaged-store.ts";
+export { isDamage } from "./events/damaged.ts";
 export { positionEvent } from "./events/position-event.ts";
 export { type FlushPolicy, localFlushPolicy } from "./flush-policy.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
@@ -20,11 +21,20 @@ export { StoreView } from "./folder/store-view.ts";
 export type { JournalDatabase } from "./writer/journal-database.ts";
 export { formatFile, isDataFolder, storeFolder } from "./folder/data-folder.ts";
 export { DiskStore, type DiskStoreOptions } from "./folder/disk-store.ts";
+export { holdsStore, markCorrupt, openReplica, StoreReplacement } from "./folder/replica-folder.ts";
+export { loadSalvage } from "./folder/load-salvage.ts";
+export { CorruptSnapshot, endsSnapshot, verifiedEntries } from "./writer/snapshot-entries.ts";
 export { LocalJournal, type LocalJournalDependencies } from "./writer/local-journal.ts";
 export type { QueuedMessage } from "./writer/read-all-queues.ts";
 export { type EntryVisitor, type LastNumbers, type LogPosition, noEntries, type PageRead } from "./writer/restore.ts";
 export type { LocalJournalLimits } from "./writer/store-writer.ts";
-export { noListener, type StoreListener, StoreWriter, type TurnEvents } from "./writer/store-writer.ts";
+export {
+  noListener,
+  type StoreEntries,
+  type StoreListener,
+  StoreWriter,
+  type TurnEvents,
+} from "./writer/store-writer.ts";
 export type { PackedValues } from "./packed-values.ts";
 export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
 export { SharedJournal, type SharedJournalDependencies } from "./ports/shared-journal.ts";

@@ -15,7 +15,7 @@ import {
 import type { MemberSettings } from "./etcd-process.ts";
 import { portOf } from "./etcd-members.ts";
 import { memberOf } from "../../config/mod.ts";
-import { DiskStore } from "../../store/mod.ts";
+import { DiskStore, holdsStore } from "../../store/mod.ts";
 import { addressOf } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 
@@ -61,7 +61,7 @@ export async function prepareMemberConfig(
   const until = clock.now() + releaseMilliseconds;
   for (const url of [client, peer]) await awaitPort(address, portOf(url), { until, clock });
   // Initialize the store first: a directory that contains only foreign files is rejected as a data directory.
-  await (await DiskStore.open(config.data_dir)).close();
+  if (!holdsStore(config.data_dir)) await (await DiskStore.open(config.data_dir)).close();
   const folder = memberFolders(config, name).own;
   try {
     await mkdir(folder, { recursive: true, mode: 0o700 });

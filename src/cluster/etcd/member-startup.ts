@@ -21,7 +21,7 @@ import { foreignData } from "../log/replicated-writer.ts";
 import type { NodeTls } from "../peer/relay.ts";
 import { readClusterState } from "../node/membership.ts";
 import { etcdUrls, memberOf, nodeName } from "../../config/mod.ts";
-import { isDataFolder, DiskStore } from "../../store/mod.ts";
+import { isDamage, isDataFolder, markCorrupt, openReplica } from "../../store/mod.ts";
 import { listedAs } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { hasMemberData, memberFolders, type MemberConfig, prepareMemberConfig } from "./member-config.ts";
@@ -64,9 +64,14 @@ const bootstrapToken = "akasa";
  */
 export async function planMemberStartup(options: MemberOptions): Promise<MemberSettings | null> {
   const { config, name } = options;
-  const log = await logOf(config.data_dir, options.logger);
   const folders = memberFolders(config, name);
-  if (await hasMemberData(folders.own)) return restartMember(options, log);
+  const isMember = await hasMemberData(folders.own);
+  const log = await logOf(config.data_dir, options.logger).catch((error: unknown) => {
+    // A member repairs its store when it joins.
+    if (isMember && isDamage(error)) return null;
+    throw error;
+  });
+  if (isMember) return restartMember(options, log);
   if (await hasMemberData(folders.other)) {
     const was = config.cluster.tls === null ? "with" : "without";
     const advice = "to change this, stop all nodes and use akasa cluster recover";
@@ -106,7 +111,7 @@ export function probePeers(
  */
 export async function logOf(folder: string, logger: Logger): Promise<bigint | null> {
   if (!(await isDataFolder(folder))) return null;
-  const store = await DiskStore.open(folder, { logger });
+  const store = await openReplica(folder, { logger, onDamage: () => markCorrupt(folder) });
   try {
     const position = await store.position();
     if (position === null && !(await store.isEmpty())) throw foreignData(folder, position);

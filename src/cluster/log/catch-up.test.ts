@@ -1,10 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger, systemClock } from "../../base/mod.ts";
+import { KeySpace, ValueChecksummer } from "../../store/contract/stored-entries.ts";
+import { positionEvent } from "../../store/mod.ts";
 import { localNodeInfo } from "../node/node-info.ts";
 import type { ClusterState } from "../node/membership.ts";
 import { catchUp, type CatchUpDependencies } from "./catch-up.ts";
 import { keepProcessAlive } from "../node/retry.ts";
+
+const positionKey = Buffer.of(KeySpace.position);
+const event = positionEvent({ log: 1n, position: 1, lastSession: 0, lastBody: 0 });
+const position = [positionKey, new ValueChecksummer().seal(positionKey, event)] as const;
 
 test("a copy that a full disk interrupted is repeated in a reopened database", async () => {
   const steps: string[] = [];
@@ -37,7 +43,7 @@ test("a copy that a full disk interrupted is repeated in a reopened database", a
     bansRevision: 0,
     refusals: [],
   };
-  const relay: CatchUpDependencies["relay"] = { connected: [0], fetchCopy: (_, take) => take([]) };
+  const relay: CatchUpDependencies["relay"] = { connected: [0], fetchCopy: (_, take) => take([position]) };
   const copying = catchUp({
     clock: systemClock,
     logger: silentLogger,
@@ -47,7 +53,11 @@ test("a copy that a full disk interrupted is repeated in a reopened database", a
     database,
     log: { retainsAfter: () => Promise.resolve(false) },
     relay,
-    membership: { read: () => Promise.resolve(state), note: () => Promise.resolve() },
+    membership: {
+      read: () => Promise.resolve(state),
+      note: () => Promise.resolve(),
+      publishStatus: () => Promise.resolve(),
+    },
     meet: () => {},
   });
   await keepProcessAlive(() => copying);

@@ -7,6 +7,7 @@ import { type ClusterState, readClusterState } from "../node/membership.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { newLogId, replaceNodeList, storageNodeNames } from "../node/node-list.ts";
 import { homesOf } from "../node/slot-homes.ts";
+import { hasPartialSnapshot } from "./catch-up.ts";
 import { NodeLog } from "./node-log.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
 import { etcdUrls, nodeName } from "../../config/mod.ts";
@@ -194,6 +195,10 @@ async function readFolder(path: string, { clock, logger }: RecoveryDependencies)
   try {
     const position = await store.position();
     if (position === null) throw new AkasaError("config_invalid", `data_dir: ${path} contains no cluster data`);
+    if (await hasPartialSnapshot(store)) {
+      const advice = "recover from another storage node";
+      throw new AkasaError("config_invalid", `data_dir: ${path} contains only a part of a snapshot; ${advice}`);
+    }
     const sessions = new Set<number>();
     let [queuedMessages, retainedMessages, slots] = [0, 0, 1];
     const noteSlot = (slot: number | null): void => {

@@ -37,6 +37,7 @@ import { nextState, type NodeEvent, type NodeState } from "./node-state.ts";
 import { PartitionResolver } from "./partition-resolver.ts";
 import { PeerWarnings } from "./peer-warnings.ts";
 import { type EndCause, rejoinObstacle, runningObstacle } from "./readiness.ts";
+import { ReplicaHealth } from "./replica-health.ts";
 import { keepProcessAlive, retryUntilAvailable } from "./retry.ts";
 import { SlotFailover } from "./slot-failover.ts";
 import { slotsMax } from "./slot-homes.ts";
@@ -59,6 +60,7 @@ const spareMilliseconds = 3000;
 const endMessages: Readonly<Record<EndCause | "removed", string>> = {
   dead: "node was evicted; disconnecting clients and rejoining",
   full: "disk writes are failing; disconnecting clients and failing over sessions until the disk recovers",
+  corrupt: "disconnecting clients and failing over sessions until the corrupt store is replaced",
   removed: "this node was removed from the cluster; shutting down",
 };
 
@@ -103,9 +105,11 @@ export class ClusterNode implements ClusterPeers {
   #reconcileNow: () => void = () => {};
 
   private constructor({ options, etcd, steps }: ConnectedNode, host: ConfigurationHost) {
+    const health = new ReplicaHealth(options.config.data_dir, options);
     this.#options = {
       ...options,
-      onGone: (sign) => this.#lost("dead", sign),
+      health,
+      onGone: (sign) => this.#lost(health.state === "intact" ? "dead" : "corrupt", sign),
       onEvicted: () => this.#reconcileNow(),
       clients: () => this.#status.clients,
       isStopping: () => this.#state === "stopped",
@@ -190,6 +194,7 @@ export class ClusterNode implements ClusterPeers {
       nodes,
       drift: this.configuration.driftAmong(nodes),
       refused: refusalsIn(this.#latest),
+      storeRepairs: this.#options.health.recentRepairs,
       wireVersion: this.#latest?.versions?.wire ?? null,
       logVersion: this.#latest?.versions?.log ?? null,
     };
@@ -288,6 +293,7 @@ export class ClusterNode implements ClusterPeers {
     const before = this.#state;
     this.#on("lost");
     if (this.#state !== before) this.#end = { cause, sign };
+    if (cause === "corrupt") this.#reconcileNow();
   }
 
   /** Stops the broker after this node was removed. Other nodes take over as after any shutdown. */

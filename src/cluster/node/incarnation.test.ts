@@ -10,6 +10,7 @@ import { EtcdClient } from "../etcd/etcd-client.ts";
 import { Relay } from "../peer/relay.ts";
 import { createConfig } from "../../config/mod.ts";
 import { canTakeOver, type ClusterNodeConfig, Incarnation } from "./incarnation.ts";
+import { ReplicaHealth } from "./replica-health.ts";
 
 const host = "127.0.0.1";
 
@@ -72,6 +73,7 @@ test("a node that has lost its data meets one that starts later, which is to hav
   const isStopping = (): boolean => isOver;
   const ofRun = {
     config,
+    health: new ReplicaHealth(config.data_dir, common),
     onEvicted: () => {},
     servesOnly: false,
     shards: { count: 1, isAutomatic: false },
@@ -109,6 +111,7 @@ test("a node whose disk has failed repeatedly backs off before it joins, and rep
   const logger: Logger = { ...silentLogger, error: (_, fields) => void reasons.push(String(fields?.["reason"])) };
   const entering = Incarnation.enter({
     config,
+    health: new ReplicaHealth(config.data_dir, { clock: systemClock, logger }),
     tls: null,
     clock: systemClock,
     logger,

@@ -14,6 +14,7 @@ import { type NodeTls, type Peer, Relay } from "../peer/relay.ts";
 import { addressOf } from "./cluster-connection.ts";
 import { type NodeData, statelessData, storageData, type StorageData } from "./node-data.ts";
 import { fullDisk, type Joining, incompatibleIn, waitUntilJoinable, diskBackoff, clockSkew } from "./unready-reason.ts";
+import type { ReplicaHealth } from "./replica-health.ts";
 import { retryUntilAvailable, unlessStopped } from "./retry.ts";
 
 /** A configuration with a cluster. */
@@ -26,6 +27,7 @@ export interface IncarnationOptions extends Joining {
   readonly shards: WantedShards;
   /** True on a stateless node. */
   readonly servesOnly: boolean;
+  readonly health: ReplicaHealth;
   /** Called when this incarnation has been evicted. `sign` describes how that was detected. */
   readonly onGone: (sign: string) => void;
   /** Called after this node has evicted a peer whose process has exited. */

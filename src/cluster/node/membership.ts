@@ -33,12 +33,20 @@ export interface NodeEntry extends NodeInfo {
   readonly storeFails?: boolean;
   /** True while the node moves its clients to other nodes. Default: false. */
   readonly isDraining?: boolean;
+  /** Present while the node has no usable data, and no peer to copy a snapshot from. */
+  readonly needsSnapshot?: SnapshotNeed;
   /** The node's lease ID. Other nodes revoke the lease to evict the node. */
   readonly lease: string;
 }
 
+/** What a node without usable data can offer if all storage nodes are in that state. */
+export interface SnapshotNeed {
+  /** The log position of its corrupt store; null if that store cannot be salvaged. */
+  readonly position: number | null;
+}
+
 /** The fields that change while a node runs. */
-export type NodeUpdate = Pick<NodeEntry, "isReady" | "unreached" | "storeFails">;
+export type NodeUpdate = Pick<NodeEntry, "isReady" | "unreached" | "storeFails" | "needsSnapshot">;
 
 /** The etcd entry for the owner of a slot. */
 export interface SlotEntry {

@@ -8,8 +8,20 @@ import { ReplicaService } from "../stateless/replica-service.ts";
 import { ReplicatedWriter } from "../log/replicated-writer.ts";
 import { StatelessStore } from "../stateless/stateless-store.ts";
 import type { Config } from "../../config/mod.ts";
-import { damagedStore, DiskStore, loadStoreServer, type StoreServer, StoreWriter } from "../../store/mod.ts";
+import {
+  CorruptSnapshot,
+  holdsStore,
+  isDamage,
+  loadStoreServer,
+  openReplica,
+  type StoreEntries,
+  type StoreServer,
+  StoreWriter,
+  verifiedEntries,
+} from "../../store/mod.ts";
 import { catchUp } from "../log/catch-up.ts";
+import { repairReplica } from "../log/repair-replica.ts";
+import type { ReplicaHealth } from "./replica-health.ts";
 import type { Joining } from "./unready-reason.ts";
 
 /** Members common to both kinds of {@link NodeData}. */
@@ -60,48 +72,100 @@ const replicaMilliseconds = 1000;
 
 const fenced = "log append was fenced";
 
+/** A joining storage node. */
+export type StorageOptions = Joining & { readonly config: Config; readonly health: ReplicaHealth };
+
+type StorageParts = IncarnationParts & { readonly state: ClusterState; readonly meet: (state: ClusterState) => void };
+
 /**
- * Opens the local database, and first copies a snapshot from a peer if the log is not enough to catch up.
+ * Opens the local database. First copies a snapshot from a peer if the database is corrupt, or if the log is not enough
+ * to catch up. Corruption that is found later ends the incarnation.
  * @throws AkasaError `config_invalid`, `store_too_old`, `store_damaged` and others
  */
-export async function storageData(
-  joining: Joining & { readonly config: Config },
-  parts: IncarnationParts & { readonly state: ClusterState; readonly meet: (state: ClusterState) => void },
-): Promise<StorageData> {
-  const { config, clock, logger } = joining;
-  const { membership, relay, log, lease, slots, onGone, state, meet } = parts;
+export async function storageData(joining: StorageOptions, parts: StorageParts): Promise<StorageData> {
+  const { config, health } = joining;
   const Server = await loadStoreServer();
   const folder = config.data_dir;
-  let corruptRuns = 0;
-  const database = await DiskStore.open(folder, { logger, onCorrupt: () => corruptRuns++ });
-  await catchUp({ ...joining, folder, database, log, relay, membership, meet, random: unpredictableRandom() }).catch(
-    async (error: unknown) => {
-      await database.close();
-      throw error;
-    },
-  );
-  const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
-  const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger };
-  const writer = await ReplicatedWriter.open(
-    { ...common, protocol: parts.protocol, onFenced: () => onGone(fenced) },
-    folder,
-  );
-  if (corruptRuns > 0) {
-    // A standalone broker skips corrupt messages, but the other replicas still have them.
-    await writer.close();
-    throw damagedStore(folder, "it has corrupt messages");
+  const copying = { ...joining, ...parts, folder, random: unpredictableRandom() };
+  let isOpen = false;
+  const onDamage = (error: Error): void => {
+    health.found(error);
+    if (isOpen) parts.onGone("the store is corrupt");
+  };
+  for (;;) {
+    if (health.state !== "intact") await repairReplica(copying);
+    try {
+      const { replica, writer } = await openWriter(copying, onDamage);
+      isOpen = health.state === "intact";
+      if (isOpen)
+        return serve(
+          new Server(writer, slotsMax, parts.lease, parts.slots),
+          { replica, writer },
+          { ...copying, onDamage },
+        );
+      await writer.close();
+    } catch (error) {
+      if (!isDamage(error) || !holdsStore(folder)) throw error;
+      health.found(error);
+    }
   }
-  const store = new Server(writer, slotsMax, lease, slots);
+}
+
+/** The local database, and the writer that applies the log to it. */
+interface Writers {
+  readonly replica: StoreWriter;
+  readonly writer: ReplicatedWriter;
+}
+
+async function openWriter(
+  options: StorageOptions & StorageParts & { readonly folder: string },
+  onDamage: (error: Error) => void,
+): Promise<Writers> {
+  const { config, folder, clock, logger, membership, relay, log, protocol, onGone, state } = options;
+  const database = await openReplica(folder, { logger, onDamage });
+  await catchUp({ ...options, database }).catch(async (error: unknown) => {
+    await database.close();
+    throw error;
+  });
+  const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
+  const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger, protocol };
+  return { replica, writer: await ReplicatedWriter.open({ ...common, onFenced: () => onGone(fenced) }, folder) };
+}
+
+/** Yields a snapshot, and fails instead of yielding a corrupt value, which version 0.2 would store unchecked. */
+async function* verifiedSnapshot(replica: StoreWriter, onDamage: (error: Error) => void): AsyncGenerator<StoreEntries> {
+  try {
+    for await (const page of replica.copy()) yield verifiedEntries(page, "reject");
+  } catch (error) {
+    if (error instanceof CorruptSnapshot) onDamage(error);
+    throw error;
+  }
+}
+
+function serve(
+  store: StoreServer,
+  { replica, writer }: Writers,
+  {
+    relay,
+    health,
+    onDamage,
+  }: { readonly relay: Relay; readonly health: ReplicaHealth; readonly onDamage: (error: Error) => void },
+): StorageData {
   writer.given = () => store.lastNumbers;
-  const service = new ReplicaService({ server: store, writer, send: (to, message) => relay.fromReplica(to, message) });
-  relay.onCopy = () => replica.copy();
+  const service = new ReplicaService({
+    server: store,
+    writer,
+    // A stateless node repeats an unanswered read on another node, but would take a failed read for a loss.
+    send: (to, message) => (health.state === "intact" ? relay.fromReplica(to, message) : undefined),
+  });
+  relay.onCopy = () => verifiedSnapshot(replica, onDamage);
   relay.onToReplica = (from, message) => service.take(from, message);
   return {
     kind: "storing",
     store,
     writer,
     get canHostOthers() {
-      return !writer.failing;
+      return !writer.failing && health.state === "intact";
     },
     get diskFails() {
       return writer.storeFails;

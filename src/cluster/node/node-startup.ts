@@ -25,7 +25,7 @@ export interface ClusterDependencies {
 
 /** A node that is connected to etcd and has found its entry in the node list. */
 export interface ConnectedNode {
-  readonly options: Omit<IncarnationOptions, "onGone" | "onEvicted">;
+  readonly options: Omit<IncarnationOptions, "onGone" | "onEvicted" | "health">;
   /** Null if the cluster uses an external etcd. */
   readonly etcd: ManagedEtcd | null;
   readonly steps: JoinSteps;

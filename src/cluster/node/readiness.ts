@@ -2,8 +2,8 @@ import { spaceMessages } from "../log/log-retention.ts";
 import type { Incarnation } from "./incarnation.ts";
 import type { Obstacle } from "./join-status.ts";
 
-/** Why an incarnation ended while the process keeps running: an eviction, or a failing disk. */
-export type EndCause = "dead" | "full";
+/** Why an incarnation ended while the process keeps running: an eviction, a failing disk, or a corrupt store. */
+export type EndCause = "dead" | "full" | "corrupt";
 
 /** Messages for the reasons why this node is not ready for clients. */
 const unreadyMessages = {
@@ -20,6 +20,10 @@ function obstacleOf(cause: keyof typeof unreadyMessages): Obstacle {
 
 /** Why a node that is rejoining is not ready. @param step what the node is waiting for, if anything */
 export function rejoinObstacle(cause: EndCause, step: Obstacle | null): Obstacle {
+  if (cause === "corrupt") {
+    if (step !== null && step.cause !== "starting") return step;
+    return { cause: "copying", message: "this node has found corrupt data in its store, and is rejoining the cluster" };
+  }
   if (step === null || cause === "full") return obstacleOf(cause);
   return step.cause === "starting" ? { cause: "dead", message: `${unreadyMessages.dead}; ${step.message}` } : step;
 }

@@ -5,7 +5,9 @@ import { MessageChannel, type MessagePort, receiveMessageOnPort } from "node:wor
 import { cannotListen, type Clock, type Logger } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import { newChannel, type Outgoing, type PortEnd, shardsMax } from "../../mesh/mod.ts";
-import { Frame, frameHead, readFrames } from "./frame.ts";
+import { Frame, frameHead } from "./frame.ts";
+import { receiveSnapshot, sendSnapshot } from "./snapshot-transfer.ts";
+import type { StoreEntries } from "../../store/mod.ts";
 import { askFlushed, type FlushedRequest, greetingFrame } from "./ask-flushed.ts";
 import type { FlushedReport } from "../log/log-retention.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
@@ -76,9 +78,6 @@ interface Greeting extends Partial<FlushedRequest> {
   readonly copies?: boolean;
 }
 
-/** A page of database entries. */
-export type EntryPage = readonly (readonly [key: Buffer, value: Buffer])[];
-
 /** Timeout of a statistics request. */
 const answerMilliseconds = 1000;
 
@@ -93,6 +92,8 @@ interface PeerState {
   isLate: boolean;
   wasConnected: boolean;
   waiting: (() => void)[];
+  /** The latest connection on which the peer has requested a snapshot. */
+  snapshotSocket?: Socket;
 }
 
 /** A peer that is silent for this long is no longer {@link Relay.audible}. */
@@ -102,9 +103,6 @@ const dialMilliseconds = 100;
 
 /** Handshake timeout, for both incoming and outgoing connections. */
 const handshakeMilliseconds = 5000;
-
-/** Idle time before TCP keepalive probes start on a snapshot connection. */
-const keepAliveMilliseconds = 5000;
 
 /**
  * How long a log record waits for the frames sent before it. Less than the time after which a shard counts as stuck.
@@ -119,7 +117,7 @@ export class Relay implements FrameCounts {
   /** Handles statistics requests from peers. Set by the owner. */
   onQuestion: () => Promise<Uint8Array> = () => Promise.resolve(new Uint8Array(0));
   /** Returns a consistent snapshot of the local database. Set by the owner on a storage node. */
-  onCopy: (() => AsyncIterable<EntryPage>) | null = null;
+  onCopy: (() => AsyncIterable<StoreEntries>) | null = null;
   /** Handles requests from stateless nodes. Set by the owner on a storage node. */
   onToReplica: (from: IncarnationRef, message: ToReplica) => void = () => {};
   /** Handles responses from storage nodes. Set by the owner on a stateless node. */
@@ -342,58 +340,28 @@ export class Relay implements FrameCounts {
     });
   }
 
-  /**
-   * Streams a snapshot of a peer's database to `take`, page by page. Rejects if the connection closes early or `signal`
-   * aborts. `take` is never called after the promise has settled.
-   */
-  async fetchCopy(index: number, take: (page: EntryPage) => Promise<void>, signal: AbortSignal): Promise<void> {
+  /** Streams a snapshot of a peer's database to `take`; see {@link receiveSnapshot}. */
+  async fetchCopy(index: number, take: (page: StoreEntries) => Promise<void>, signal: AbortSignal): Promise<void> {
     const connected = this.#links.get(index);
     if (connected === undefined) throw new Error("the source node is down");
     const socket = this.#connect(connected.peer);
     this.#sockets.add(socket);
-    socket.on("connect", () => socket.setKeepAlive(true, keepAliveMilliseconds));
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const end = (): void => void socket.destroy();
-    signal.addEventListener("abort", end);
-    socket.on("error", reject);
-    socket.on("close", () => {
-      this.#sockets.delete(socket);
-      reject(new Error("connection closed before the snapshot was complete"));
-    });
-    let taken = Promise.resolve();
-    let isOver = false;
-    readFrames(socket, (kind, body) => {
-      if (kind === Frame.copied) void taken.then(resolve, reject);
-      if (kind !== Frame.entries) return;
-      socket.pause();
-      taken = taken
-        .then(() => (isOver ? undefined : take(deserialize(body) as EntryPage)))
-        .then(() => void socket.resume());
-      taken.catch(reject);
-    });
+    socket.on("close", () => this.#sockets.delete(socket));
     this.#greet(socket, connected, true);
-    try {
-      await promise;
-    } finally {
-      isOver = true;
-      signal.removeEventListener("abort", end);
-      socket.destroy();
-      // A retry starts with an empty database, so no page from this attempt may be written afterwards.
-      await taken.catch(() => {
-        // The copy has already failed with this error.
-      });
-    }
+    await receiveSnapshot(socket, take, { clock: this.#options.clock, signal });
   }
 
-  async #sendCopy(socket: Socket): Promise<void> {
-    const send = (kind: Frame, body: Buffer): boolean =>
-      socket.write(Buffer.concat([frameHead(kind, 0, body.length), body]));
-    socket.setKeepAlive(true, keepAliveMilliseconds);
-    for await (const page of this.onCopy?.() ?? []) {
-      if (socket.destroyed) return;
-      if (!send(Frame.entries, serialize(page))) await drained(socket);
-    }
-    send(Frame.copied, Buffer.alloc(0));
+  #sendCopy(socket: Socket, connected: PeerState): void {
+    const { clock, logger } = this.#options;
+    // A peer copies one snapshot at a time, so it has given up on the previous one.
+    connected.snapshotSocket?.destroy();
+    connected.snapshotSocket = socket.setTimeout(0);
+    sendSnapshot(socket, this.onCopy?.() ?? [], clock).catch((error: unknown) => {
+      if (!socket.destroyed)
+        logger.warn("snapshot transfer aborted", { other: connected.peer.host, reason: String(error) });
+      // The peer sees the connection close, and retries.
+      socket.destroy();
+    });
   }
 
   async close(): Promise<void> {
@@ -424,6 +392,7 @@ export class Relay implements FrameCounts {
     if (connected === undefined) return;
     this.#links.delete(index);
     connected.link.close();
+    connected.snapshotSocket?.destroy();
     for (const shard of connected.shards.keys()) this.#left(connected, shard);
     connected.listed.resolve();
     for (const check of connected.waiting.splice(0)) check();
@@ -493,9 +462,7 @@ export class Relay implements FrameCounts {
       // Incarnation IDs authenticate peers, so never reveal them to a caller that does not know them already.
       if (greeting === null || connected === undefined || !this.#isAuthentic(connected, greeting)) return null;
       if (greeting.copies === true) {
-        socket.setTimeout(0);
-        // The peer sees the connection close, and retries.
-        this.#sendCopy(socket).catch(() => socket.destroy());
+        this.#sendCopy(socket, connected);
         return "other";
       }
       connected.link.detach();
@@ -635,17 +602,6 @@ function readGreeting(text: string): Greeting | null {
   } catch {
     return null;
   }
-}
-
-/** Resolves when the socket has drained or closed. */
-function drained(socket: Socket): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      socket.off("drain", end).off("close", end);
-      resolve();
-    };
-    socket.on("drain", end).on("close", end);
-  });
 }
 
 function shardFrame(kind: Frame, shard: number): Buffer {

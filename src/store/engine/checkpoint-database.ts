@@ -95,7 +95,7 @@ export function beginReading(path: string | URL, options: RunReaderOptions): Rea
 /** The connection that updates a checkpoint. See `Checkpoint` for the meaning of its calls. */
 export class CheckpointDatabase {
   readonly #folder: string;
-  readonly #onCorrupt: OnCorrupt;
+  readonly #onCorrupt: OnCorrupt | null;
   readonly #database: DatabaseSync;
   readonly #reader: RunReader;
   readonly #writer: RunWriter;
@@ -105,7 +105,7 @@ export class CheckpointDatabase {
   #update: { readonly header: CheckpointHeader; readonly transactionBytes: number } | null = null;
 
   /** @throws AkasaError `store_damaged` */
-  constructor(folder: string, onCorrupt: OnCorrupt) {
+  constructor(folder: string, onCorrupt: OnCorrupt | null) {
     const path = join(folder, checkpointFile);
     // SQLite would create an empty database.
     if (!existsSync(path)) throw damaged(`${checkpointFile} is missing`);

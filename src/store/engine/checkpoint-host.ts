@@ -1,6 +1,7 @@
 import { Worker } from "node:worker_threads";
 import { AkasaError, nextTurn } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
+import { isDamage } from "../events/damaged.ts";
 import { type CheckpointCall, CheckpointDatabase, type CheckpointResults } from "./checkpoint-database.ts";
 import {
   cachedBytesMax,
@@ -15,6 +16,17 @@ import { pageSnapshot } from "./overlay.ts";
 import type { OnCorrupt } from "./runs.ts";
 
 type Result = CheckpointResults[CheckpointCall["kind"]];
+
+/** For a checkpoint that skips nothing: any corruption fails the call, and is reported before the call rejects. */
+export interface FailOnCorruption {
+  readonly onDamage: (error: AkasaError) => void;
+}
+
+/** The `workerData` of the checkpoint thread. */
+export interface ThreadData {
+  readonly folder: string;
+  readonly skipsCorrupt: boolean;
+}
 
 /** A message to the checkpoint thread. */
 export interface ThreadCall {
@@ -49,17 +61,19 @@ const resourceLimits = { maxYoungGenerationSizeMb: 3 } as const;
 export class CheckpointHost implements Checkpoint {
   status: CheckpointStatus;
   readonly #folder: string;
-  readonly #onCorrupt: OnCorrupt;
+  readonly #onCorrupt: OnCorrupt | null;
+  readonly #onDamage: FailOnCorruption["onDamage"] | null;
   readonly #calls = new PendingCalls<Result>();
   #location: Location;
   #callsInFlight = 0;
   #lastSnapshot = 0;
 
   /** @throws AkasaError `store_damaged` */
-  constructor(folder: string, onCorrupt: OnCorrupt) {
+  constructor(folder: string, corruption: OnCorrupt | FailOnCorruption) {
     this.#folder = folder;
-    this.#onCorrupt = onCorrupt;
-    const database = new CheckpointDatabase(folder, onCorrupt);
+    this.#onCorrupt = "onDamage" in corruption ? null : corruption;
+    this.#onDamage = "onDamage" in corruption ? corruption.onDamage : null;
+    const database = new CheckpointDatabase(folder, this.#onCorrupt);
     try {
       this.status = database.check();
     } catch (error) {
@@ -150,6 +164,18 @@ export class CheckpointHost implements Checkpoint {
     call: Call,
     transferred: readonly ArrayBuffer[] = [],
   ): Promise<CheckpointResults[Call["kind"]]> {
+    try {
+      return await this.#run(call, transferred);
+    } catch (error) {
+      if (isDamage(error)) this.#onDamage?.(error);
+      throw error;
+    }
+  }
+
+  async #run<Call extends CheckpointCall>(
+    call: Call,
+    transferred: readonly ArrayBuffer[],
+  ): Promise<CheckpointResults[Call["kind"]]> {
     const location = this.#reopenIfLost();
     if (location.kind === "closed") throw new Error("the store is closed");
     if (location.kind === "inline") {
@@ -179,8 +205,9 @@ export class CheckpointHost implements Checkpoint {
   #moveToThread(inline: CheckpointDatabase): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
     let worker: Worker;
+    const workerData: ThreadData = { folder: this.#folder, skipsCorrupt: this.#onCorrupt !== null };
     try {
-      worker = new Worker(program, { workerData: this.#folder, execArgv: [], env: {}, resourceLimits });
+      worker = new Worker(program, { workerData, execArgv: [], env: {}, resourceLimits });
     } catch {
       // Node.js runs without the permission to start threads.
       return Promise.resolve();
@@ -203,10 +230,10 @@ export class CheckpointHost implements Checkpoint {
   }
 
   #take(message: Exclude<ThreadMessage, { kind: "ready" }>): void {
-    if (message.kind === "corrupt") return this.#onCorrupt(asBuffer(message.key), message.omitted);
+    if (message.kind === "corrupt") return this.#onCorrupt?.(asBuffer(message.key), message.omitted);
     if (message.kind === "result") return this.#calls.resolve(message.id, message.result);
     const { id, code, message: text } = message;
-    const isDamage = code === "store_damaged";
-    this.#calls.reject(id, isDamage ? new AkasaError(code, text) : Object.assign(new Error(text), { code }));
+    const isCorrupt = code === "store_damaged";
+    this.#calls.reject(id, isCorrupt ? new AkasaError(code, text) : Object.assign(new Error(text), { code }));
   }
 }

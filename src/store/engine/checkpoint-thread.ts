@@ -2,14 +2,16 @@
 import { parentPort, workerData } from "node:worker_threads";
 import { isError } from "../../base/mod.ts";
 import { CheckpointDatabase } from "./checkpoint-database.ts";
-import type { ThreadCall, ThreadMessage } from "./checkpoint-host.ts";
+import type { ThreadCall, ThreadData, ThreadMessage } from "./checkpoint-host.ts";
 
 function send(message: ThreadMessage, transferred: ArrayBuffer[] = []): void {
   parentPort?.postMessage(message, transferred);
 }
 
-const database = new CheckpointDatabase(workerData as string, (key, omitted) =>
-  send({ kind: "corrupt", key, omitted }),
+const { folder, skipsCorrupt } = workerData as ThreadData;
+const database = new CheckpointDatabase(
+  folder,
+  skipsCorrupt ? (key, omitted) => send({ kind: "corrupt", key, omitted }) : null,
 );
 
 parentPort?.on("message", ({ id, call }: ThreadCall) => {

@@ -2,7 +2,8 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { crc32 } from "node:zlib";
 import { damaged } from "../events/damaged.ts";
-import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
+import { corruptValue, isCorrupt } from "../events/value-checksum.ts";
 import type { Page, ReadRequest } from "./database.ts";
 import { asBuffer, compareKey, entryEnd, EntryList, keyAfter, keyAt, ownCopy, valueAt } from "./entries.ts";
 import { groupOf, type OnCorrupt, runBytesMax, runChecksum, salvageRun } from "./runs.ts";
@@ -28,7 +29,8 @@ export interface Run {
 /** Where a {@link RunReader} finds segments, and whom it notifies. */
 export interface RunReaderOptions {
   readonly segmentsFolder: string;
-  readonly onCorrupt: OnCorrupt;
+  /** Null if a corrupt run or block fails the call with `store_damaged`, so that nothing is skipped or rewritten. */
+  readonly onCorrupt: OnCorrupt | null;
 }
 
 type Row = [id: number, last: unknown, checksum: number, entries: unknown];
@@ -77,6 +79,7 @@ export class RunReader {
   entriesOf({ id, last, checksum, bytes }: Run): Buffer {
     const entries = bytes ?? bytesOf(this.#large.get(id)?.["entries"]);
     if (runChecksum(last, entries) === checksum) return entries;
+    if (this.#options.onCorrupt === null) throw damaged(`checksum mismatch in ${spaceName(last[0] ?? 0)} entries`);
     const salvaged = salvageRun(last, entries);
     this.#options.onCorrupt(last, salvaged.omitted);
     return salvaged.entries;
@@ -147,7 +150,11 @@ export class RunReader {
 
   #valueAt(entries: Buffer, at: number): Buffer {
     const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
-    return key[0] === KeySpace.block ? readBlock(this.#options.segmentsFolder, key, value) : value;
+    if (key[0] !== KeySpace.block) return value;
+    const block = readBlock(this.#options.segmentsFolder, key, value);
+    if (this.#options.onCorrupt !== null) return block ?? corruptValue(1);
+    if (block === null || isCorrupt(key, block)) throw damaged("a stream block is missing or corrupt");
+    return block;
   }
 }
 

@@ -43,6 +43,11 @@ export function isMessageSpace(space: number): boolean {
   return messageSpaces.has(space);
 }
 
+/** Returns true for a key space whose corrupt entries cost only themselves. */
+export function isSalvageable(space: number): boolean {
+  return messageSpaces.has(space) || independentSpaces.has(space);
+}
+
 /** Returns the prefix that all keys of a key's group share. */
 export function groupOf(key: Buffer): Buffer {
   const space = key[0] as number;
@@ -83,7 +88,7 @@ export function cutIntoRuns(entries: Buffer, emit: (last: Buffer, run: Buffer) =
  */
 export function salvageRun(last: Buffer, run: Buffer): SalvagedRun {
   const space = last[0] as number;
-  if (!messageSpaces.has(space) && !independentSpaces.has(space)) throw damaged("checksum mismatch in an entry");
+  if (!isSalvageable(space)) throw damaged("checksum mismatch in an entry");
   return intactEntries(last, run, messageSpaces.has(space) ? "replace" : "omit");
 }
 

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
 import { KeySpace } from "../events/store-keys.ts";
-import { hasValidChecksum } from "../events/value-checksum.ts";
+import { corruptValue, hasValidChecksum, isCorrupt } from "../events/value-checksum.ts";
 import { checkpointFile } from "./checkpoint-database.ts";
 import { asBuffer, entryEnd, EntryList, keyAt, valueAt } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
@@ -93,7 +93,9 @@ function rowIds(database: DatabaseSync): Set<number> {
 function withBlocks(pointers: Buffer, folder: string): Buffer {
   const blocks = new EntryList();
   for (let at = 0; at < pointers.length; at = entryEnd(pointers, at)) {
-    blocks.put(keyAt(pointers, at), readBlock(folder, keyAt(pointers, at), valueAt(pointers, at)));
+    const key = keyAt(pointers, at);
+    const block = readBlock(folder, key, valueAt(pointers, at));
+    blocks.put(key, block === null || isCorrupt(key, block) ? corruptValue(1) : block);
   }
   return blocks.bytes;
 }

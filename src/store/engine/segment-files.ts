@@ -9,7 +9,7 @@ import { closeSync, fdatasyncSync, openSync, readSync, rmSync, statSync, truncat
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { syncDirectorySync } from "../../base/mod.ts";
-import { corruptValue, openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
+import { openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
 
 const pointerTag = 0x42;
 const pointerBytes = 13;
@@ -43,20 +43,24 @@ interface OpenSegment {
   committedBytes: number;
 }
 
-/** Returns the block that a stored pointer refers to, or a corrupt value if the pointer or the block is lost. */
-export function readBlock(folder: string, key: Buffer, stored: Buffer): Buffer {
+/** Returns the block that a stored pointer refers to, or null if the pointer or the block is lost. */
+export function readBlock(folder: string, key: Buffer, stored: Buffer): Buffer | null {
   const pointer = openPointer(key, stored);
-  if (pointer === null) return corruptValue(1);
+  if (pointer === null) return null;
   const block = Buffer.allocUnsafe(pointer.readUInt32BE(9));
   let file: number;
   try {
     file = openSync(pathOf(folder, pointer.readUInt32BE(1)), "r");
   } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === "ENOENT") return corruptValue(1);
+    if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     throw error;
   }
   try {
-    return readSync(file, block, 0, block.length, pointer.readUInt32BE(5)) === block.length ? block : corruptValue(1);
+    return readSync(file, block, 0, block.length, pointer.readUInt32BE(5)) === block.length ? block : null;
+  } catch (error) {
+    // The disk reports an unreadable sector.
+    if ((error as NodeJS.ErrnoException).code === "EIO") return null;
+    throw error;
   } finally {
     closeSync(file);
   }

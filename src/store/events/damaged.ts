@@ -4,3 +4,8 @@ import { AkasaError } from "../../base/mod.ts";
 export function damaged(what: string, cause?: unknown): AkasaError {
   return new AkasaError("store_damaged", what, cause === undefined ? {} : { cause });
 }
+
+/** Returns true for an error that reports corrupt or missing stored data. */
+export function isDamage(error: unknown): error is AkasaError {
+  return error instanceof AkasaError && error.code === "store_damaged";
+}

@@ -74,6 +74,15 @@ export function corruptValue(size: number): Buffer {
   return Buffer.alloc(size, 0xff).fill(EventType.void, 0, 1);
 }
 
+/**
+ * Returns true for a value whose checksum is wrong. A result of {@link corruptValue} is not corrupt itself: it records a
+ * loss that is already known.
+ */
+export function isCorrupt(key: Buffer, stored: Buffer): boolean {
+  if (stored[0] === EventType.void && stored.equals(corruptValue(stored.length))) return false;
+  return openIfIntact(key, Buffer.from(stored)) === null;
+}
+
 /** For each session event type: its key space, and how many bytes after the header are part of its key. */
 const ownKeys: Readonly<Partial<Record<number, readonly [space: KeySpace, length: number]>>> = {
   [EventType.session]: [KeySpace.session, numberBytes],

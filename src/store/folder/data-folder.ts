@@ -25,6 +25,12 @@ const entriesWithoutStore = ["managed", "control.key", "acme"];
 /** A file in {@link storeFolder} that exists until a migration has removed {@link levelFolder}. */
 export const migrationMarker = "MIGRATING";
 
+/** A file in {@link storeFolder} that says that a replica has corrupt data, and must be replaced. */
+export const corruptionMarker = "CORRUPT";
+
+/** The subdirectory in which corrupt files are kept. */
+export const corruptFolder = "corrupt";
+
 /**
  * Validates a data directory, or creates it if it does not exist. Returns its storage format version, or null if it has
  * no data yet.

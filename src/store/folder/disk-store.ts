@@ -32,6 +32,11 @@ export interface DiskStoreOptions {
   readonly logger?: Logger;
   /** Called for each corrupt run, with the number of messages that no reader can report because their keys are lost. */
   readonly onCorrupt?: (omittedMessages: number) => void;
+  /**
+   * Given for a replica, whose peers still have what is corrupt here. The store then skips nothing: a read or a
+   * checkpoint that meets corruption calls this function, and fails.
+   */
+  readonly onDamage?: (error: AkasaError) => void;
 }
 
 const positionKey = spaceStart(KeySpace.position);
@@ -40,10 +45,12 @@ const positionKey = spaceStart(KeySpace.position);
 export class DiskStore implements JournalDatabase {
   readonly path: string;
   readonly database: Database;
+  readonly reportsDamage: boolean;
   readonly #lock: Disposable;
 
-  private constructor(path: string, database: Database, lock: Disposable) {
+  private constructor(path: string, database: Database, lock: Disposable, options: DiskStoreOptions) {
     this.path = path;
+    this.reportsDamage = options.onDamage !== undefined;
     this.database = database;
     this.#lock = lock;
   }
@@ -61,7 +68,7 @@ export class DiskStore implements JournalDatabase {
       cleanup.use(lockStore(folder, "exclusive"));
       // Another process may have created or migrated the store before the lock was free.
       await makeCurrent(path, await prepareDataFolder(path), options);
-      return new DiskStore(path, await openEngine(path, options), cleanup.move());
+      return new DiskStore(path, await openEngine(path, options), cleanup.move(), options);
     } catch (error) {
       throw openingError(path, error);
     }
@@ -190,11 +197,11 @@ async function removeIfOnlyLock(folder: string): Promise<void> {
 }
 
 async function openEngine(path: string, options: DiskStoreOptions): Promise<Engine> {
-  const { onInterrupted = () => {} } = options;
+  const { onInterrupted = () => {}, onDamage } = options;
   const folder = join(path, storeFolder);
   const space = new DiskSpace(new FolderVolume(path));
   const open = async (): Promise<Engine> => {
-    const checkpoint = new CheckpointHost(folder, corruptionReporter(path, options));
+    const checkpoint = new CheckpointHost(folder, onDamage ? { onDamage } : corruptionReporter(path, options));
     const parts = { files: new FolderLogFiles(folder), checkpoint, space, onInterrupted };
     return Engine.open(parts).catch(async (error: unknown) => {
       await checkpoint.close();

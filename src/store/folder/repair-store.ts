@@ -9,7 +9,7 @@ import { formatVersion } from "../events/event-type.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
 import { repairCatalog } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
-import { formatFile, prepareDataFolder, storeFolder } from "./data-folder.ts";
+import { corruptFolder, formatFile, prepareDataFolder, storeFolder } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
 import { lockStore } from "./store-lock.ts";
 
@@ -44,7 +44,7 @@ export async function repairStore(path: string, { force }: { readonly force: boo
     // The last repair was interrupted between its two renames.
     if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
     const result = await rebuild(path, { force });
-    const corrupt = join(path, "corrupt");
+    const corrupt = join(path, corruptFolder);
     await mkdir(corrupt, { recursive: true, mode: 0o700 });
     const originals = await mkdtemp(join(corrupt, "repair-"));
     await keepOwner(path, [corrupt, staged, ...(await readdir(staged)).map((name) => join(staged, name))]);
@@ -77,7 +77,7 @@ async function rebuild(path: string, { force }: { readonly force: boolean }): Pr
       throw new AkasaError("usage", `${path}: no row of the database is readable, so nothing was changed. ${advice}`);
     }
     if (!force && (await store.position()) !== null) {
-      const advice = "move the directory away, and the node copies the data from its peers. If it has the last copy";
+      const advice = "start the node, and it copies the data from its peers. If it has the last copy";
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }
     const renamed = await repairCatalog(store.database);

@@ -13,6 +13,7 @@ import { FolderLogFiles } from "../engine/folder-disk.ts";
 import { readLog } from "../engine/log-records.ts";
 import { Overlay } from "../engine/overlay.ts";
 import { RecentChanges } from "../engine/recent-changes.ts";
+import type { OnCorrupt } from "../engine/runs.ts";
 import { segmentName } from "../engine/segment-files.ts";
 import { translated } from "../engine/sqlite.ts";
 import { damaged } from "../events/damaged.ts";
@@ -32,7 +33,7 @@ interface Contents {
   /** Size on disk. */
   readonly bytes: number;
   /** See {@link StoreView.omittedMessages}. */
-  readonly omitted: { messages: number };
+  readonly omitted: { messages: number; readonly runs: Buffer[] };
 }
 
 /** A data directory at one point in time. */
@@ -123,6 +124,11 @@ export class StoreView implements AsyncDisposable {
     return this.#contents.omitted.messages;
   }
 
+  /** The last keys of the runs found so far that have lost entries together with their keys. */
+  get incompleteRuns(): readonly Buffer[] {
+    return this.#contents.omitted.runs;
+  }
+
   /** Returns the view for a journal. Closing the result leaves the view open, with the journal's changes. */
   borrow(): JournalDatabase {
     return { path: this.path, database: this.#database, close: () => Promise.resolve() };
@@ -156,8 +162,12 @@ async function readContents(
   const url = pathToFileURL(file);
   // SQLite then creates no files, so a read-only directory can be read too.
   if (isStopped && !statSync(`${file}-wal`, { throwIfNoEntry: false })?.size) url.search = "immutable=1";
-  const omitted = { messages: 0 };
-  const onCorrupt = corruptionReporter(path, { ...options, onCorrupt: (messages) => (omitted.messages += messages) });
+  const omitted: Contents["omitted"] = { messages: 0, runs: [] };
+  const report = corruptionReporter(path, { ...options, onCorrupt: (messages) => (omitted.messages += messages) });
+  const onCorrupt: OnCorrupt = (key, parts) => {
+    if (parts > 0 && !omitted.runs.some((known) => known.equals(key))) omitted.runs.push(key);
+    report(key, parts);
+  };
   const transaction = beginReading(url, { segmentsFolder, onCorrupt });
   try {
     const { reader, header } = transaction;

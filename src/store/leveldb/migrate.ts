@@ -8,15 +8,15 @@ import { AkasaError, formatSize, type Logger, syncDirectory, systemClock } from 
 import { CheckpointHost } from "../engine/checkpoint-host.ts";
 import { allKeys, pagesOf } from "../engine/database.ts";
 import { marginBytes } from "../engine/disk-space.ts";
-import { entryHead, EntryList } from "../engine/entries.ts";
+import { entryEnd, entryHead, EntryList, keyAt, valueAt } from "../engine/entries.ts";
 import { freeBytes, FolderVolume } from "../engine/folder-disk.ts";
 import type { InterruptedWrite } from "../engine/log-records.ts";
 import { damagedStore } from "./damaged-store.ts";
 import { formatVersion } from "../events/event-type.ts";
-import { KeySpace } from "../events/store-keys.ts";
-import { hasChecksum, openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
+import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { hasChecksum, isCorrupt, openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
 import { clearStore, createStore, firstLogFile } from "../folder/create-store.ts";
-import { levelFolder, migrationMarker, storeFolder, writeFormat } from "../folder/data-folder.ts";
+import { corruptionMarker, levelFolder, migrationMarker, storeFolder, writeFormat } from "../folder/data-folder.ts";
 import { checkDatabase } from "./check-database.ts";
 import { type LevelDatabase, openDatabase } from "./open-database.ts";
 import { repairTables } from "./repair-tables.ts";
@@ -34,6 +34,12 @@ export interface MigrationReports {
   readonly onInterrupted: (write: InterruptedWrite) => void;
 }
 
+/** What the migration has learned about the old data. Only the values of a replica are verified. */
+interface Findings {
+  readonly isReplica: boolean;
+  readonly hasCorruptValues: boolean;
+}
+
 /** The size and the checksum of a sequence of encoded entries. */
 interface Digest {
   bytes: number;
@@ -48,9 +54,12 @@ interface Digest {
 export async function migrate(path: string, version: number, options: MigrationReports): Promise<void> {
   const { logger } = options;
   if (version < formatVersion) {
-    const database = await openOld(path, options);
+    const { database, hasLosses } = await openOld(path, options);
     try {
-      await copyToNewStore(path, database, logger);
+      const { isReplica, hasCorruptValues } = await copyToNewStore(path, database, logger);
+      // The new store could not tell these losses from losses that all replicas share.
+      if (isReplica && (hasLosses || hasCorruptValues)) await writeFile(join(path, storeFolder, corruptionMarker), "");
+      await syncDirectory(join(path, storeFolder));
       await writeFormat(path);
     } finally {
       await database.close();
@@ -64,7 +73,10 @@ export async function migrate(path: string, version: number, options: MigrationR
   await rm(join(path, storeFolder, migrationMarker), { force: true });
 }
 
-async function openOld(path: string, { logger, onInterrupted }: MigrationReports): Promise<LevelDatabase> {
+async function openOld(
+  path: string,
+  { logger, onInterrupted }: MigrationReports,
+): Promise<{ readonly database: LevelDatabase; readonly hasLosses: boolean }> {
   const folder = join(path, levelFolder);
   for (const { truncateTo, ...write } of await checkDatabase(folder)) {
     // The lock is not held yet, but a running broker has no valid records after an incomplete record.
@@ -75,20 +87,23 @@ async function openOld(path: string, { logger, onInterrupted }: MigrationReports
   const database = await openDatabase(folder);
   const repaired = await repairTables(folder);
   for (const file of repaired) logger.error("store table has corrupt stream data; discarded that data", { file });
-  if (repaired.length === 0) return database;
+  if (repaired.length === 0) return { database, hasLosses: false };
   await database.close();
-  return openDatabase(folder);
+  return { database: await openDatabase(folder), hasLosses: true };
 }
 
-async function copyToNewStore(path: string, database: LevelDatabase, logger: Logger): Promise<void> {
+async function copyToNewStore(path: string, database: LevelDatabase, logger: Logger): Promise<Findings> {
   const folder = join(path, storeFolder);
   await clearStore(folder);
   logger.info("store migration started; the broker starts when it has finished", { to: formatVersion });
   const expected: Digest = { bytes: 0, checksum: 0 };
   let blockBytes = 0;
+  const isReplica = (await database.get(spaceStart(KeySpace.position))) !== undefined;
+  let hasCorruptValues = false;
   const measuring = progressLog(logger, "measuring", null);
   for await (const slice of slicesOf(database, path)) {
     if (slice[entryHead] === KeySpace.block) blockBytes += slice.length;
+    hasCorruptValues ||= isReplica && hasCorruptValue(slice);
     measuring(add(expected, slice));
   }
   const storeBytes = Math.ceil(blockBytes + (expected.bytes - blockBytes) * pageFactor);
@@ -110,11 +125,18 @@ async function copyToNewStore(path: string, database: LevelDatabase, logger: Log
       await checkpoint.close();
     }
     await verify(folder, expected, progressLog(logger, "verifying", expected.bytes));
-    await syncDirectory(folder);
+    return { isReplica, hasCorruptValues };
   } catch (error) {
     await clearStore(folder);
     throw error;
   }
+}
+
+function hasCorruptValue(entries: Buffer): boolean {
+  for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
+    if (isCorrupt(keyAt(entries, at), valueAt(entries, at))) return true;
+  }
+  return false;
 }
 
 /** Reads the new store back through a new connection. */

@@ -5,5 +5,7 @@ export interface JournalDatabase {
   /** The data directory, for error messages. */
   readonly path: string;
   readonly database: Database;
+  /** True if the owner learns of corruption, and closes the store. Readers wait until then. Default: false. */
+  readonly reportsDamage?: boolean;
   close(): Promise<void>;
 }

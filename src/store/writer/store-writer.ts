@@ -6,6 +6,7 @@ import { EntryList } from "../engine/entries.ts";
 import { applyEvents } from "../events/apply-events.ts";
 import { BodyCounts } from "../events/body-counts.ts";
 import { damagedStore } from "../events/damaged-store.ts";
+import { isDamage } from "../events/damaged.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { type PackedValues, packValues } from "../packed-values.ts";
@@ -307,13 +308,19 @@ export class StoreWriter {
     return readAllQueues(this.#database, request);
   }
 
-  /** Yields a snapshot of all entries for {@link DiskStore.fill}, without blocking writes. */
+  /**
+   * Yields a snapshot of all entries for {@link DiskStore.fill}, without blocking writes. Fails if the disk fills up
+   * meanwhile, because an open snapshot keeps the database from freeing space.
+   */
   async *copy(): AsyncGenerator<StoreEntries> {
+    const isDiskFull = (): boolean => this.#database.problem?.kind === "disk_full";
+    const wasDiskFull = isDiskFull();
     await using snapshot = this.#database.snapshot();
     // The log position comes last, because it marks the copy as complete.
     const isPosition = ([key]: Entry): boolean => key[0] === KeySpace.position;
     const position: Entry[] = [];
     for await (const page of pagesOf(snapshot, { ...allKeys, bytesMax: 1 << 20 })) {
+      if (isDiskFull() && !wasDiskFull) throw new Error("the disk has filled up during the snapshot");
       const entries = entriesOf(page);
       position.push(...entries.filter(isPosition));
       const others = entries.filter((entry) => !isPosition(entry));
@@ -386,9 +393,9 @@ export class StoreWriter {
         return await read();
       } catch (error) {
         if (this.#isClosed) throw error;
-        if (error instanceof AkasaError && !this.failing) throw damagedStore(this.#store.path, error.message, error);
-        // A failing store has already been logged.
-        if (!isLogged && !this.failing) {
+        const isReported = this.failing || (this.#store.reportsDamage === true && isDamage(error));
+        if (error instanceof AkasaError && !isReported) throw damagedStore(this.#store.path, error.message, error);
+        if (!isLogged && !isReported) {
           this.#logger.error("store read failed; delivery paused, retrying", { error: messageOf(error) });
         }
         await this.#waitForRecovery();

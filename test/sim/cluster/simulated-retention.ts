@@ -101,7 +101,7 @@ export function copyIfBehind(parts: RetentionParts, meet: (state: ClusterState) 
     isStopping: () => false,
     database: diskOf(index).copyTarget(),
     log,
-    membership: membershipOf(parts),
+    membership: { ...membershipOf(parts), publishStatus: () => Promise.resolve() },
     meet,
     relay: {
       connected: [...machines.keys()],
