@@ -170,6 +170,8 @@ export class SimulatedEtcd {
   answer(method: string, message: Buffer): Pieces {
     if (method === "Maintenance/Status") return [...numberField(4, 1), ...numberField(6, this.term)];
     if (method === "KV/Range") return this.#last === undefined ? [] : field(2, entryBytes(this.#last));
+    // Padding changes nothing.
+    if (method === "KV/DeleteRange") return [];
     this.#checkSpace();
     const key = find(message, 1, 3).bytes.toString();
     const last = this.log.findLast((entry) => entry.key === key) as LogEntry;

@@ -63,9 +63,17 @@ export class SimulatedDisk {
     return positionIn(this.#flushed)?.position ?? 0;
   }
 
-  /** A snapshot of all entries in key order. */
+  /** True while the disk has some queued messages of a snapshot, but not its end. */
+  get hasPartialQueues(): boolean {
+    const isQueued = (key: string): boolean => key.charCodeAt(0) === KeySpace.queued;
+    return positionIn(this.entries)?.position === 0 && [...this.entries.keys()].some(isQueued);
+  }
+
+  /** A snapshot of all entries in key order, except that the position comes last. */
   pages(): StoreEntries[] {
-    const keys = [...this.entries.keys()].toSorted();
+    const last = textOf(positionKey);
+    const keys = [...this.entries.keys()].filter((key) => key !== last).toSorted();
+    if (this.entries.has(last)) keys.push(last);
     const all = keys.map((key) => [Buffer.from(key, "latin1"), Buffer.from(this.entries.get(key) as Buffer)] as const);
     return Array.from({ length: Math.ceil(all.length / 100) }, (_, page) => all.slice(page * 100, (page + 1) * 100));
   }

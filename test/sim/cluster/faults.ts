@@ -47,6 +47,27 @@ function losePower({ timeline }: World, node: SimulatedNode): () => void {
 /** A quota that the log of a few seconds exceeds. */
 const smallQuotaBytes = 32 * 1024;
 
+/** Lets a node fall behind the log, kills it while it copies a snapshot, and restarts it during the NOSPACE alarm. */
+function interruptCopy(world: World, node: SimulatedNode): () => void {
+  const { timeline, etcd, note } = world;
+  const restart = faults["long-down"].strike(world, node);
+  let isOver = false;
+  const poll = (): void => {
+    if (isOver) return;
+    if (etcd.compactedTo > node.disk.flushedPosition) restart();
+    if (!node.disk.hasPartialQueues) return void timeline.after(5, poll);
+    note(`node ${node.index} is killed during a snapshot copy`);
+    node.kill();
+    etcd.hasAlarm = true;
+    restart();
+  };
+  poll();
+  return () => {
+    isOver = true;
+    restart();
+  };
+}
+
 /** The name of a fault. */
 export type FaultName =
   | "slow-link"
@@ -63,6 +84,7 @@ export type FaultName =
   | "apart-then-power"
   | "power-everywhere"
   | "long-down"
+  | "interrupted-copy"
   | keyof typeof lifecycleFaults
   | keyof typeof handoffFaults
   | "full-etcd"
@@ -157,6 +179,7 @@ export const faults: Readonly<Record<FaultName, Fault>> = {
       return restart;
     },
   },
+  "interrupted-copy": { millisecondsMax: 6 * leaseMilliseconds, isDeadly: true, strike: interruptCopy },
   // Neither the quota nor the alarm is reset: the nodes have to free the space themselves.
   "full-etcd": {
     millisecondsMax: aroundLease,

@@ -1,5 +1,6 @@
 import { type Logger, pause, SeededRandom, Lease } from "../../../src/base/mod.ts";
 import {
+  hasPartialSnapshot,
   homeSlots,
   type LogRetention,
   NodeLog,
@@ -208,6 +209,7 @@ export class NodeRun {
     const { life, retention } = this;
     const hasAlarm = (): boolean | undefined => retention.usage?.hasAlarm;
     while (hasAlarm() === undefined) await pause(life, 20);
+    if (await hasPartialSnapshot(this.#node.disk.copyTarget())) while (hasAlarm() === true) await pause(life, 20);
     if (hasAlarm() === false) return;
     const { writer, store } = await this.#open(
       new NodeLog({ client: this.#client, node: this.#node.index, clock: life }),
