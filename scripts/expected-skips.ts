@@ -25,6 +25,9 @@ const expectedReasons: readonly (string | RegExp)[] = [
   /^(?:rustc|clang|go) .* does not find what is needed$/,
   /^its packages are not installed: npm install in examples\//,
 
+  // A source archive or a shallow clone has no released code.
+  /^the git history does not contain commit /,
+
   // A setting of the host, which a container cannot change.
   "this machine has no IPv6",
   /^needs \d{5} open files/,

@@ -22,4 +22,7 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+        with:
+          # The upgrade test runs the last release.
+          fetch-depth: 0
       - run: bash .ci/run
