@@ -180,7 +180,9 @@ scenario(
       if (downtime === "long") await outlastLog(machines, traffic.node);
       const before = logOf(node).length;
       machines.run(node, "node", as === "old" ? old : {});
-      await machines.listens(node);
+      await machines.listens(node).catch((error: unknown) => {
+        throw new Error(`${String(error)}\n${logOf(node).slice(before)}`, { cause: error });
+      });
       return logOf(node).slice(before);
     };
     const copiedFrom = (node: number): string => `copying a snapshot from a peer other=${site.machines[node]?.node}`;

@@ -123,7 +123,7 @@ async function assess(dependencies: RepairDependencies): Promise<SnapshotNeed> {
 
 /**
  * Returns the node that salvages its store; null if none can, or while any storage node may have intact data. The
- * oldest store is chosen, because only a newer store can tell its lost entries from deleted entries. The log has the rest.
+ * oldest store is chosen, because only a newer store can tell its lost entries from its deleted entries.
  */
 export function salvagerIn(state: Pick<ClusterState, "list" | "nodes">): number | null {
   let oldest: { readonly node: number; readonly position: number } | null = null;

@@ -75,8 +75,8 @@ export function corruptValue(size: number): Buffer {
 }
 
 /**
- * Returns true for a value whose checksum is wrong. A result of {@link corruptValue} is not corrupt itself: it records a
- * loss that is already known.
+ * Returns true for a value whose checksum is wrong. A result of {@link corruptValue} is not corrupt itself: it records
+ * a loss that is already known.
  */
 export function isCorrupt(key: Buffer, stored: Buffer): boolean {
   if (stored[0] === EventType.void && stored.equals(corruptValue(stored.length))) return false;

@@ -64,7 +64,7 @@ async function readOrNull<Result>(
   }
 }
 
-/** Yields the messages whose checksums are right. Unless the store {@link canSalvage}, they include deleted messages. */
+/** Yields the intact messages. Unless the store {@link canSalvage}, they include deleted messages. */
 export async function* intactMessages(path: string): AsyncGenerator<StoreEntries> {
   if ((await prepareDataFolder(path).catch(() => null)) !== formatVersion) return;
   try {
@@ -92,7 +92,7 @@ function isIntactMessage([key, value]: Entry): boolean {
   return isSalvageable(key[0] ?? 0) && hasValidChecksum(key, value);
 }
 
-/** Copies a store that {@link canSalvage} to `target`. Returns a lower bound of the entries that no peer could supply. */
+/** Copies a store that {@link canSalvage} to `target`. Returns a lower bound of the entries that are lost. */
 export async function salvageReplica(path: string, target: DiskStore, peers: readonly SalvagePeer[]): Promise<number> {
   await using view = await StoreView.ofStopped(path);
   /** The sizes of the lost values whose keys are known, by key. */
