@@ -55,6 +55,7 @@ for (const [point, hooksOf] of Object.entries(points)) {
     await using broker = await started(hooksOf((message) => void kept.push(message)));
     const payloads = ["one", "x".repeat(20_000), "y".repeat(400_000), "z".repeat(400_000), "two"];
     await exchange(broker, payloads);
+    assert.match(inspect(kept[2]), /topic: 'a\/2'.*<Buffer 79 79/s);
     assert.deepEqual(
       kept.map(({ payload }) => payload.toString()),
       payloads,

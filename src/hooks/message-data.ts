@@ -1,6 +1,7 @@
 // The form in which user code receives a message: an ordinary object with its own fields, which stays valid for as long
 // as the code keeps it. The broker and its built-in hooks use `HookMessage` instead, which copies nothing.
 
+import { inspect } from "node:util";
 import type { Message } from "./hook-events.ts";
 import type { HookMessage } from "./hook-message.ts";
 import { plainClient } from "./plain-client.ts";
@@ -41,6 +42,8 @@ function deferPayload(data: MessageFields, read: () => Buffer): void {
     return value;
   };
   Object.defineProperty(data, "payload", { get: () => payload ?? settle(read()), set: settle });
+  // Otherwise `console.log` would print the getter instead of the bytes.
+  Object.defineProperty(data, inspect.custom, { value: () => ({ ...data }) });
 }
 
 /**
