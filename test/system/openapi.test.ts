@@ -168,6 +168,7 @@ async function tryAllowed(found: Given, runs: number): Promise<void> {
       // The requests before may have disconnected it, and deleted the message.
       const client = await RawClient.connected(found.api.admin, 5, { clientId: "a" });
       await client.publishAcked("a", "kept", { retain: true });
+      if (name === "DELETE /clients/{clientId}/subscriptions") await client.subscribe("a");
     }
     let taken = 0;
     await tryAll(

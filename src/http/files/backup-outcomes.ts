@@ -1,13 +1,17 @@
 // A browser streams a backup to disk, so the page that started the download never sees the last line. It asks here.
 import type { FastifyInstance } from "fastify";
-import { type Static, type TString, Type } from "typebox";
+import { type Static, Type } from "typebox";
 import { oneOf } from "../schemas/schema-types.ts";
 
-/** The query parameter by which a caller names its download. */
-export const downloadId: TString = Type.String({
-  pattern: "^[A-Za-z0-9_-]{8,64}$",
-  description: "A random name for the download, under which `GET /backup/outcome` reports its result.",
-});
+const idPattern = /^[A-Za-z0-9_-]{8,64}$/;
+
+const downloadId = Type.String({ pattern: idPattern.source, description: "The `id` of the request to `GET /backup`." });
+
+/** Returns the name of a download. `GET /backup` has no query schema, because it ignores unknown parameters. */
+export function downloadIdIn(query: unknown): string | undefined {
+  const { id } = query as { readonly id?: unknown };
+  return typeof id === "string" && idPattern.test(id) ? id : undefined;
+}
 
 const Outcome = Type.Object(
   {

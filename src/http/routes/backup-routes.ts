@@ -3,7 +3,7 @@ import { Type } from "typebox";
 import type { Clock, Logger } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { type Config, durabilityLevels } from "../../config/mod.ts";
-import { BackupOutcomes, downloadId } from "../files/backup-outcomes.ts";
+import { BackupOutcomes, downloadIdIn } from "../files/backup-outcomes.ts";
 import { backupOf, removeCopies } from "../files/backup.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
 import { Downloads } from "../files/downloads.ts";
@@ -29,7 +29,7 @@ export function addBackupRoutes(
   // tables. This broker holds the data directory by now, so no other process has a backup in it.
   const started = files.control?.current;
   const cleaned = started !== undefined && storesAnything(started) ? removeCopies(started) : Promise.resolve();
-  api.get<{ Querystring: { readonly id?: string } }>(
+  api.get(
     "/backup",
     {
       config: { role: "admin" },
@@ -39,15 +39,14 @@ export function addBackupRoutes(
           "Newline-delimited JSON in the format of akasa export. Empty lines are keep-alives. A backup is",
           `complete only if its last line is \`{"kind":"end"}\`. If that line also has \`missing\`, the listed messages were`,
           "missing or corrupt in the store. A backup without an end line is truncated; see the log. The backup is aborted",
-          "if the client reads less than 256 KiB per minute.",
+          "if the client reads less than 256 KiB per minute. With `?id=NAME`, `GET /backup/outcome` reports the result.",
         ].join("\n"),
-        querystring: Type.Object({ id: Type.Optional(downloadId) }),
         produces: ["application/x-ndjson"],
         response: { 200: Type.String() },
       },
     },
     async (request, reply) => {
-      const { id } = request.query;
+      const id = downloadIdIn(request.query);
       let missing = 0;
       outcomes.record(id, "running");
       reply.raw.once("close", () => {
