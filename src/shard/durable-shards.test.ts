@@ -277,3 +277,20 @@ it("a will reaches a shared group member on another shard while the store fails"
   store.broken = null;
   while (cluster.journals.some(({ refuses }) => refuses)) await cluster.pass();
 });
+
+it("the state records of a flow move with its session, and are no subscriptions on either shard", async () => {
+  using folder = testFolder();
+  await using cluster = await DurableCluster.start({ folder: folder.path, shards: 2, seed });
+  const flow = await smallFlow(cluster);
+  const records = [{ kind: "flow", value: '{"reason":"paused"}' }] as const;
+  flow.replaceRecords(records);
+  flow.close();
+  await cluster.settled();
+  const other = cluster.shards[1] ?? assert.fail();
+  other.turn.begin();
+  other.mesh?.claim({ clientId: "$flow/test", cleanStart: false, isPersistent: true, isAssigned: false }, () => {});
+  await cluster.settled();
+  const moved = other.sessions.local.get("$flow/test") ?? assert.fail("the session has not moved");
+  assert.deepEqual(moved.records, records);
+  assert.deepEqual(Array.from(moved.subscriptions, ({ node }) => node.filter), ["t"]);
+});

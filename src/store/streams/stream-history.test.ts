@@ -139,6 +139,23 @@ describe("retention", () => {
     });
   }
 
+  it("applies a limit that an unlimited stream gets later", async () => {
+    await using site = await Site.with(streamOf());
+    await site.append(10);
+    await site.run({ kind: "define", definition: streamOf({ messagesMax: 3 }), now: site.now });
+    assert.deepEqual(await site.range(), [7, 10]);
+  });
+
+  it("removes messages by their age across a restart, although their timestamps are far in the future", async () => {
+    await using site = await Site.with(streamOf({ ageSecondsMax: 60 }));
+    site.clock.setWallTime(site.clock.wallTime() + 1000 * hour);
+    await site.append(10);
+    site.clock.setWallTime(site.clock.wallTime() - 1000 * hour);
+    await site.start();
+    site.clock.advance(57_500);
+    assert.deepEqual(await site.range(), [7, 10]);
+  });
+
   it("removes by the time of the change on a replica that applies it later", async () => {
     await using site = await Site.with(streamOf({ ageSecondsMax: 2 }));
     await site.append(10);
@@ -182,6 +199,14 @@ describe("timestamps", () => {
     const [old, stepped = 0] = await site.timestamps();
     assert.equal(old, first);
     assert.ok(Math.abs(stepped - site.clock.wallTime()) <= 1);
+  });
+
+  it("put a seek after the last timestamp at the end of the stream", async () => {
+    await using site = await Site.with(streamOf());
+    await site.append(3);
+    site.clock.setWallTime(site.clock.wallTime() + 8 * hour);
+    const position = { kind: "since", time: 0, timestamp: site.clock.wallTime() - hour } as const;
+    assert.equal((await site.journal.readStreams({ kind: "seek", id, position, filter: null }))?.offset, 3);
   });
 
   it("stay the same if the machine boots with an earlier clock after a crash", async () => {
