@@ -86,7 +86,7 @@ export class Router {
     return { reasonCode: ReasonCode.topicNameInvalid, reason };
   }
 
-  /** Subscriptions of all clients, shared ones included. A filter that applies in all tenants counts once. */
+  /** Subscriptions of all sessions that are not internal, shared ones included. A filter that applies in all tenants counts once. */
   get subscriptionCount(): number {
     return this.#subscriptionCount - this.#uncounted;
   }
@@ -188,6 +188,18 @@ export class Router {
   /** Invalidates cached routes that depend on the filter, because the subscriptions of another shard changed. */
   bump(filter: TopicFilter): void {
     this.#stamps.bump(filter);
+  }
+
+  /** Sets {@link Subscriber.isInternal}. @param subscriptions all that the subscriber has */
+  setInternal(
+    subscriber: Subscriber,
+    subscriptions: Iterable<Subscription>,
+    { isInternal }: { readonly isInternal: boolean },
+  ): void {
+    const all = [...subscriptions];
+    for (const subscription of all) this.#count(subscription, -1);
+    subscriber.isInternal = isInternal;
+    for (const subscription of all) this.#count(subscription, 1);
   }
 
   #count({ subscriber, node, group }: Subscription, change: 1 | -1): void {

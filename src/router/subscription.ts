@@ -6,8 +6,8 @@ import type { SharedGroup } from "./shared-group.ts";
 export interface Subscriber {
   /** Counts the subscriptions of the subscriber's tenant, if it has one. */
   readonly tenant?: { subscriptions: number; subscriptionBytes: number } | null;
-  /** True for a part of the broker, such as a flow, whose subscriptions the statistics leave out. */
-  readonly isInternal?: boolean;
+  /** True if the statistics leave out its subscriptions. Only `Router.setInternal` changes it. */
+  isInternal?: boolean;
   readonly clientId: string;
   /** True while its client is connected. */
   readonly online: boolean;

@@ -30,6 +30,8 @@ export interface LocalClientOptions {
   readonly refusesWhenFull?: boolean;
   /** Returns true for messages that the client filters out, which never cause a rejection. Default: none. */
   readonly filtersOut?: (publication: Publication) => boolean;
+  /** True to leave the session's subscriptions out of the statistics. Default: unchanged, and false at first. */
+  readonly isInternal?: boolean;
   /** Maximum number of unacknowledged messages; at most 65,535. */
   readonly windowMessages: number;
   /** Unacknowledged bytes at which delivery pauses. */
@@ -78,6 +80,9 @@ export class LocalClient implements ClientWriter {
     dependencies.beginTurn();
     const request = { clientId, writer: this, queueLimits, refusesWhenFull, filtersOut, numberBase };
     this.session = dependencies.sessions.openLocal(request);
+    const { isInternal } = options;
+    if (isInternal !== undefined)
+      dependencies.router.setInternal(this.session, this.session.subscriptions, { isInternal });
   }
 
   /** Number of unacknowledged messages. */

@@ -50,7 +50,8 @@ export class LocalSession extends Session {
     return false;
   }
 
-  readonly isInternal: boolean = true;
+  /** See `Subscriber.isInternal`. */
+  isInternal = false;
   /** Number of dropped messages, by {@link DropReason}. */
   readonly dropped: Float64Array = new Float64Array(dropReasonNames.length);
   /** True to reject a message that does not fit, instead of dropping it. */

@@ -292,5 +292,8 @@ it("the state records of a flow move with its session, and are no subscriptions 
   await cluster.settled();
   const moved = other.sessions.local.get("$flow/test") ?? assert.fail("the session has not moved");
   assert.deepEqual(moved.records, records);
-  assert.deepEqual(Array.from(moved.subscriptions, ({ node }) => node.filter), ["t"]);
+  assert.deepEqual(
+    Array.from(moved.subscriptions, ({ node }) => node.filter),
+    ["t"],
+  );
 });

@@ -11,6 +11,7 @@ import { DropReason, type LocalClient, type LocalClientOptions } from "../../ses
 import type { Publication } from "../../store/mod.ts";
 import type { Streams } from "../../streams/mod.ts";
 import { BatchWriter } from "../batch.ts";
+import { isBridge } from "../bridge/mqtt-settings.ts";
 import { type CrashSuspects, poisonReason, type Treatment } from "./crash-suspects.ts";
 import { DeadLetters, syntheticSubscription } from "./dead-letters.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
@@ -202,6 +203,8 @@ export class Flow implements WaitingFlow {
     this.#client = openClient({
       clientId: `$flow/${name}`,
       refusesWhenFull: queue.when_full === "refuse",
+      // The filters of a bridge are its configuration. Those of other flows count as subscriptions.
+      isInternal: isBridge(definition.connection),
       // The flow's own output may match its filters. If its full queue refused that output, the flow would deadlock.
       filtersOut: (publication) => this.#isOwnOutput(propertiesOf(publication)),
       queueLimits: { queuedMessagesMax: queue.messages, storedMessagesMax: 0, queuedBytesMax: queue.bytes },
