@@ -10,7 +10,7 @@ const login = `export const hooks = {
 };`;
 
 scenario(
-  "tenants keep their own sessions, retained messages and $SYS when their clients move between nodes",
+  "tenants keep their own sessions, retained messages and $SYS when their clients move between nodes, until one is deleted",
   async () => {
     const module = join(temporaryFolder("cluster-tenants"), "login.mjs");
     writeFileSync(module, login);
@@ -38,6 +38,18 @@ scenario(
         // An earlier value may still be retained.
         while (!(await texts()).includes("2"));
       }
+      await nodes.command("tenants", "suspend", "acme");
+      for (const node of [0, 1]) await assert.rejects(nodes.client(node, { clientId: "c", username: "acme" }));
+      assert.match(await nodes.command("tenants", "delete", "acme", "--yes"), /sessions: 2, retained messages: \d/);
+      for (const node of [0, 1]) {
+        await using customer = await nodes.client(node, { clientId: "c", username: "acme" });
+        await customer.client.subscribeAsync("state", { qos: 1 });
+        await customer.client.publishAsync("state", "new", { qos: 1 });
+        assert.equal((await customer.receive(1))[0]?.text, "new");
+      }
+      await using bystander = await nodes.client(0, { clientId: "new", username: "zeta" });
+      await bystander.client.subscribeAsync("state", { qos: 1 });
+      assert.equal((await bystander.receive(1))[0]?.text, "retained zeta");
     });
   },
   { within: 180_000 },

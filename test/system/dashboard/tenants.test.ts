@@ -44,3 +44,24 @@ scenario("a user of a tenant sees only that tenant, and an administrator selects
   await page.reload();
   assert.equal(await page.getByLabel("Tenant", { exact: true }).inputValue(), "zeta");
 });
+
+scenario("an administrator suspends, resumes and deletes a tenant", async () => {
+  const { auth, http, keys } = await tenantFiles();
+  await using admin = await startTestAdmin({ auth, listeners: { http } });
+  const client = await RawClient.connected(admin, 5, loginOf("acme"));
+  await using dashboard = await browser.open(admin.url);
+  const { page } = dashboard;
+  await page.getByLabel("API key").fill(keys.all);
+  await page.getByRole("button", { name: "Log in" }).click();
+  await goTo(page, "Tenants");
+  const confirm = (name: string) => page.locator("dialog").getByRole("button", { name, exact: true }).click();
+  await page.getByRole("button", { name: "Suspend acme" }).click();
+  await confirm("Suspend");
+  await client.expectDisconnect(0x98);
+  await page.getByRole("button", { name: "Resume acme" }).click();
+  await page.getByText("Active", { exact: true }).waitFor();
+  await page.getByRole("button", { name: "Delete acme" }).click();
+  await confirm("Delete");
+  await page.getByText("No tenants.").waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
+});
