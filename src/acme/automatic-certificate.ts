@@ -49,6 +49,9 @@ export interface AutomaticCertificateOptions {
 
 /** The state of the automatic certificate. */
 export interface AcmeStatus {
+  readonly file: string;
+  /** The whole validity period; null without a certificate. */
+  readonly lifetimeDays: number | null;
   /** False until the CA has issued a certificate for the configured names. */
   readonly hasCertificate: boolean;
   /** Failed orders since the last success. */
@@ -111,6 +114,8 @@ export class AutomaticCertificate {
   get status(): AcmeStatus {
     const { certificate, attempts } = this.#state;
     return {
+      file: this.#options.files.certificateFile,
+      lifetimeDays: certificate === null ? null : (certificate.expiresAt - certificate.issuedAt) / (24 * 60 * minute),
       hasCertificate: certificate !== null,
       failures: attempts?.failures ?? 0,
       isSynchronized: this.#problem === null,

@@ -7,6 +7,8 @@ import type { Challenge } from "./acme-state.ts";
 import { withDnsRecords } from "./dns-records.ts";
 import type { CertificateReply, ChallengesReply, OrderRequest } from "./order-message.ts";
 
+const program = new URL(`./order-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
+
 /** Options of {@link orderCertificate}. */
 export interface OrderOptions {
   readonly config: AcmeConfig;
@@ -32,7 +34,7 @@ export async function orderCertificate(options: OrderOptions): Promise<Certifica
     keyType: config.key_type,
   };
   const thread = new TaskWorker<null, unknown>({
-    program: new URL("./order-thread.ts", import.meta.url),
+    program,
     name: "ACME",
     workerData: request,
   });

@@ -1,13 +1,23 @@
 import type { AutomaticCertificate, AutomaticCertificateOptions } from "../acme/mod.ts";
 import { type Clock, type Logger, unpredictableRandom } from "../base/mod.ts";
-import { acmeFilesOf, type Config, listenerOnAcmePort } from "../config/mod.ts";
+import { acmeFilesOf, type Config, listenerOnAcmePort, tlsListeners } from "../config/mod.ts";
 import { type CertificateService, type CertificateStats, renewedConfig } from "../shard/mod.ts";
+import type { CertificateFiles, DatedFile } from "./certificate-files.ts";
 
-/** Runs automatic TLS for a broker. */
+const dayMilliseconds = 86_400_000;
+
+/** Statistics are read many times a second, but certificate files are checked at most this often. */
+const scanMilliseconds = 2000;
+
+/** Runs automatic TLS for a broker, and reports when its other certificates expire. */
 export class BrokerCertificates implements CertificateService {
   readonly #services: { readonly clock: Clock; readonly logger: Logger };
   #config: Config;
   #automatic: AutomaticCertificate | null = null;
+  #files: Promise<CertificateFiles> | null = null;
+  /** Read once, like the cluster reads them: a renewed file has no effect until a restart. */
+  #ofCluster: readonly DatedFile[] = [];
+  #scan: { readonly at: number; readonly result: Promise<readonly DatedFile[]> } | null = null;
 
   constructor(config: Config, services: { readonly clock: Clock; readonly logger: Logger }) {
     this.#config = config;
@@ -16,6 +26,7 @@ export class BrokerCertificates implements CertificateService {
 
   /** Call when the broker runs, and therefore owns its data directory. */
   async start(cluster: AutomaticCertificateOptions["cluster"]): Promise<void> {
+    if (cluster !== null) this.#ofCluster = await (await this.#loadFiles()).ofCluster(this.#config);
     const { acme: config } = this.#config;
     const files = acmeFilesOf(this.#config);
     if (config === null || files === null) return;
@@ -25,15 +36,41 @@ export class BrokerCertificates implements CertificateService {
     this.#automatic = await Automatic.start({ ...this.#services, config, files, listenerAddress, cluster, random });
   }
 
-  read(): Promise<CertificateStats> {
-    return Promise.resolve({ acme: this.#automatic?.status ?? null });
+  async read(): Promise<CertificateStats> {
+    const dated = [...this.#ofCluster, ...(await this.#scanFiles())];
+    const now = this.#services.clock.wallTime();
+    const files = dated.map(({ expiresAt, ...file }) => ({ ...file, daysLeft: (expiresAt - now) / dayMilliseconds }));
+    return { acme: this.#automatic?.status ?? null, files };
   }
 
   apply(config: Config): void {
     this.#config = renewedConfig(this.#config, config);
+    this.#scan = null;
   }
 
   async close(): Promise<void> {
     await this.#automatic?.close();
+  }
+
+  #scanFiles(): Promise<readonly DatedFile[]> {
+    const config = this.#config;
+    const { acme, flows_dir, authenticators, listeners } = config;
+    const hasNone = (acme ?? flows_dir) === null && authenticators.length + tlsListeners(listeners, null).length === 0;
+    if (hasNone) return Promise.resolve([]);
+    const at = this.#services.clock.now();
+    if (this.#scan === null || at - this.#scan.at >= scanMilliseconds) {
+      // One scan at a time, because scans share a cache.
+      const before = this.#scan?.result;
+      const scan = async (): Promise<DatedFile[]> => {
+        await before;
+        return (await this.#loadFiles()).ofOthers(config);
+      };
+      this.#scan = { at, result: scan() };
+    }
+    return this.#scan.result;
+  }
+
+  #loadFiles(): Promise<CertificateFiles> {
+    return (this.#files ??= import("./certificate-files.ts").then((loaded) => new loaded.CertificateFiles()));
   }
 }

@@ -36,3 +36,5 @@ export { startBroker } from "./start-broker.ts";
 export type { FlowChange, FlowStatus, FlowReport, FlowState, QueueChange } from "../flow/mod.ts";
 export type { RecoveryReport } from "../cluster/mod.ts";
 export { formatVersions } from "./format-versions.ts";
+export { type CertificateStats, type CertificateUse, certificateUses } from "../shard/mod.ts";
+export { BrokerCertificates } from "./broker-certificates.ts";

@@ -100,6 +100,11 @@ export function inspectConfig(source: ConfigSource): {
   };
 }
 
+/** Returns what the file and the environment set, without defaults. The values are not validated. */
+export function configValuesOf(source: ConfigSource): Readonly<Record<string, unknown>> {
+  return readSource(source).merged.values;
+}
+
 interface ReadSource {
   readonly yaml: YamlSource;
   readonly merged: EnvironmentResult;

@@ -64,6 +64,7 @@ export {
   type ConfigProblem,
   type ConfigSource,
   completeConfig,
+  configValuesOf,
   createConfig,
   defaultConfig,
   type FileDraft,
@@ -90,3 +91,11 @@ export {
   streamKeys,
 } from "./stream-keys.ts";
 export { createManagedFiles, managedFolder } from "./managed-files.ts";
+export {
+  configFileReferences,
+  connectionFileReferences,
+  type FileReference,
+  referenceAt,
+  stringsIn,
+} from "./file-references.ts";
+export { withSettings } from "./with-settings.ts";

@@ -160,7 +160,7 @@ function brokerRoutes(options: AdminOptions): (readListener: () => ListenerStats
     const readNow = (): Promise<Reading> => read(broker, build, readListener());
     const api = { broker, build, read: readNow, uptime, log, control, hasEmqxRoutes: listener.emqx_routes };
     return {
-      health: () => healthOf(broker, build, uptime()),
+      health: () => healthOf(broker, build, uptime(), readListener()),
       metrics: listener.prometheus ? new Metrics({ read: readNow, clock }) : null,
       async addApi(server, callers, reloadAccounts) {
         await addApi(server, { ...api, ...callers, reloadAccounts, valuesMax: listener.max_values });

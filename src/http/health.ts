@@ -1,4 +1,5 @@
-import type { Broker, BrokerStats, FlowStatus } from "../broker/mod.ts";
+import type { Broker, BrokerStats, FlowStatus, ListenerStats } from "../broker/mod.ts";
+import { certificateWarnings } from "./certificate-warnings.ts";
 import { clusterWarnings } from "./cluster-warnings.ts";
 import type { Build } from "../telemetry/mod.ts";
 
@@ -20,14 +21,22 @@ const retrySecondsMax = 60;
 /** A running flow is reported as slow beyond this age. Batching alone can delay a message by a minute. */
 const delaySecondsMax = 120;
 
-/** Returns the broker's health. Any response at all shows that the event loop is not blocked. */
-export async function healthOf(broker: Broker, build: Build, uptimeSeconds: number): Promise<Health> {
+/**
+ * Returns the broker's health. Any response at all shows that the event loop is not blocked.
+ * @param own the statistics of the HTTP listener, if it has TLS
+ */
+export async function healthOf(
+  broker: Broker,
+  build: Build,
+  uptimeSeconds: number,
+  own: ListenerStats | null = null,
+): Promise<Health> {
   const isRunning = broker.state === "running";
-  const [flows, ofStore] = isRunning
-    ? await Promise.all([broker.call("flows", null), statisticsWarnings(broker)])
+  const [flows, ofStats] = isRunning
+    ? await Promise.all([broker.call("flows", null), statisticsWarnings(broker, own)])
     : [[], []];
   const { cluster } = broker;
-  const warnings = [...ofStore, ...flows.flatMap(warningsOf), ...(cluster === null ? [] : clusterWarnings(cluster))];
+  const warnings = [...ofStats, ...flows.flatMap(warningsOf), ...(cluster === null ? [] : clusterWarnings(cluster))];
   return {
     ...statusOf(broker),
     ...(warnings.length === 0 ? {} : { warnings }),
@@ -37,9 +46,11 @@ export async function healthOf(broker: Broker, build: Build, uptimeSeconds: numb
   };
 }
 
-async function statisticsWarnings(broker: Broker): Promise<string[]> {
+async function statisticsWarnings(broker: Broker, own: ListenerStats | null): Promise<string[]> {
   const stats = await broker.stats();
-  return [...storeWarnings(stats), ...authenticationWarnings(stats)];
+  const listeners = own === null ? stats.gauges.listeners : [...stats.gauges.listeners, own];
+  const ofCertificates = certificateWarnings(listeners, stats.certificates);
+  return [...storeWarnings(stats), ...authenticationWarnings(stats), ...ofCertificates];
 }
 
 function authenticationWarnings({ authentication }: BrokerStats): string[] {

@@ -1,7 +1,27 @@
 import type { Config } from "../config/mod.ts";
 
+/** What a certificate is for. A use that ends with `_ca` verifies the other side. */
+export const certificateUses = [
+  "listener",
+  "listener_ca",
+  "cluster",
+  "cluster_ca",
+  "flow_client",
+  "flow_ca",
+  "authenticator_client",
+  "authenticator_ca",
+  "acme_ca",
+] as const;
+
+/** One of {@link certificateUses}. */
+export type CertificateUse = (typeof certificateUses)[number];
+
 /** The state of the automatic certificate. */
 export interface AcmeStats {
+  /** The file from which listeners load it. */
+  readonly file: string;
+  /** The whole validity period; null without a certificate. */
+  readonly lifetimeDays: number | null;
   /** False until the CA has issued a certificate for the configured names. */
   readonly hasCertificate: boolean;
   /** Failed orders since the last success. */
@@ -14,6 +34,13 @@ export interface AcmeStats {
 export interface CertificateStats {
   /** Null without the section `acme`. */
   readonly acme: AcmeStats | null;
+  /** CAs and client certificates. `name` is a listener, a connection, an authenticator, `cluster` or `acme`. */
+  readonly files: readonly {
+    readonly use: CertificateUse;
+    readonly name: string;
+    readonly file: string;
+    readonly daysLeft: number;
+  }[];
 }
 
 /** Looks after certificates once per process, however many shards it has. The broker closes it when it stops. */

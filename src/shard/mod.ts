@@ -51,7 +51,12 @@ export type { SystemStats } from "./system-values.ts";
 export type { ClusterFiles, FileSwap, RemovalOutcome, UploadOutcome } from "./cluster-files.ts";
 export type { ConfigurationDrift } from "./cluster-reading.ts";
 export type { ShardNode } from "./cluster-flows.ts";
-export type { AcmeStats, CertificateService, CertificateStats } from "./certificate-service.ts";
+export {
+  type CertificateService,
+  type CertificateStats,
+  type CertificateUse,
+  certificateUses,
+} from "./certificate-service.ts";
 export { requireAuthentication } from "./require-authentication.ts";
 export {
   noAttachment,

@@ -25,7 +25,7 @@ export type AlertKind = (typeof alertKinds)[number];
 /** A current problem that needs an operator. */
 export interface Alert {
   readonly kind: AlertKind;
-  /** The affected flow, node, listener, hook point or client, or the reason of dropped messages. May be empty. */
+  /** The affected flow, node, certificate user, hook point or client, or the reason of drops. May be empty. */
   readonly subject: string;
   /** The tenant of the affected client. */
   readonly tenant?: string;
@@ -42,7 +42,6 @@ const quietMilliseconds = 60_000;
 const lateSeconds = 0.1;
 /** Event loop delay is ignored during startup, when the broker is loading code. */
 const startSeconds = 120;
-const certificateDays = 14;
 /** The queue usage at which a flow counts as almost full. */
 const flowFilled = 0.8;
 
@@ -103,7 +102,7 @@ function conditionsIn(values: MetricValues, time: number): Finding[] {
     ...where("flowInvalid", "akasa_flow_file_invalid", "flow", (value) => value > 0),
     ...where("flowOrphaned", "akasa_flow_orphaned_messages", "flow", (value) => value > 0),
     ...where("eventLoopLate", "akasa_shard_loop_delay_max_seconds", "", (value) => !isStarting && value > lateSeconds),
-    ...where("certificateExpiring", "akasa_certificate_days_left", "listener", (value) => value < certificateDays),
+    ...where("certificateExpiring", "akasa_certificate_expiring", "name", (value) => value > 0),
   ];
 }
 

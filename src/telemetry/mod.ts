@@ -9,3 +9,4 @@ export { StatusMonitor } from "./status-monitor.ts";
 export { Telemetry } from "./telemetry.ts";
 export { TraceExport } from "./trace-export.ts";
 export { tenantMetricValues } from "./metrics/tenant-metrics.ts";
+export { certificateExpiries } from "./certificate-expiry.ts";

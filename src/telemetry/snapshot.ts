@@ -1,8 +1,9 @@
 import { performance } from "node:perf_hooks";
-import type { Broker, BrokerStats, ListenerStats } from "../broker/mod.ts";
+import type { Broker, BrokerStats, CertificateStats, ListenerStats } from "../broker/mod.ts";
 
 /** A snapshot of all values that one scrape reports. */
 export interface Reading extends BrokerStats {
+  readonly certificates?: CertificateStats;
   readonly memory: NodeJS.MemoryUsage;
   /** CPU time since process start, in microseconds. */
   readonly cpu: NodeJS.CpuUsage;

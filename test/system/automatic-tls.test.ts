@@ -1,15 +1,32 @@
 // Automatic TLS against pebble, a real ACME CA on loopback.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after } from "node:test";
-import { AutomaticCertificate } from "../../src/acme/mod.ts";
-import { type Clock, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
+import {
+  AutomaticCertificate,
+  type AutomaticCertificateOptions,
+  MemoryDocument,
+  type SharedDocument,
+} from "../../src/acme/mod.ts";
+import { type Clock, type LogFields, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
 import { acmeFilesOf, createConfig } from "../../src/config/mod.ts";
 import { sendHttpRequest } from "../../src/runtime/mod.ts";
 import { sharedPorts, ThreadedBroker } from "../../src/threads/mod.ts";
-import { type ConfigOverrides, freePorts, Pebble, temporaryFolder, transportUnderTest } from "../kit/mod.ts";
+import {
+  type ConfigOverrides,
+  freePort,
+  freePorts,
+  TestAuthority,
+  Pebble,
+  temporaryFolder,
+  transportUnderTest,
+} from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
+import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { nextCertificate, presentedCertificate } from "./presented-certificate.ts";
 import { startRunningBroker } from "./running-broker.ts";
@@ -17,6 +34,7 @@ import { scenario } from "./scenario.ts";
 
 const servername = "mqtt.example.test";
 const host = "127.0.0.1";
+const dayMilliseconds = 86_400_000;
 const patient = { within: 120_000 };
 
 let shared: Promise<Pebble> | undefined;
@@ -138,13 +156,132 @@ scenario(
   patient,
 );
 
-/** The system clock, with a wall time that a test can move. */
+/** The system clock, whose time a test can move without firing timers. */
 class MovableClock implements Clock {
   aheadMilliseconds = 0;
-  readonly now = (): number => systemClock.now();
+  /** Grows with every poll. */
+  timers = 0;
+  readonly now = (): number => systemClock.now() + this.aheadMilliseconds;
   readonly wallTime = (): number => systemClock.wallTime() + this.aheadMilliseconds;
-  readonly after: Clock["after"] = (milliseconds, run) => systemClock.after(milliseconds, run);
+  readonly after: Clock["after"] = (milliseconds, run) => {
+    this.timers++;
+    // Polls and heartbeats are faster. Timeouts keep their length.
+    return systemClock.after(milliseconds <= 5000 ? milliseconds / 20 : milliseconds, run);
+  };
+
+  /** Waits for several polls. */
+  async polled(): Promise<void> {
+    const wanted = this.timers + 5;
+    await eventually(() => assert.ok(this.timers >= wanted));
+  }
 }
+
+interface Orderer extends AsyncDisposable {
+  readonly automatic: AutomaticCertificate;
+  readonly certificateFile: string;
+  /** The messages and reasons that it has logged. */
+  readonly log: readonly string[];
+}
+
+/** Runs automatic TLS without a broker. */
+async function startOrderer(
+  settings: ConfigOverrides,
+  clock: Clock,
+  cluster: AutomaticCertificateOptions["cluster"] = null,
+): Promise<Orderer> {
+  const config = createConfig(settings);
+  const files = acmeFilesOf(config) ?? assert.fail();
+  const log: string[] = [];
+  const note = (message: string, fields: LogFields = {}): void => void log.push(`${message} ${fields["reason"] ?? ""}`);
+  const logger = { ...silentLogger, info: note, warn: note, error: note };
+  const own = { config: config.acme ?? assert.fail(), files, listenerAddress: () => null };
+  const automatic = await AutomaticCertificate.start({ ...own, clock, logger, random: new SeededRandom(1), cluster });
+  return { automatic, certificateFile: files.certificateFile, log, [Symbol.asyncDispose]: () => automatic.close() };
+}
+
+function ordersOf({ log }: Orderer): number {
+  return log.filter((line) => line.includes("ordering")).length;
+}
+
+scenario(
+  "a failed renewal keeps the old certificate, backs off across a restart, and recovers",
+  async () => {
+    const pebble = await sharedPebble();
+    const name = "failing.example.test";
+    const settings = withAcme(pebble.settings(name));
+    const clock = new MovableClock();
+    let before: string;
+    {
+      await using first = await startOrderer(settings, clock);
+      before = await eventually(() => readFileSync(first.certificateFile, "utf8"));
+      await pebble.changeDns("add-a", { host: name, addresses: ["127.0.0.9"] });
+      clock.aheadMilliseconds = 61 * dayMilliseconds;
+      await eventually(() => assert.equal(first.automatic.status.failures, 1));
+      assert.match(first.log.join(), /order failed.*validation of failing\.example\.test failed/);
+      await clock.polled();
+      assert.equal(ordersOf(first), 2);
+    }
+    await pebble.changeDns("clear-a", { host: name });
+    await using second = await startOrderer(settings, clock);
+    await clock.polled();
+    assert.deepEqual([ordersOf(second), readFileSync(second.certificateFile, "utf8")], [0, before]);
+    clock.aheadMilliseconds += 61_000;
+    await eventually(() => assert.notEqual(readFileSync(second.certificateFile, "utf8"), before));
+  },
+  patient,
+);
+
+scenario(
+  "a CA's rate limit delays the next order until its Retry-After",
+  async () => {
+    using authority = new TestAuthority();
+    const { certFile, keyFile } = authority.server();
+    await using ca = createServer({ cert: readFileSync(certFile), key: readFileSync(keyFile) }, (_, response) => {
+      response.writeHead(429, { "retry-after": "7200" }).end('{"detail":"too many requests"}');
+    });
+    await once(ca.listen(0, host), "listening");
+    const directory = `https://${host}:${(ca.address() as AddressInfo).port}/dir`;
+    const acme = { domains: [servername], directory, ca_file: authority.caFile, addr: `${host}:${await freePort()}` };
+    const clock = new MovableClock();
+    await using orderer = await startOrderer(withAcme(acme), clock);
+    await eventually(() => assert.equal(orderer.automatic.status.failures, 1));
+    clock.aheadMilliseconds = 3_600_000;
+    await clock.polled();
+    assert.equal(ordersOf(orderer), 1);
+    clock.aheadMilliseconds = 7_201_000;
+    await eventually(() => assert.equal(ordersOf(orderer), 2));
+  },
+  patient,
+);
+
+scenario(
+  "another node takes over the order of a node that has lost its cluster",
+  async () => {
+    const pebble = await sharedPebble();
+    const document = new MemoryDocument();
+    const cutOff: SharedDocument = {
+      peers: () => [],
+      async read() {
+        const found = await document.read();
+        if (found.text?.includes('"owner"') === true) throw new Error("no quorum");
+        return found;
+      },
+      replace: (version, text) => document.replace(version, text),
+    };
+    const clock = new MovableClock();
+    const settings = (): ConfigOverrides => withAcme(pebble.settings(servername));
+    {
+      await using lost = await startOrderer(settings(), clock, { node: "a", documentOf: () => cutOff });
+      await eventually(() => assert.equal(ordersOf(lost), 1));
+    }
+    await using successor = await startOrderer(settings(), clock, { node: "b", documentOf: () => document });
+    await clock.polled();
+    assert.equal(ordersOf(successor), 0);
+    clock.aheadMilliseconds = 61_000;
+    await eventually(() => assert.ok(successor.automatic.status.hasCertificate));
+  },
+  patient,
+);
 
 scenario(
   "a renewal reaches every shard and disconnects no client",
@@ -154,22 +291,17 @@ scenario(
     const config = createConfig({ ...settings, shards: 2, ...transportUnderTest() });
     // The shards of a broker cannot have a test's clock, so the order runs beside the broker, on the same files.
     const clock = new MovableClock();
-    const files = acmeFilesOf(config) ?? assert.fail();
     const threads = { config, count: 2, logger: silentLogger, clock: systemClock, listeners: sharedPorts };
     await using broker = await ThreadedBroker.start(threads);
     const target = { port: broker.listeners[0]?.port ?? 0, servername, ca: pebble.rootPem };
     assert.equal(await presentedCertificate(target), null, "no handshake succeeds before the first order");
-    const services = { clock, logger: silentLogger, random: new SeededRandom(1), cluster: null };
-    const acme = { config: config.acme ?? assert.fail(), files, listenerAddress: () => null };
-    const automatic = await AutomaticCertificate.start({ ...acme, ...services });
-    await using cleanup = new AsyncDisposableStack();
-    cleanup.defer(() => automatic.close());
+    await using _orderer = await startOrderer(settings, clock);
     const before = await nextCertificate(target);
     await broker.reload();
     const options = { protocol: "mqtts", servername, ca: pebble.rootPem } as const;
     await using early = await MqttJs.connected({ host, port: target.port }, 5, options);
     await early.client.subscribeAsync("t");
-    clock.aheadMilliseconds = 61 * 86_400_000;
+    clock.aheadMilliseconds = 61 * dayMilliseconds;
     const { serialNumber } = await nextCertificate(target, before);
     // The kernel spreads the connections, so twenty in a row include both shards.
     for (let inRow = 0; inRow < 20;) {

@@ -18,7 +18,7 @@ const englishAlerts: AlertTexts = {
   eventLoopLate: ["The event loop is delayed.", "Look for a flooding client or a slow hook, or add shards."],
   certificateExpiring: [
     "A certificate expires soon or has expired:",
-    "The broker reloads the file when you replace it.",
+    "The broker reloads the file when you replace it. A cluster certificate needs a restart.",
   ],
   clientIdConflict: ["Several devices share a client identifier:", "They disconnect each other."],
   connectionsRefused: ["Connections are being refused.", ""],
@@ -36,7 +36,7 @@ const chineseAlerts: AlertTexts = {
   flowOrphaned: ["数据流存在孤立队列：", "请迁移或删除其中的消息。"],
   hookErrors: ["钩子出错：", ""],
   eventLoopLate: ["事件循环出现延迟。", "请检查发送过快的客户端或耗时的钩子，或增加分片。"],
-  certificateExpiring: ["证书即将过期或已过期：", "替换文件后，服务器会自动重新加载。"],
+  certificateExpiring: ["证书即将过期或已过期：", "替换文件后，服务器会自动重新加载。集群证书需要重启才能生效。"],
   clientIdConflict: ["多台设备使用同一个客户端标识符：", "它们会互相挤下线。"],
   connectionsRefused: ["有连接被拒绝。", ""],
 };

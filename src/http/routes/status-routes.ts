@@ -55,7 +55,7 @@ const messages: Readonly<Record<AlertKind, (subject: string) => string>> = {
   flowOrphaned: (flow) => `the flow ${flow} has an orphaned queue`,
   hookErrors: (point) => `a hook fails in ${point}`,
   eventLoopLate: () => "the event loop is delayed by more than 100 ms",
-  certificateExpiring: (listener) => `a certificate of the listener ${listener} has expired or expires within 14 days`,
+  certificateExpiring: (name) => `a certificate of ${name} has expired or expires within 14 days`,
   clientIdConflict: (clientId) => `several devices use the client identifier ${clientId}`,
   connectionsRefused: () => "connections are being refused",
 };

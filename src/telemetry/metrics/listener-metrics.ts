@@ -1,4 +1,6 @@
+import { certificateUses } from "../../broker/mod.ts";
 import { handshakeFailures } from "../../listener/mod.ts";
+import { certificateExpiries } from "../certificate-expiry.ts";
 import type { ReadMetric } from "./metric.ts";
 
 /** Metrics of the handshakes that precede MQTT, and of certificates. */
@@ -33,5 +35,37 @@ export const listenerMetrics: readonly ReadMetric[] = [
       gauges.listeners.flatMap(({ name, certificates }) =>
         certificates.map(({ file, daysLeft }) => ({ labels: { listener: name, file }, value: daysLeft })),
       ),
+  },
+  {
+    type: "gauge",
+    name: "akasa_certificate_expires_in_seconds",
+    unit: "seconds",
+    help: "Time until a certificate chain or CA expires, for every certificate in use. Negative after the expiry.",
+    labels: { use: certificateUses, name: [], file: [] },
+    read: ({ gauges, certificates }) =>
+      certificateExpiries(gauges.listeners, certificates).map(({ use, name, file, daysLeft }) => ({
+        labels: { use, name, file },
+        value: Math.round(daysLeft * 86_400),
+      })),
+  },
+  {
+    type: "gauge",
+    name: "akasa_certificate_expiring",
+    unit: "certificates",
+    help: "1 if a certificate expires within 14 days. A short-lived automatic certificate counts in its last sixth.",
+    labels: { use: certificateUses, name: [], file: [] },
+    read: ({ gauges, certificates }) =>
+      certificateExpiries(gauges.listeners, certificates).map(({ use, name, file, isExpiring }) => ({
+        labels: { use, name, file },
+        value: Number(isExpiring),
+      })),
+  },
+  {
+    type: "gauge",
+    name: "akasa_acme_failed_orders",
+    unit: "orders",
+    help: "Failed orders of the automatic certificate since the last success.",
+    labels: {},
+    read: ({ certificates }) => certificates?.acme?.failures ?? 0,
   },
 ];
