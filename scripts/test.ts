@@ -51,6 +51,7 @@ const fixedShardTests = [
   "bridge",
   "clock-steps",
   "cluster",
+  "complete-backup",
   "container-memory",
   "dashboard",
   "definition-policy",

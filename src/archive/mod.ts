@@ -10,3 +10,8 @@ export { describeMissing, type MissingMessages } from "./missing-messages.ts";
 export { type FolderSummary, inspectFolder, type SessionSummary } from "./inspect-folder.ts";
 export { viewFolder } from "./open-folder.ts";
 export { describeLoss, repairFolder } from "./repair-folder.ts";
+export { BackupFiles } from "./complete/backup-files.ts";
+export { backupEnd, type Manifest } from "./complete/backup-format.ts";
+export { BackupReader } from "./complete/backup-reader.ts";
+export type { BackupSource } from "./complete/collect-files.ts";
+export { RestoreTarget } from "./complete/restore-target.ts";

@@ -130,7 +130,7 @@ function* replacementSteps(replacement: Replacement): Generator<Flush, void, voi
 }
 
 /** Follows symbolic links, even to a file that does not exist yet. */
-function targetOf(path: string): string {
+export function targetOf(path: string): string {
   if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return path;
   // Throws if the links form a loop.
   if (statSync(path, { throwIfNoEntry: false }) !== undefined) return realpathSync.native(path);

@@ -75,6 +75,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
   ],
   Data: [
     ["backup", async () => (await import("./commands/backup.ts")).addBackup],
+    ["restore", async () => (await import("./commands/restore.ts")).addRestore],
     ["inspect", async () => (await import("./commands/inspect.ts")).addInspect],
     ["repair", async () => (await import("./commands/repair.ts")).addRepair],
     ["export", async () => (await import("./commands/export.ts")).addExport],

@@ -20,3 +20,4 @@ export { fieldsOf, type RuleFields, ruleWordsProblem } from "./files/rule-edits.
 export { parseUserList, secretsCsv } from "./files/user-csv.ts";
 export type { Health } from "./health.ts";
 export { isRole, type Role, roles } from "./auth/role.ts";
+export type { BrokerOrigin } from "./routes/backup-routes.ts";

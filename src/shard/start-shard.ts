@@ -132,6 +132,8 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws AkasaError `usage`: no other node can take the clients, or this broker is not a cluster node
    */
   changeDrain(change: DrainChange): Promise<DrainStatus>;
+  /** The cluster-wide bans, in the format of a bans file. Empty or absent for a standalone broker. */
+  readonly clusterBans?: string;
   /** Changes configuration files on all nodes. Null or absent for a standalone broker. */
   readonly clusterFiles?: ClusterFiles | null;
   /** The transport of plaintext listeners, and why it was chosen. */

@@ -97,6 +97,10 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
     return this.#peers?.cluster ?? null;
   }
 
+  get clusterBans(): string {
+    return this.#peers?.bans.text ?? "";
+  }
+
   changeCluster(change: ClusterChange): Promise<ClusterAddresses> {
     return this.#peers === null ? noCluster() : this.#peers.change(change);
   }

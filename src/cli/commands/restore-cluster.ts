@@ -33,7 +33,8 @@ export async function restoreFrom(source: string, { config: file }: { readonly c
       `The data directory is ${safeText(resolve(config.data_dir))}.\n` +
       "Start this node first, then the other nodes with empty data directories.\n" +
       "Users, access rules, API keys, rules and flows are files, and are not part of a backup. The new cluster uses each " +
-      "node's files as they are: copy the current files to every node first, or removed users can log in again.\n",
+      "node's files as they are: copy the current files to every node first, or removed users can log in again.\n" +
+      "akasa backup --complete includes these files.\n",
   );
   reportMissing(result);
 }

@@ -5,6 +5,7 @@ import { etcdUrls, nodeName } from "../../config/mod.ts";
 import { DiskStore, type LogPosition } from "../../store/mod.ts";
 import { EtcdClient, EtcdUnavailable } from "../etcd/etcd-client.ts";
 import {
+  bansKey,
   encoded,
   type EtcdRange,
   type EtcdTransaction,
@@ -30,7 +31,11 @@ export interface RestoreDependencies<Result> extends RecoveryDependencies {
    * @param scratch a path that does not exist yet, and is deleted afterwards
    */
   readonly fill: (folder: string, scratch: string) => Promise<Result>;
+  /** The cluster-wide bans, in the format of a bans file. Default: none. */
+  readonly bans?: string;
 }
+
+type RestoreOptions = MemberOptions & { readonly bans: string };
 
 /** The node list of a cluster that was created by a restore. */
 interface RestoredList extends NodeList {
@@ -50,7 +55,7 @@ const writeMilliseconds = 30_000;
  */
 export async function restoreCluster<Result>(
   config: ClusterNodeConfig,
-  { fill, clock, logger }: RestoreDependencies<Result>,
+  { fill, clock, logger, bans = "" }: RestoreDependencies<Result>,
 ): Promise<{ readonly node: string; readonly result: Result }> {
   const { cluster, data_dir: path } = config;
   const name = await ownName(cluster);
@@ -62,7 +67,7 @@ export async function restoreCluster<Result>(
   await checkOwner(path, path);
   const tls = readClusterTls(cluster);
   const client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls });
-  const options = { config, name, tls, client, clock, logger, isStopping: () => false };
+  const options = { config, name, tls, client, clock, logger, bans, isStopping: () => false };
   try {
     return { node: name, result: await keepProcessAlive(() => restore(options, fill)) };
   } catch (error) {
@@ -73,7 +78,7 @@ export async function restoreCluster<Result>(
   }
 }
 
-async function restore<Result>(options: MemberOptions, fill: RestoreDependencies<Result>["fill"]): Promise<Result> {
+async function restore<Result>(options: RestoreOptions, fill: RestoreDependencies<Result>["fill"]): Promise<Result> {
   const { config } = options;
   const isManaged = config.cluster.etcd.length === 0;
   await (isManaged ? checkPeersStopped(options) : replaceableRevision(options));
@@ -108,7 +113,7 @@ async function checkPeersStopped(options: MemberOptions): Promise<void> {
 }
 
 /** Creates an etcd cluster whose only member is this node's. The other storage nodes add theirs when they start. */
-async function createManagedLog(options: MemberOptions): Promise<LogPosition> {
+async function createManagedLog(options: RestoreOptions): Promise<LogPosition> {
   // Check again, because an import can take long.
   await checkPeersStopped(options);
   const etcd = await RecoveryEtcd.open(options);
@@ -121,7 +126,7 @@ async function createManagedLog(options: MemberOptions): Promise<LogPosition> {
 }
 
 /** Writes the node list of the new cluster, and returns the position at which its log starts. */
-async function createLog(options: MemberOptions): Promise<LogPosition> {
+async function createLog(options: RestoreOptions): Promise<LogPosition> {
   const { config, name, client } = options;
   const write = (path: string, body: object): Promise<unknown> => client.call(path, body, writeMilliseconds);
   const revision = await replaceableRevision(options);
@@ -132,7 +137,8 @@ async function createLog(options: MemberOptions): Promise<LogPosition> {
   const nodes = config.cluster.nodes.map(nodeName);
   const list: RestoredList = { ...initialNodeList(nodes, config.cluster.storage_nodes), restoredOn: name };
   const compare = [{ key: encoded(listKey), target: "MOD", result: "EQUAL", mod_revision: revision }];
-  const answer = (await write("/v3/kv/txn", { compare, success: [putOf(listKey, list)] })) as EtcdTransaction;
+  const bans = { request_put: { key: encoded(bansKey), value: encoded(options.bans) } };
+  const answer = (await write("/v3/kv/txn", { compare, success: [putOf(listKey, list), bans] })) as EtcdTransaction;
   if (answer.succeeded !== true) throw clusterExists();
   return { log: BigInt(list.log), position: Number(answer.header.revision) };
 }

@@ -3,6 +3,7 @@ import { Type } from "typebox";
 import type { Clock, Logger } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { type Config, durabilityLevels } from "../../config/mod.ts";
+import { localOwner } from "../auth/local-commands.ts";
 import { BackupOutcomes, downloadIdIn } from "../files/backup-outcomes.ts";
 import { backupOf, removeCopies } from "../files/backup.ts";
 import { type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
@@ -15,12 +16,25 @@ const backupsMax = 4;
 /** Time that the client has to read each 256 KiB chunk. */
 const readTimeoutSeconds = 60;
 
-/** Registers the /backup route. */
+/** How a running broker was started. With it, a local command finds the same files as the broker. */
+export interface BrokerOrigin {
+  /** The working directory. */
+  readonly directory: string;
+  /** The configuration file, or null. */
+  readonly file: string | null;
+  /** The `AKASA_` variables, which may contain secrets. */
+  readonly env: Readonly<Record<string, string | undefined>>;
+  /** See {@link backupObstacle}. */
+  readonly storeObstacle: string | null;
+  readonly clusterBans: string;
+}
+
+/** Registers the /backup routes. */
 export function addBackupRoutes(
   api: FastifyInstance,
   files: Pick<ConfiguredFiles, "control" | "clock">,
   logger: Logger,
-  broker: Pick<Broker, "cluster"> & Partial<Pick<Broker, "call">> = { cluster: null },
+  broker: Pick<Broker, "cluster"> & Partial<Pick<Broker, "call" | "clusterBans">> = { cluster: null },
 ): void {
   const downloads = new Downloads(api);
   const outcomes = new BackupOutcomes(api);
@@ -29,6 +43,17 @@ export function addBackupRoutes(
   // tables. This broker holds the data directory by now, so no other process has a backup in it.
   const started = files.control?.current;
   const cleaned = started !== undefined && storesAnything(started) ? removeCopies(started) : Promise.resolve();
+  api.get("/backup/origin", { config: { role: "admin" }, schema: { hide: true } }, async ({ owner }) => {
+    if (owner !== localOwner) throw new Problem("not-allowed", "only a command on the broker's machine can do this");
+    logger.info("complete backup requested");
+    return {
+      directory: process.cwd(),
+      file: files.control?.file ?? null,
+      env: Object.fromEntries(Object.entries(process.env).filter(([name]) => name.startsWith("AKASA_"))),
+      storeObstacle: backupObstacle(configOf(files), broker),
+      clusterBans: broker.clusterBans ?? "",
+    } satisfies BrokerOrigin;
+  });
   api.get(
     "/backup",
     {
