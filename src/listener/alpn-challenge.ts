@@ -9,8 +9,9 @@ export const acmeProtocol = "acme-tls/1";
 /**
  * Returns the `ALPNCallback` of such a listener.
  * @param file has the pending challenges as JSON: pairs of a name and a key with its certificate
+ * @param onChallenge called when the current handshake has got the certificate of a challenge
  */
-export function alpnCallbackFor(file: string): NonNullable<TlsOptions["ALPNCallback"]> {
+export function alpnCallbackFor(file: string, onChallenge: () => void): NonNullable<TlsOptions["ALPNCallback"]> {
   return function (this: TLSSocket, { servername, protocols }) {
     // Other listeners ignore ALPN, but this one must select a protocol. Akasa has no HTTP/2.
     if (!protocols.includes(acmeProtocol)) return protocols.find((protocol) => protocol !== "h2");
@@ -18,6 +19,7 @@ export function alpnCallbackFor(file: string): NonNullable<TlsOptions["ALPNCallb
       const pem = new Map(JSON.parse(readFileSync(file, "utf8")) as [string, string][]).get(servername.toLowerCase());
       if (pem === undefined) return undefined;
       this.setKeyCert({ key: pem, cert: pem });
+      onChallenge();
       return acmeProtocol;
     } catch {
       // There is no challenge, so the handshake fails.

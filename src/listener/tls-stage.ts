@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import type { X509Certificate } from "node:crypto";
-import { createServer, type Server, type TLSSocket } from "node:tls";
+import { createServer, type SecureContext, type Server, type TLSSocket } from "node:tls";
 import type { Clock } from "../base/mod.ts";
 import { acmeProtocol, alpnCallbackFor } from "./alpn-challenge.ts";
 import { certified, type IdentityPart, readCertificate } from "./certificate.ts";
@@ -36,6 +36,8 @@ export class TlsStage {
   readonly #pskIdentities = new WeakMap<TLSSocket, TlsCredential & { readonly kind: "psk" }>();
   /** The material with which each handshake began. A reload does not affect a running handshake. */
   readonly #materials = new WeakMap<IncomingConnection, TlsMaterial>();
+  /** The connections of a CA that validates tls-alpn-01. */
+  readonly #challenged = new WeakSet<IncomingConnection>();
   #material: TlsMaterial;
 
   constructor(material: TlsMaterial, clients: ClientCertificates, next: Stage, clock: Clock) {
@@ -49,8 +51,10 @@ export class TlsStage {
       // Reject clients here, to distinguish and count missing and invalid certificates. node:tls would close the
       // connection without reporting why. The drawback is that the client gets no alert.
       rejectUnauthorized: false,
-      SNICallback: (serverName, callback) => callback(null, this.#material.contextFor(serverName) ?? undefined),
-      ...(material.challengesFile === null ? {} : { ALPNCallback: alpnCallbackFor(material.challengesFile) }),
+      SNICallback: (serverName, callback) => callback(null, this.#contextFor(serverName)),
+      ...(material.challengesFile === null
+        ? {}
+        : { ALPNCallback: alpnCallbackFor(material.challengesFile, () => this.#noteChallenge()) }),
       ...(material.preSharedKeys === null
         ? {}
         : { pskCallback: (socket: TLSSocket, identity: string) => this.#keyOf(socket, identity) }),
@@ -75,6 +79,18 @@ export class TlsStage {
     this.#materials.set(connection, this.#material);
     this.#incoming.run(connection, () => this.#server.emit("connection", connection.socket));
   };
+
+  #noteChallenge(): void {
+    const connection = this.#incoming.getStore();
+    if (connection !== undefined) this.#challenged.add(connection);
+  }
+
+  /** In TLS 1.3 this runs after the ALPN callback, and must not replace the certificate of a challenge. */
+  #contextFor(serverName: string): SecureContext | undefined {
+    const connection = this.#incoming.getStore();
+    if (connection !== undefined && this.#challenged.has(connection)) return undefined;
+    return this.#material.contextFor(serverName) ?? undefined;
+  }
 
   #keyOf(socket: TLSSocket, identity: string): Buffer | null {
     const key = this.#material.preSharedKeys?.get(identity) ?? null;

@@ -13,6 +13,7 @@ import {
   type SharedDocument,
 } from "../../src/acme/mod.ts";
 import { type Clock, type LogFields, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
+import { startBroker } from "../../src/broker/mod.ts";
 import { acmeFilesOf, createConfig } from "../../src/config/mod.ts";
 import { sendHttpRequest } from "../../src/runtime/mod.ts";
 import { sharedPorts, ThreadedBroker } from "../../src/threads/mod.ts";
@@ -40,6 +41,26 @@ const patient = { within: 120_000 };
 let shared: Promise<Pebble> | undefined;
 const sharedPebble = (): Promise<Pebble> => (shared ??= Pebble.start());
 after(async () => (await shared?.catch(() => null))?.[Symbol.asyncDispose]());
+
+/** The system clock, whose time a test can move without firing timers. */
+class MovableClock implements Clock {
+  aheadMilliseconds = 0;
+  /** Grows with every poll. */
+  timers = 0;
+  readonly now = (): number => systemClock.now() + this.aheadMilliseconds;
+  readonly wallTime = (): number => systemClock.wallTime() + this.aheadMilliseconds;
+  readonly after: Clock["after"] = (milliseconds, run) => {
+    this.timers++;
+    // Polls and heartbeats are faster. Timeouts keep their length.
+    return systemClock.after(milliseconds <= 5000 ? milliseconds / 20 : milliseconds, run);
+  };
+
+  /** Waits for several polls. */
+  async polled(): Promise<void> {
+    const wanted = this.timers + 5;
+    await eventually(() => assert.ok(this.timers >= wanted));
+  }
+}
 
 function withAcme(acme: NonNullable<ConfigOverrides["acme"]>, port = 0): ConfigOverrides {
   const listeners = { mqtts: { addr: `${host}:${port}` } };
@@ -112,16 +133,25 @@ scenario(
 );
 
 scenario(
-  "tls-alpn-01 works on the port of a listener, which also serves clients that use ALPN",
+  "tls-alpn-01 obtains and renews on the port of a listener, which also serves clients that use ALPN",
   async () => {
     const pebble = await sharedPebble();
     const { tls: port } = pebble.ports;
     const acme = { ...pebble.settings(servername, "second.example.test"), addr: `${host}:${port}` };
-    await using running = await startRunningBroker(withAcme({ ...acme, challenge: "tls-alpn-01" }, port));
+    const clock = new MovableClock();
+    const config = createConfig({ ...withAcme({ ...acme, challenge: "tls-alpn-01" }, port), shards: 1 });
+    const wallTimeOnly = { ...systemClock, wallTime: clock.wallTime };
+    await using _broker = await startBroker(config, { clock: wallTimeOnly });
     const trust = { servername: "second.example.test", ca: pebble.rootPem };
-    await nextCertificate({ port, ...trust });
-    await using device = await MqttJs.connected(running, 5, { protocol: "mqtts", ...trust, ALPNProtocols: ["mqtt"] });
-    assert.ok(device.client.connected);
+    const first = await nextCertificate({ port, ...trust });
+    await using device = await MqttJs.connected({ host, port }, 5, {
+      protocol: "mqtts",
+      ...trust,
+      ALPNProtocols: ["mqtt"],
+    });
+    clock.aheadMilliseconds = 61 * dayMilliseconds;
+    await nextCertificate({ port, ...trust }, first);
+    await device.client.publishAsync("t", "still connected", { qos: 1 });
   },
   patient,
 );
@@ -155,26 +185,6 @@ scenario(
   },
   patient,
 );
-
-/** The system clock, whose time a test can move without firing timers. */
-class MovableClock implements Clock {
-  aheadMilliseconds = 0;
-  /** Grows with every poll. */
-  timers = 0;
-  readonly now = (): number => systemClock.now() + this.aheadMilliseconds;
-  readonly wallTime = (): number => systemClock.wallTime() + this.aheadMilliseconds;
-  readonly after: Clock["after"] = (milliseconds, run) => {
-    this.timers++;
-    // Polls and heartbeats are faster. Timeouts keep their length.
-    return systemClock.after(milliseconds <= 5000 ? milliseconds / 20 : milliseconds, run);
-  };
-
-  /** Waits for several polls. */
-  async polled(): Promise<void> {
-    const wanted = this.timers + 5;
-    await eventually(() => assert.ok(this.timers >= wanted));
-  }
-}
 
 interface Orderer extends AsyncDisposable {
   readonly automatic: AutomaticCertificate;
