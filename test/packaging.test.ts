@@ -51,3 +51,9 @@ describe("the configurations that come with containers", () => {
 it("the Debian package comes with a configuration that can be started", () => {
   assert.deepEqual(loadConfig({ file: join(packaging, "debian/akasa.yaml"), env: {} }).warnings, []);
 });
+
+it("the Debian package serves the dashboard on loopback, and can store what is created there", () => {
+  const { config } = loadConfig({ file: join(packaging, "debian/akasa.yaml"), env: {} });
+  assert.equal(config.listeners.http?.addr, "127.0.0.1:8881");
+  assert.equal(config.auth.password_file, "/var/lib/akasa/managed/passwords");
+});

@@ -91,7 +91,9 @@ export function LogIn() {
             <p>
               {labels.keyHelp} <Code>akasa api-key create NAME --role admin</Code>
             </p>
-            <p>{labels.linkHelp}</p>
+            <p>
+              {labels.linkHelp} <Code>akasa dashboard</Code>
+            </p>
           </div>
         )}
       </form>

@@ -14,6 +14,7 @@ import { Code, CodeBlock } from "../ui/code.tsx";
 import { confirm, Dialog } from "../ui/dialog.tsx";
 import { EmptyState, Loading } from "../ui/empty-state.tsx";
 import { Field } from "../ui/field.tsx";
+import { SetupSteps } from "../ui/not-configured.tsx";
 import { payloadText } from "../ui/format.ts";
 import { Notice, Problem } from "../ui/problem.tsx";
 import { Tabs } from "../ui/tabs.tsx";
@@ -99,10 +100,8 @@ export function MissingSetting(props: { title: string; directory: "flows" | "rul
   const labels = texts();
   return (
     <Dialog title={props.title} onClose={props.onClose}>
-      <EmptyState icon={Settings} title={labels.settingNeeded}>
-        {labels.settingHelp}
-      </EmptyState>
-      <CodeBlock text={`${props.directory}_dir: ./${props.directory}`} />
+      <EmptyState icon={Settings} title={labels.settingNeeded} />
+      <SetupSteps feature={props.directory} />
     </Dialog>
   );
 }

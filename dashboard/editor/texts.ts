@@ -23,7 +23,6 @@ export const texts = defineTexts({
     previewHelp: "Runs on live messages. Nothing is written.",
     waiting: "Waiting for a matching message…",
     settingNeeded: "One setting is needed first",
-    settingHelp: "Add this line to the configuration file, and restart the broker.",
   },
   zh: {
     view: "编辑器",
@@ -47,6 +46,5 @@ export const texts = defineTexts({
     previewHelp: "使用实时消息试运行，不会写入任何数据。",
     waiting: "正在等待匹配的消息…",
     settingNeeded: "需要先添加一项设置",
-    settingHelp: "请将下面一行加入配置文件，然后重启服务器。",
   },
 });

@@ -11,6 +11,8 @@ RUN --mount=type=bind,source=release,target=/release \
     apt-get install -y --no-install-recommends etcd-server /release/akasa_*_$(dpkg --print-architecture).deb && \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/*.log /var/log/apt /var/cache/ldconfig/aux-cache
 COPY packaging/container/akasa.yaml /etc/akasa/akasa.yaml
+COPY packaging/container/akasa.yaml /usr/share/akasa/container.yaml
+COPY --chmod=755 packaging/container/entry-point.sh /usr/local/bin/akasa-entry-point
 USER 1883:1883
 # Warm the compile cache so that the container starts quickly even with a read-only file system.
 ENV NODE_COMPILE_CACHE=/var/cache/akasa
@@ -21,6 +23,7 @@ RUN AKASA_AUTH_ENABLE=false AKASA_DATA_DIR=/tmp/data \
 WORKDIR /etc/akasa
 VOLUME /var/lib/akasa
 EXPOSE 1883
-HEALTHCHECK --interval=30s --timeout=5s --start-period=10s CMD ["akasa", "health", "--config", "/etc/akasa/akasa.yaml"]
-ENTRYPOINT ["akasa"]
+HEALTHCHECK --interval=30s --timeout=5s --start-period=10s \
+    CMD ["akasa-entry-point", "health", "--config", "/etc/akasa/akasa.yaml"]
+ENTRYPOINT ["akasa-entry-point"]
 CMD ["start", "--config", "/etc/akasa/akasa.yaml"]

@@ -1,5 +1,5 @@
 # Default configuration of the image; mount your own file over it. `akasa default-config` prints every key.
-# You must set auth.enable, here or as AKASA_AUTH_ENABLE, because the listener is reachable from outside the container.
+# Unless AKASA_AUTH_ENABLE is set, the entry point adds authentication, managed files and the dashboard to this file.
 
 listeners:
   mqtt: { addr: "0.0.0.0:1883" }

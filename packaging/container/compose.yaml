@@ -11,7 +11,8 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     environment:
-      # Before you remove "127.0.0.1:" below, set this to true and add auth.password_file to your configuration.
+      # Remove this variable to require passwords and to serve the dashboard; see docs/guide/service.md. Do that before
+      # you remove "127.0.0.1:" from the MQTT port. For the dashboard, also publish "127.0.0.1:8881:8881".
       AKASA_AUTH_ENABLE: "false"
     ports: ["127.0.0.1:1883:1883"]
     volumes: ["data:/var/lib/akasa"]

@@ -39,6 +39,8 @@ function fillTree(tree: string, source: string): void {
   take("akasa.sh", "usr/bin/akasa");
   take("akasa.service", "lib/systemd/system/akasa.service");
   take("akasa.yaml", "etc/akasa/akasa.yaml");
+  // `akasa init --service` recognizes an unchanged configuration by this copy.
+  take("akasa.yaml", "usr/share/akasa/akasa.yaml");
   take("logrotate", "etc/logrotate.d/akasa");
   take("copyright", "usr/share/doc/akasa/copyright");
   take("lintian-overrides", "usr/share/lintian/overrides/akasa");

@@ -8,3 +8,4 @@ export { type Rule } from "./rule.ts";
 export type { RuleSet } from "./rule-set.ts";
 export { noRules } from "./rule-text.ts";
 export { AddressSet, type Subject } from "./subject.ts";
+export { mayPublishAnything, type NewUser } from "./may-publish.ts";

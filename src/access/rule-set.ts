@@ -53,12 +53,12 @@ export class RuleSet {
   }
 
   /** Returns the rules that apply to the client, in evaluation order, without the shared rules. */
-  bind(subject: Subject): BoundRule[] {
+  bind(subject: Subject, applies?: (rule: Rule) => boolean): BoundRule[] {
     const own = subject.userName === null ? [] : this.#userRules.of(subject.userName).map((index) => this.#rule(index));
     const rules = own.length === 0 ? this.#globalRules : [...this.#globalRules, ...own].toSorted(inOrder);
     const bound: BoundRule[] = [];
     for (const rule of rules) {
-      const one = concerns(rule.who, subject) ? bindRule(rule, subject) : null;
+      const one = (applies?.(rule) ?? concerns(rule.who, subject)) ? bindRule(rule, subject) : null;
       if (one !== null) bound.push(one);
     }
     return bound;

@@ -101,6 +101,11 @@ export function contextOf({ url: wanted, key: given, cafile }: ApiOptions): Save
 export function targetOf(options: ApiOptions): SavedContext | LocalBroker {
   const { url, key, dataDir } = options;
   if (dataDir === undefined && ((url ?? key) !== undefined || readContext() !== null)) return contextOf(options);
+  return localBrokerOf(dataDir);
+}
+
+/** @throws CommandError if no broker runs on this machine; AkasaError if its key file is unreadable */
+export function localBrokerOf(dataDir: string | undefined): LocalBroker {
   const local = findLocalBroker(dataDir);
   if (local !== null) return local;
   throw new CommandError(

@@ -6,9 +6,8 @@ import type { Socket } from "node:net";
 import { resolve } from "node:path";
 import { Readable } from "node:stream";
 import { AkasaError, readTextFile, systemClock } from "../base/mod.ts";
-import { readYaml } from "../config/mod.ts";
+import { installed, inWorkingDirectory, readYaml } from "../config/mod.ts";
 import { connectControlChannel, type ControlKey, readControlKey } from "../daemon/mod.ts";
-import { installed, inWorkingDirectory } from "./default-paths.ts";
 
 /** A broker on this machine. */
 export interface LocalBroker {

@@ -14,13 +14,11 @@ Getting started:
   akasa pub -t greetings/all -m hello          in a third terminal: publish a message
 
 Next steps:
-  akasa default-config > akasa.yaml            write a file that documents every setting
-  akasa check-config akasa.yaml                validate the file
-  akasa insert-password --create --path passwords --username ann
-  akasa users add pump-7 --generate --path passwords    add a device, and print its secret
+  akasa init                                   write akasa.yaml for the network, with passwords and TLS
   akasa start --config akasa.yaml
-  akasa explain publish --config akasa.yaml --user ann --topic a/b    show which access rule applies
-  akasa inspect akasa-data                     summarize the data of a stopped broker
+  akasa users add pump-7 --generate            add a device, and print its secret
+  akasa status                                 show the clients, rates and problems
+  akasa dashboard                              print a login link for the dashboard
 `;
 
 type Add = (program: Command) => void;
@@ -32,6 +30,7 @@ type Loader = readonly [names: string, load: (signals: BrokerSignals | null) => 
 const groups: Readonly<Record<string, readonly Loader[]>> = {
   Server: [
     ["start", async (signals) => startWith((await import("./commands/start.ts")).addStart, signals)],
+    ["init", async () => (await import("./commands/init.ts")).addInit],
     ["default-config", async () => (await import("./commands/default-config.ts")).addDefaultConfig],
     ["check-config", async () => (await import("./commands/check-config.ts")).addCheckConfig],
     ["reload", async () => (await import("./commands/reload.ts")).addReload],
@@ -45,6 +44,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["queues", async () => (await import("./commands/queues.ts")).addQueues],
   ],
   Monitoring: [
+    ["dashboard", async () => (await import("./commands/dashboard.ts")).addDashboard],
     ["status", async () => (await import("./commands/status.ts")).addStatus],
     ["watch", async () => (await import("./commands/watch.ts")).addWatch],
     ["health", async () => (await import("./commands/health.ts")).addHealth],

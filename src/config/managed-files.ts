@@ -1,8 +1,8 @@
 // `managed_files`: the files that the API changes get a place in the data directory, unless a key names another.
 
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { AkasaError, syncDirectorySync, systemReason, withoutSystemEntries } from "../base/mod.ts";
+import { AkasaError, syncDirectorySync, systemReason } from "../base/mod.ts";
 import type { Config } from "./config.ts";
 import { valueAt } from "./validate.ts";
 
@@ -82,7 +82,7 @@ export function createManagedFiles(config: Config): void {
   };
   try {
     makeFolder(folder);
-    const isNew = withoutSystemEntries(readdirSync(folder)).length === 0;
+    const isNew = (["access", "anonymous", "passwords"] as const).every((file) => !existsSync(pathOf(config, file)));
     if (isNew) create("access");
     const isOpen = isNew && config.anonymous_file === pathOf(config, "anonymous");
     create("anonymous", isOpen ? "allow\n" : "deny\n");

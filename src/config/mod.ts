@@ -99,3 +99,5 @@ export {
   stringsIn,
 } from "./file-references.ts";
 export { withSettings } from "./with-settings.ts";
+export { variableOf } from "./environment.ts";
+export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.ts";

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from "node:http";
-import type { Socket } from "node:net";
+import type { AddressInfo, Socket } from "node:net";
 import type { FastifyInstance } from "fastify";
 import {
   assert,
@@ -16,6 +16,7 @@ import type { Broker, ClusterStatus, ListenerStats } from "../broker/mod.ts";
 import {
   type AcmeFiles,
   addressMatcher,
+  type Config,
   createConfig,
   type HttpListenerConfig,
   isLocal,
@@ -204,7 +205,7 @@ export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> 
 }
 
 async function serve(
-  options: Pick<AdminOptions, "listener" | "acme" | "logger" | "clock" | "offersLink" | "replaces">,
+  options: Pick<AdminOptions, "listener" | "acme" | "logger" | "clock" | "offersLink" | "replaces" | "control">,
   routesOf: (readListener: () => ListenerStats | null) => Routes,
 ): Promise<Admin> {
   const { listener, offersLink = false, logger = silentLogger, clock = systemClock, replaces = null } = options;
@@ -224,7 +225,13 @@ async function serve(
   const { max_values: valuesMax } = listener;
   const local = new LocalCommands();
   const hasApi = keys !== null || users !== null || listener.proxy_user_header !== null || offersLink;
+  const newLink = (): string => {
+    const { address, port } = app.server.address() as AddressInfo;
+    const origin = `${listener.tls === null ? "http" : "https"}://${hostInLink(address, options.control?.current)}:${port}`;
+    return `${origin}${basePath}/#token=${sessions.offerToken()}`;
+  };
   const callers = {
+    newLink,
     local,
     logger,
     clock,
@@ -264,10 +271,7 @@ async function serve(
     return {
       address,
       port,
-      offerLink: () =>
-        offersLink
-          ? `${listener.tls === null ? "http" : "https"}://${address}${basePath}/#token=${sessions.offerToken()}`
-          : null,
+      offerLink: () => (offersLink ? newLink() : null),
       serveLocal: hasApi ? (socket) => local.serve(socket, app.server, headerBytesMax) : null,
       reload: async () => handshakes?.reload(),
       stop: (timeoutMilliseconds = stopMilliseconds) => (stopping ??= close(timeoutMilliseconds)),
@@ -330,4 +334,11 @@ async function singleSignOn(
 function isLocalListener({ addr }: HttpListenerConfig): boolean {
   const address = parseListenerAddress(addr);
   return address !== null && isLocal(address);
+}
+
+/** The host under which a browser most likely reaches a listener, and finds a matching certificate. */
+function hostInLink(address: string, config: Config | undefined): string {
+  if (address !== "0.0.0.0" && address !== "::") return address.includes(":") ? `[${address}]` : address;
+  const isAutomatic = config?.listeners.http?.tls?.cert_file === "";
+  return (isAutomatic ? config.acme?.domains.find((name) => !name.startsWith("*")) : undefined) ?? "localhost";
 }

@@ -688,6 +688,10 @@ export interface ApiSchemas {
     readonly generated?: boolean;
     readonly tenant?: string;
   };
+  readonly AnonymousAccess: {
+    readonly allowed: boolean;
+    readonly changeable: boolean;
+  };
   readonly ApiKey: {
     readonly name: string;
     readonly role: "viewer" | "operator" | "admin";
@@ -706,6 +710,15 @@ export interface ApiSchemas {
     readonly streams: number;
     readonly credentials: number;
   };
+  readonly SetupAdvice: {
+    readonly feature: "users" | "access" | "bans" | "apiKeys" | "logins" | "flows" | "rules";
+    readonly steps: readonly {
+      readonly action: "add" | "change" | "environment";
+      readonly section: string;
+      readonly text: string;
+    }[];
+    readonly endsAnonymousAccess: boolean;
+  };
   readonly Capabilities: {
     readonly authenticators: readonly string[];
     readonly access: boolean;
@@ -713,6 +726,8 @@ export interface ApiSchemas {
     readonly apiKeys: boolean;
     readonly logins: boolean;
     readonly backup: boolean;
+    readonly advice?: readonly ApiSchemas["SetupAdvice"][];
+    readonly initCommand?: string;
   };
   readonly Settings: {
     readonly file: string | null;

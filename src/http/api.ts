@@ -45,13 +45,14 @@ import { addRetainedRoutes } from "./routes/retained-routes.ts";
 import { documentRole } from "./auth/route-role.ts";
 import { addRuleRoutes } from "./routes/rule-routes.ts";
 import { addSubscriptionRoutes } from "./routes/subscription-routes.ts";
-import { addSessionRoutes } from "./routes/session-routes.ts";
+import { addLinkRoute, addSessionRoutes } from "./routes/session-routes.ts";
 import { addStatusRoutes } from "./routes/status-routes.ts";
 import { addStreamRoutes } from "./routes/stream-routes.ts";
 import { addTalkerRoutes } from "./routes/top-routes.ts";
 import { addTopicExplorerRoutes } from "./routes/topic-explorer-routes.ts";
 import { addTraceRoutes } from "./routes/trace-routes.ts";
 import { addTopicRoutes } from "./routes/topic-routes.ts";
+import { addUserAccessRoutes } from "./routes/user-access-routes.ts";
 import { addUserRoutes } from "./routes/user-routes.ts";
 import { addTenantParameter, checkTenantActive, checkTenantParameter } from "./auth/tenant-scope.ts";
 import { addTenantChangeRoutes } from "./routes/tenant-change-routes.ts";
@@ -72,6 +73,8 @@ export interface ApiDependencies extends Omit<AccessDependencies, "audit"> {
   readonly reloadAccounts: () => Promise<void>;
   /** `listeners.http.max_values`; null or absent for the default. */
   readonly valuesMax?: number | null;
+  /** Returns a new login link. Absent if no listener serves the dashboard. */
+  readonly newLink?: () => string;
   /** Whether to also serve the EMQX-compatible routes. */
   readonly hasEmqxRoutes: boolean;
   /** Returns true if the address belongs to an HTTP proxy whose X-Forwarded-For header is trusted. */
@@ -190,6 +193,8 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addBanRoutes(api, files);
       addAccessRoutes(api, files);
       addUserRoutes(api, files, dependencies.valuesMax ?? defaultValuesMax);
+      addUserAccessRoutes(api, files);
+      addLinkRoute(api, files);
       addAccountRoutes(api, files);
       addTenantChangeRoutes(api, files);
       addCapabilityRoutes(api, files);
@@ -246,7 +251,8 @@ export async function addJoiningApi(
 }
 
 /** The dependencies that identify and authorize a caller. */
-export type CallerDependencies = Omit<AccessDependencies, "audit"> & Pick<ApiDependencies, "isTrustedProxy">;
+export type CallerDependencies = Omit<AccessDependencies, "audit"> &
+  Pick<ApiDependencies, "isTrustedProxy" | "newLink">;
 
 function addAccessControl(
   app: FastifyInstance,

@@ -25,17 +25,20 @@ scenario(
       ]);
       await using _stranger = await MqttJs.connected(first, 5, { username: "stranger", password: "any" });
       await assert.rejects(MqttJs.connected(first, 5, { username: "pump", password: "wrong" }));
+      await folder.akasa("users", "anonymous", "deny");
     } finally {
       await first.program.stop("SIGKILL");
     }
     await using second = await folder.start();
     await using _pump = await MqttJs.connected(second, 5, { username: "pump", password: secret });
+    await assert.rejects(MqttJs.connected(second, 5));
     assert.match(await folder.akasa("status"), /^clients +1 connected/m);
     const api = `http://127.0.0.1:${await second.portOf("http")}/api/v1`;
     assert.equal((await fetch(`${api}/log`)).status, 401);
     const log = await (await fetch(`${api}/log`, { headers: { authorization: `Bearer ${key}` } })).text();
     assert.match(log, /listening/);
     assert.doesNotMatch(log, /token=/);
+    assert.equal((await fetch(`${api}/session/link`, { method: "POST" })).status, 401);
     assert.deepEqual(readdirSync(folder.path), ["akasa-data"]);
   },
   within,

@@ -12,7 +12,8 @@ import { Code } from "../../ui/code.tsx";
 import { confirm } from "../../ui/dialog.tsx";
 import { EmptyState } from "../../ui/empty-state.tsx";
 import { duration } from "../../ui/format.ts";
-import { Notice, Problem } from "../../ui/problem.tsx";
+import { NotConfigured } from "../../ui/not-configured.tsx";
+import { Problem } from "../../ui/problem.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform, toast } from "../../ui/toast.tsx";
@@ -78,7 +79,7 @@ export function BansTab({ canAdd }: { canAdd: boolean }) {
   );
   return (
     <>
-      {mayOperate() && !canAdd && <Notice tone="neutral">{labels.noBanFile}</Notice>}
+      {mayOperate() && !canAdd && <NotConfigured title={labels.noBanFile} feature="bans" />}
       <Problem text={list.problem} />
       <Card isFlush title={labels.activeBans} actions={mayOperate() && canAdd ? add : undefined}>
         {(list.items !== null || list.problem === null) && (

@@ -42,9 +42,8 @@ function Tab({ name, capabilities: { authenticators, access, bans } }: { name: T
   if (name === "bans") return <BansTab canAdd={bans} />;
   if (name === "rules") {
     if (access) return <RulesTab />;
-    return <NotConfigured title={labels.noRuleFile} setting="acl.file" example={"acl:\n  file: access.acl"} />;
+    return <NotConfigured title={labels.noRuleFile} feature="access" />;
   }
   if (authenticators.length > 0) return <UsersTab authenticators={authenticators} />;
-  const example = "auth:\n  enable: true\n  password_file: passwords";
-  return <NotConfigured title={labels.noUserFile} setting="auth.password_file" example={example} />;
+  return <NotConfigured title={labels.noUserFile} feature="users" />;
 }

@@ -20,6 +20,7 @@ import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform, toast } from "../../ui/toast.tsx";
 import { texts } from "./texts.ts";
+import { AnonymousAccess, PublishHint } from "./user-notices.tsx";
 
 type User = ApiSchemas["User"];
 
@@ -36,6 +37,7 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
   const search = useDebounced(queryParameter("q"));
   const list = useList<User>();
   const [dialog, setDialog] = useState<OpenDialog | null>(null);
+  const [added, setAdded] = useState<User | null>(null);
   const load = (): void => list.load(`users?${query}&${new URLSearchParams({ search })}`);
   useEffect(load, [query, search]);
   useEffect(() => {
@@ -49,9 +51,11 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
     if (!(await confirm({ ...question, action: common.delete }))) return;
     const ofTenant = tenant === undefined ? "" : `&tenant=${tenant}`;
     await perform(call(`users/${nameInPath(userName)}?${query}${ofTenant}`, "DELETE"), labels.userDeleted(userName));
+    setAdded(null);
     load();
   };
-  const saved = (next: OpenDialog | null): void => {
+  const saved = (user: User, next: OpenDialog | null): void => {
+    if (dialog?.kind === "form" && dialog.user === null) setAdded(user);
     setDialog(next);
     load();
   };
@@ -93,6 +97,8 @@ export function UsersTab({ authenticators }: { authenticators: readonly string[]
   return (
     <>
       <Problem text={list.problem} />
+      <AnonymousAccess hasUsers={search !== "" || (list.items?.length ?? 0) > 0} />
+      {added !== null && <PublishHint key={`${added.tenant}/${added.userName}`} user={added} />}
       <Card isFlush>
         <div class="toolbar">
           <SearchInput
@@ -145,7 +151,7 @@ interface UserDialogProps {
   readonly user: User | null;
   /** Selects the password file. */
   readonly query: string;
-  readonly onSaved: (next: OpenDialog | null) => void;
+  readonly onSaved: (user: User, next: OpenDialog | null) => void;
   readonly onClose: () => void;
 }
 
@@ -157,11 +163,12 @@ function UserDialog({ user, query, onSaved, onClose }: UserDialogProps) {
       tenant = user?.tenant,
       userName = user?.userName ?? "",
     } = values as Readonly<Record<string, string>>;
+    const saved = tenant === undefined ? { userName } : { userName, tenant };
     try {
       if (password === undefined) {
         const path = `users?${query}&overwrite=${user !== null}`;
         const { items } = await call<{ items: { secret: string }[] }>(path, "POST", { users: [{ userName, tenant }] });
-        return onSaved({ kind: "secret", userName, secret: items[0]?.secret ?? "" });
+        return onSaved(saved, { kind: "secret", userName, secret: items[0]?.secret ?? "" });
       }
       const condition = { [user === null ? "if-none-match" : "if-match"]: "*" };
       await putIf(`users/${nameInPath(userName)}?${query}`, { password, tenant }, condition);
@@ -170,7 +177,7 @@ function UserDialog({ user, query, onSaved, onClose }: UserDialogProps) {
       throw exists ? new Error(labels.userExists(userName)) : error;
     }
     toast(user === null ? labels.userAdded(userName) : labels.userChanged(userName));
-    onSaved(null);
+    onSaved(saved, null);
   };
   return (
     <RequestDialog

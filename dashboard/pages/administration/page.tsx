@@ -51,7 +51,5 @@ function Tab({ name, capabilities }: { name: (typeof names)[number]; capabilitie
   if (name === "reload") return <ReloadTab />;
   if (name === "backup") return <BackupTab isAvailable={capabilities.backup} />;
   if (name === "logins" ? capabilities.logins : capabilities.apiKeys) return <AccountsTab kind={name} />;
-  const key = name === "logins" ? "users_file" : "keys_file";
-  const example = `listeners:\n  http:\n    ${key}: ${name}`;
-  return <NotConfigured title={texts().kinds[name].noFile} setting={`listeners.http.${key}`} example={example} />;
+  return <NotConfigured title={texts().kinds[name].noFile} feature={name === "logins" ? "logins" : "apiKeys"} />;
 }

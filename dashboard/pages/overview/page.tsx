@@ -1,6 +1,6 @@
 import { useRef } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
-import { call, isLimitedToTenant } from "../../api/client.ts";
+import { call, isLimitedToTenant, mayAdminister } from "../../api/client.ts";
 import { connection, outage, samples, valueOf } from "../../api/live.ts";
 import { type Node, useNode } from "../../api/node.ts";
 import { usePoll } from "../../api/poll.ts";
@@ -18,6 +18,7 @@ import { Explain } from "../clients/explain.tsx";
 import { Alerts } from "./alerts.tsx";
 import { Busiest } from "./busiest.tsx";
 import { DropsCard } from "./drops.tsx";
+import { FirstStart } from "./first-start.tsx";
 import { Tasks } from "./tasks.tsx";
 import { texts } from "./texts.ts";
 import { Tiles } from "./tiles.tsx";
@@ -62,6 +63,7 @@ export function OverviewPage() {
       />
       <div class="overview-status" role="status">
         {isReachable && problem === null && status !== null && <Alerts alerts={status.alerts} />}
+        {mayAdminister() && !isLimitedToTenant() && <FirstStart />}
       </div>
       {isReachable && <Problem text={problem ?? metrics.problem ?? nodeProblem} />}
       {isUnused && node !== null && <FirstSteps node={node} />}

@@ -19,7 +19,8 @@ cluster:
   resizeJob: true
 
 # The content of akasa.yaml (docs/reference/config.md). Overrides the chart's settings: listeners, data directory
-# and, in a cluster, durability and the node list. Either auth or authenticators is required:
+# and, in a cluster, durability and the node list. Without auth and authenticators, clients need a user that you add
+# with the dashboard or with `akasa users add`, and there is no default password. Alternatives:
 #   auth: { enable: true, password_file: /etc/akasa/secrets/mqtt-users/passwords }     with secrets: [mqtt-users]
 #   auth: { enable: false }                                                            allows anonymous clients
 config: {}

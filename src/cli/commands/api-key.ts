@@ -29,7 +29,7 @@ broker picks up the change within a second. Without --path, the command calls th
 refuses a name that exists and keeps the last admin. A new key is shown once and is not stored.
 
 Examples:
-  akasa api-key create admin --role admin --path api-keys    create the first key
+  akasa api-key create admin --role admin                    on the broker's machine, this needs no key
   akasa api-key list
   akasa api-key change grafana --role operator
   akasa api-key revoke grafana                               the same as remove

@@ -23,7 +23,7 @@ Examples:
   akasa logins change ann --password
   akasa logins remove ann                   remove the login and end its sessions
 
-The broker stores the logins in listeners.http.users_file. To add a login without an API key, run:
+The broker stores the logins in listeners.http.users_file. To add a login while the broker is stopped, run:
   akasa insert-password --create --path FILE --username ann:admin
 `;
 

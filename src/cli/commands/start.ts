@@ -10,6 +10,7 @@ import {
   acmeFilesOf,
   clientListeners,
   type Config,
+  inWorkingDirectory,
   isLocal,
   type LoadedConfig,
   parseListenerAddress,
@@ -27,7 +28,6 @@ import {
 } from "../../daemon/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
-import { inWorkingDirectory } from "../default-paths.ts";
 import { orNoFolder } from "../or-no-folder.ts";
 import { warningLine } from "../output/warning-line.ts";
 
@@ -99,6 +99,8 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
     if (link !== null) log.logger.info("dashboard login link (single use, valid for one hour)", { link });
   };
   logLoginLink();
+  if (admin !== null && config.managed_files && options.config !== undefined)
+    logger.info("akasa dashboard prints a login link");
   await logAuthenticationStatus(loaded, options, logger);
   const telemetry = await startTelemetry(loaded, broker, logger);
   serveSignals(signals, { broker, config: reload, logger, onReloaded: logLoginLink });

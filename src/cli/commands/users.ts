@@ -1,7 +1,7 @@
 import { isUtf8 } from "node:buffer";
 import { existsSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { type Command, InvalidArgumentError } from "commander";
+import { Argument, type Command, InvalidArgumentError } from "commander";
 
 import {
   defaultHashing,
@@ -20,6 +20,8 @@ import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "..
 import { askPassword } from "../ask-password.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
+import type { ApiSchemas } from "../../http/mod.ts";
+import { printNewUserHints } from "../output/new-user-hints.ts";
 import { printItems } from "../output/print-items.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
@@ -41,11 +43,12 @@ interface AddOptions extends FileOptions {
 
 const more = `
 Examples:
-  akasa users add pump-7 --generate --path passwords                        print the secret of a new device
-  akasa users add meter- --count 10000 --generate --path passwords > m.csv  create meter-00001 to meter-10000
-  akasa users add --from names.csv --generate --path passwords > out.csv    create the users in a list
-  akasa users add ann --path passwords                                      prompt for a person's password
-  akasa users add ann --overwrite --path passwords                          change a password
+  akasa users add pump-7 --generate                        print the secret of a new device
+  akasa users add meter- --count 10000 --generate > m.csv  create meter-00001 to meter-10000
+  akasa users add --from names.csv --generate > out.csv    create the users in a list
+  akasa users add ann                                      prompt for a person's password
+  akasa users add ann --overwrite                          change a password
+  akasa users anonymous deny                               end anonymous access
   akasa users list --path passwords
 
 With --path, the commands edit that file, and a running broker picks up the change within a second. Without --path, they
@@ -83,6 +86,19 @@ export function addUsers(program: Command): void {
     .argument("<name>", "the user")
     .option("--tenant <name>", "the tenant of the user, if several tenants have this name");
   addFileOptions(remove).action(removeOne);
+  const anonymous = users
+    .command("anonymous")
+    .description("Show, allow or end anonymous access to a running broker.")
+    .addArgument(new Argument("[decision]", "default: show the current state").choices(["allow", "deny"]));
+  addApiOptions(anonymous).action(changeAnonymous);
+}
+
+async function changeAnonymous(decision: "allow" | "deny" | undefined, options: ApiOptions): Promise<void> {
+  const path = "/anonymous-access";
+  if (decision !== undefined) await callApi(options, path, { method: "PUT", json: { allowed: decision === "allow" } });
+  const state = (await (await callApi(options, path)).json()) as ApiSchemas["AnonymousAccess"];
+  const text = `anonymous clients ${state.allowed ? "can" : "cannot"} connect`;
+  process.stdout.write(`${options.json === true ? JSON.stringify(state) : text}\n`);
 }
 
 function addFileOptions(command: Command): Command {
@@ -197,6 +213,7 @@ async function generate(names: readonly string[], options: AddOptions): Promise<
   else process.stdout.write(`${generated[0]?.secret}\n`);
   const subject = generated.length === 1 ? "1 user; the secret is" : `${generated.length} users; the secrets are`;
   process.stderr.write(`added ${subject} shown only once\n`);
+  if (path === undefined && users[0] !== undefined) await printNewUserHints(withoutTenant(options), users[0]);
 }
 
 function existsError(userName: string): CommandError {
@@ -231,6 +248,7 @@ async function addWithPassword(names: readonly string[], options: AddOptions): P
     if (!result) throw existsError(userName);
   }
   if (options.json !== true) process.stdout.write(`user "${safeText(userName)}" can connect with this password\n`);
+  if (path === undefined) await printNewUserHints(api, { userName, ...attributes });
 }
 
 async function removeOne(userName: string, options: FileOptions): Promise<void> {

@@ -82,7 +82,7 @@ export function checkLocalResources(
   const problems = localResourcesOf(after).flatMap((resource) => {
     const isKnown = known.some((other) => isDeepStrictEqual(other, resource));
     if ((isKnown && (isSameDestination || !resource.isCredential)) || isOffered(resource, hosts, policy)) return [];
-    return [`${resource.key}: ${adviceFor(resource, hosts)}`];
+    return [`${resource.key}: ${adviceFor(resource, hosts)}${offeredPaths(resource, policy)}`];
   });
   if (problems.length > 0) throw refusal(problems);
 }
@@ -120,6 +120,13 @@ function withoutLinks(path: string): string {
     // An output directory need not exist yet.
     return dirname(path) === path ? path : join(withoutLinks(dirname(path)), basename(path));
   }
+}
+
+function offeredPaths({ kind, isCredential }: LocalResource, { offers }: RemotePolicy): string {
+  const paths = offers.flatMap(({ path, hosts = [] }) =>
+    typeof path === "string" && hosts.length === 0 ? [path] : [],
+  );
+  return kind === "path" && !isCredential && paths.length > 0 ? `, or use a path in ${paths.join(" or ")}` : "";
 }
 
 function adviceFor({ kind, name, isCredential }: LocalResource, hosts: readonly string[]): string {

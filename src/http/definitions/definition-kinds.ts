@@ -3,7 +3,7 @@ import { basename, dirname, join, parse, resolve } from "node:path";
 import { AkasaError } from "../../base/mod.ts";
 import { type Config, readYaml } from "../../config/mod.ts";
 import type * as FlowLayer from "../../flow/mod.ts";
-import { configOf, type ConfiguredFiles, notConfigured } from "../files/configured-files.ts";
+import { configOf, type ConfiguredFiles, missingSetting, notConfigured } from "../files/configured-files.ts";
 import { type FieldProblem, Problem } from "../problem.ts";
 import { type DefinitionFile, pathIn, readDefinitionFile } from "./definition-file.ts";
 
@@ -29,16 +29,10 @@ export function flowLayer(): Promise<typeof FlowLayer> {
   return import("../../flow/mod.ts");
 }
 
-/** The instruction for a directory that is not configured. */
-export function missingSetting(key: "flows_dir" | "rules_dir"): string {
-  const setting = `\`${key}: ./${key.replace("_dir", "")}\``;
-  return `${key} is not set; add ${setting} to the configuration file (or set AKASA_${key.toUpperCase()}) and restart`;
-}
-
 /** @throws Problem if `flows_dir` is not set */
 export function policyOf(dependencies: Dependencies): FlowLayer.RemotePolicy {
   const { flows_dir: directory, api_offers: offers } = configOf(dependencies);
-  if (directory === null) throw notConfigured(missingSetting("flows_dir"));
+  if (directory === null) throw notConfigured(missingSetting(dependencies, "flows_dir", "flows"));
   return { directory: resolve(directory), offers };
 }
 
@@ -118,7 +112,7 @@ export function ruleKind(dependencies: Dependencies): DefinitionKind {
         throw new Problem("name-taken", `the rule ${name} is defined under \`hooks\`, without an expression file`);
       }
       const { rules_dir: directory } = configOf(dependencies);
-      if (directory === null) throw notConfigured(missingSetting("rules_dir"));
+      if (directory === null) throw notConfigured(missingSetting(dependencies, "rules_dir", "rules"));
       return fileIn("rules-dir", resolve(directory), name);
     },
     show: showAll,

@@ -12,6 +12,7 @@ export const requestExamples: Readonly<Record<string, unknown>> = {
   putBans: { name: "192.0.2.0/24", cause: "address", endsInSeconds: 3600 },
   postUsers: { users: [{ userName: "meter-1" }, { userName: "meter-2", tenant: "acme" }] },
   putUsersByUserName: { password: "correct horse battery staple" },
+  putAnonymousAccess: { allowed: false },
   putRatesByScopeByName: { messagesIn: 100, bytesIn: 65_536 },
   postOfflineSessionsEnd: { userName: "tablet", dryRun: true },
   postTopicsTree: { parent: "home", limit: 100 },

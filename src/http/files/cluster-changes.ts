@@ -12,6 +12,7 @@ export const unappliedHeader = "akasa-unapplied-nodes";
 const reads: ReadonlySet<ChangeName> = new Set([
   "readText",
   "previewRules",
+  "mayPublish",
   "listUsers",
   "listAccounts",
   "problemInFile",

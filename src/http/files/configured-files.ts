@@ -4,6 +4,7 @@ import type { Config } from "../../config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
 import type { FileThread } from "./file-thread.ts";
 import { Problem } from "../problem.ts";
+import { type SetupFeature, setupAdvice } from "../setup-advice.ts";
 
 /** Dependencies of routes that read and change files. They can access only files that the configuration references. */
 export interface ConfiguredFiles {
@@ -22,6 +23,15 @@ export function configOf({ control }: Pick<ConfiguredFiles, "control">): Config 
 
 export function notConfigured(detail: string): Problem {
   return new Problem("not-configured", detail);
+}
+
+/** Names the key that a feature lacks, and says how to enable the feature. */
+export function missingSetting(
+  { control }: Pick<ConfiguredFiles, "control">,
+  key: string,
+  feature: SetupFeature,
+): string {
+  return `${key} is not set${control === null ? "" : `; ${setupAdvice(control, feature)}`}`;
 }
 
 /** Awaits a change to the file that `setting` names. If the file is read-only, the error names the setting. */

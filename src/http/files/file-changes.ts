@@ -15,8 +15,8 @@ import {
 import { systemClock, AkasaError } from "../../base/mod.ts";
 import { addAccount, changeAccount, listAccounts } from "./account-changes.ts";
 import { problemInFile } from "./file-problems.ts";
-import { previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
 import { removeTenantCredentials } from "./tenant-credentials.ts";
+import { mayPublish, previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
 
 /** Selects a page of the user list. */
 export interface UsersArgs {
@@ -63,6 +63,9 @@ const userAndBanChanges = {
   removeUser: ({ path, userName, tenant }: WantedUser & { path: string }): boolean =>
     removeUser(path, userName, tenant),
 
+  writeAnonymous: ({ path, allowed }: { path: string; allowed: boolean }): void =>
+    changeUserFile({ path, mode: "replace", missing }, () => (allowed ? "allow\n" : "deny\n")),
+
   /** Creates the file if necessary, and prunes expired bans so that the file does not grow indefinitely. */
   putBan: ({ path, ban }: { path: string; ban: OperatorBan }): void => {
     changeUserFile({ path, mode: "create", missing }, (text) => {
@@ -91,6 +94,7 @@ interface OtherChanges {
   readonly writeRules: typeof writeRules;
   readonly writeRule: typeof writeRule;
   readonly previewRules: typeof previewRules;
+  readonly mayPublish: typeof mayPublish;
   readonly listAccounts: typeof listAccounts;
   readonly addAccount: typeof addAccount;
   readonly changeAccount: typeof changeAccount;
@@ -108,6 +112,7 @@ export const fileChanges: typeof userAndBanChanges & OtherChanges = {
   writeRules,
   writeRule,
   previewRules,
+  mayPublish,
   listAccounts,
   addAccount,
   changeAccount,

@@ -5,7 +5,10 @@ import {
   type Explanation,
   type Fallback,
   isMosquittoText,
+  mayPublishAnything,
+  type NewUser,
   parseRules,
+  readRuleFile,
   type RuleFormat,
   type Subject,
 } from "../../access/mod.ts";
@@ -123,6 +126,11 @@ export function previewRules(args: PreviewArgs): Preview | RefusedEdit {
     hasMore: rules.length > limit,
     decision: request === null ? null : explain(parsed, request.subject, request.question, fallback ?? "deny"),
   };
+}
+
+/** True if the rules let the user publish to some topic. */
+export function mayPublish({ path, format, fallback, user }: RuleFile & { readonly user: NewUser }): boolean {
+  return mayPublishAnything(readRuleFile(path, { format, fallback }), user, fallback ?? "deny");
 }
 
 function withEdit(text: string, edit: RuleEdit, { path, format }: RuleFile): EditedRules | RefusedEdit {

@@ -5,7 +5,13 @@ import { type Static, Type } from "typebox";
 import type { AccessQuestion } from "../../auth/mod.ts";
 import { clientListeners } from "../../config/mod.ts";
 import { isReservedTopic, isTopicName, parseFilter } from "../../protocol/mod.ts";
-import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import {
+  changingFile,
+  type ConfiguredFiles,
+  configOf,
+  missingSetting,
+  notConfigured,
+} from "../files/configured-files.ts";
 import { expectedTags } from "../files/if-match.ts";
 import {
   type ExpectedTags,
@@ -310,6 +316,6 @@ function questionOf({ action, topic = "" }: Static<typeof clientRequest>): Acces
 /** @throws Problem if `acl.file` is not configured */
 function ruleFileOf(files: ConfiguredFiles): RuleFile {
   const { file, format, default: fallback } = configOf(files).acl;
-  if (file === null) throw notConfigured("acl.file is not set in the configuration");
+  if (file === null) throw notConfigured(missingSetting(files, "acl.file", "access"));
   return { path: file, format, fallback };
 }

@@ -8,7 +8,13 @@ import { hashOfKey, keyNamePattern, type KeyOwner, makeApiKey } from "../auth/ap
 import { roles } from "../auth/role.ts";
 import type { AccountFile, AccountKind, AccountOutcome, AccountUpdate } from "../files/account-changes.ts";
 import { localOwner } from "../auth/local-commands.ts";
-import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import {
+  changingFile,
+  type ConfiguredFiles,
+  configOf,
+  missingSetting,
+  notConfigured,
+} from "../files/configured-files.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { oneOf, orNull } from "../schemas/schema-types.ts";
 
@@ -201,6 +207,6 @@ function fileOf(files: ConfiguredFiles, kind: AccountKind): AccountFile | null {
 /** @throws Problem if the file is not configured */
 function requiredFile(files: ConfiguredFiles, kind: AccountKind): AccountFile {
   const file = fileOf(files, kind);
-  if (file === null) throw notConfigured(`${settingOf(kind)} is not set in the configuration`);
+  if (file === null) throw notConfigured(missingSetting(files, settingOf(kind), kind === "key" ? "apiKeys" : "logins"));
   return file;
 }

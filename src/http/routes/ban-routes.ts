@@ -4,7 +4,13 @@ import { type BanKind, banKinds, banName } from "../../admission/mod.ts";
 import { tenantNamePattern } from "../../base/mod.ts";
 import type { ResultOf } from "../../operations/mod.ts";
 import { qualified } from "../../protocol/mod.ts";
-import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import {
+  changingFile,
+  type ConfiguredFiles,
+  configOf,
+  missingSetting,
+  notConfigured,
+} from "../files/configured-files.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { orNull } from "../schemas/schema-types.ts";
@@ -147,7 +153,7 @@ async function endBan(files: ConfiguredFiles, kind: Static<typeof cause>, given:
 /** @throws Problem if `bans_file` is not configured */
 function banFileOf(files: ConfiguredFiles): string {
   const { bans_file: path } = configOf(files);
-  if (path === null) throw notConfigured("bans_file is not set in the configuration");
+  if (path === null) throw notConfigured(missingSetting(files, "bans_file", "bans"));
   return path;
 }
 

@@ -17,12 +17,11 @@ import {
   fieldProblemsIn,
   flowKind,
   flowLayer,
-  missingSetting,
   ruleKind,
 } from "../definitions/definition-kinds.ts";
 import { ruleSchema } from "../definitions/rule-schema.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
-import { configOf, type ConfiguredFiles } from "../files/configured-files.ts";
+import { configOf, type ConfiguredFiles, missingSetting } from "../files/configured-files.ts";
 import { Problem } from "../problem.ts";
 import { addPreviewRoutes } from "./preview-routes.ts";
 
@@ -72,8 +71,8 @@ export function addDefinitionRoutes(api: FastifyInstance, files: ConfiguredFiles
       return {
         ...(await flowLayer()).flowSchemas(),
         rule: ruleSchema,
-        flowsProblem: config.flows_dir === null ? missingSetting("flows_dir") : "",
-        rulesProblem: config.rules_dir === null ? missingSetting("rules_dir") : "",
+        flowsProblem: config.flows_dir === null ? missingSetting(files, "flows_dir", "flows") : "",
+        rulesProblem: config.rules_dir === null ? missingSetting(files, "rules_dir", "rules") : "",
       };
     },
   );

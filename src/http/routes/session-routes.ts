@@ -1,7 +1,11 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import type { ApiAccess } from "../auth/api-access.ts";
+import { localOwner } from "../auth/local-commands.ts";
 import { roles } from "../auth/role.ts";
+import type { ConfigControl } from "../config-control.ts";
+import { Problem } from "../problem.ts";
+import { setupAdvice } from "../setup-advice.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 
 const Account = Type.Object(
@@ -73,4 +77,20 @@ export function addSessionRoutes(api: FastifyInstance, access: ApiAccess): void 
     { config: { role: "viewer", tenants: "shared" }, schema: { summary: "Log out", response: { 204: Type.Null() } } },
     async (request, reply) => reply.header("set-cookie", access.logOut(request)).code(204).send(),
   );
+}
+
+/** Registers the route of `akasa dashboard`. A link outlives the key that asked for it, so only local commands may. */
+export function addLinkRoute(
+  api: FastifyInstance,
+  { control, newLink }: { readonly control: ConfigControl | null; readonly newLink?: () => string },
+): void {
+  api.post("/session/link", { config: { role: "admin" }, schema: { hide: true } }, async ({ owner }) => {
+    if (owner !== localOwner) throw new Problem("not-allowed", "run akasa dashboard on the broker's machine");
+    if (newLink !== undefined) return { link: newLink() };
+    const http = control?.current.listeners.http ?? null;
+    const isFailed = http !== null && (http.keys_file !== null || control?.file === null);
+    const advice =
+      isFailed || control === null ? "its port could not be opened; see the log" : setupAdvice(control, "dashboard");
+    throw new Problem("not-configured", `the broker has no dashboard: ${advice}`);
+  });
 }

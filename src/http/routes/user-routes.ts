@@ -3,7 +3,13 @@ import { type Static, Type } from "typebox";
 import { userNameProblem, wantedUsersProblem } from "../../auth/mod.ts";
 import { AkasaError, decodeText, isTenantName, tenantNamePattern, tenantNameRule } from "../../base/mod.ts";
 import { type Config, namedAuthenticators } from "../../config/mod.ts";
-import { changingFile, type ConfiguredFiles, configOf, notConfigured } from "../files/configured-files.ts";
+import {
+  changingFile,
+  type ConfiguredFiles,
+  configOf,
+  missingSetting,
+  notConfigured,
+} from "../files/configured-files.ts";
 import { parseUserList, secretsCsv } from "../files/user-csv.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
@@ -96,7 +102,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
     },
     async ({ query: { after = null, limit = 100, authenticator: name, search: part = "", tenant: wanted } }) => {
       const { items, next } = await thread.call("listUsers", {
-        path: passwordFileOf(configOf(files), name),
+        path: passwordFileOf(files, name),
         after,
         limit,
         search: part,
@@ -125,7 +131,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       const problem = userNameProblem(userName);
       if (problem !== null) throw wrongField("path.userName", `another name: ${problem}`);
       if (body.tenant !== undefined && !isTenantName(body.tenant)) throw wrongField("body.tenant", tenantNameRule);
-      const path = passwordFileOf(configOf(files), query.authenticator);
+      const path = passwordFileOf(files, query.authenticator);
       const condition = conditionOf(headers);
       if (!(await changingFile(setting, thread.call("putUser", { path, userName, ...body, ...condition })))) {
         if (condition.mustExist === true) throw new Problem("changed", `user ${userName} does not exist`);
@@ -148,7 +154,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
       },
     },
     async ({ params: { userName }, query }, reply) => {
-      const path = passwordFileOf(configOf(files), query.authenticator);
+      const path = passwordFileOf(files, query.authenticator);
       const user = { userName, ...(query.tenant === undefined ? {} : { tenant: query.tenant }) };
       if (!(await changingFile(setting, thread.call("removeUser", { path, ...user })))) {
         throw new Problem("user-not-found", `${path} has no user ${userName}`);
@@ -198,7 +204,7 @@ function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, values
     async ({ query: { authenticator: name, overwrite = false, format }, body: { users } }, reply) => {
       const problem = wantedUsersProblem(users);
       if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
-      const path = passwordFileOf(configOf(files), name);
+      const path = passwordFileOf(files, name);
       const result = await changingFile(setting, files.thread.call("generateUsers", { path, users, overwrite }));
       if (!result.ok) {
         throw new Problem("user-exists", `user ${result.existing} exists, so nothing was changed; see overwrite`);
@@ -214,10 +220,10 @@ function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, values
 }
 
 /** @throws Problem if no password file is configured, or if the authenticator does not exist */
-function passwordFileOf(config: Config, wanted: string | undefined): string {
-  const found = passwordFilesOf(config);
+function passwordFileOf(files: ConfiguredFiles, wanted: string | undefined): string {
+  const found = passwordFilesOf(configOf(files));
   const [first] = found.keys();
-  if (first === undefined) throw notConfigured("auth.password_file is not set in the configuration");
+  if (first === undefined) throw notConfigured(missingSetting(files, "auth.password_file", "users"));
   const path = found.get(wanted ?? first);
   if (path === undefined) throw wrongField("query.authenticator", `one of ${[...found.keys()].join(", ")}`);
   return path;

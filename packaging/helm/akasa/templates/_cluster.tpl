@@ -44,7 +44,9 @@
 {{- $config = merge $config (dict "durability" "quorum" "cluster" $cluster) }}
 {{- end }}
 {{- if not (or (hasKey .Values.config "auth") (hasKey .Values.config "authenticators")) }}
-{{- fail "authentication is not configured: set config.auth (see values.yaml)" }}
+{{- /* No client can connect until an operator adds a user. The dashboard is meant for kubectl port-forward. */}}
+{{- $config = merge $config (dict "auth" (dict "enable" true) "managed_files" true) }}
+{{- $_ := set $config.listeners.http "allow_plaintext" true }}
 {{- end }}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml }}
 {{- end }}

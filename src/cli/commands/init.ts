@@ -1,0 +1,71 @@
+import type { Command } from "commander";
+import { addInitOptions, checkInitOptions, type InitOptions, withAnswers } from "../init/init-options.ts";
+import type { Initialized, NewAccount } from "../init/initialize.ts";
+import { shellWord } from "../output/shell-word.ts";
+import { safeText } from "../safe-text.ts";
+
+const more = `
+Examples:
+  akasa init                                            ask three questions
+  akasa init --domain mqtt.example.com --user pump-7    a certificate from Let's Encrypt, which has to reach port 80
+  akasa init --host broker.lan --host 192.168.1.5       a local certificate; clients get the file akasa-ca.crt
+  akasa init --cert-file chain.pem --key-file key.pem   an existing certificate
+
+The command never overwrites a file, and keeps the users, rules and flows in the data directory. The passwords that it
+generates are printed once.
+`;
+
+/** `akasa init` */
+export function addInit(program: Command): void {
+  const command = program
+    .command("init")
+    .description("Write a configuration for the network, with passwords, TLS and the dashboard.")
+    .addHelpText("after", more);
+  addInitOptions(command).action(async (flags: InitOptions) => {
+    checkInitOptions(flags);
+    // Loaded on demand, so that `akasa --help` does not load the broker.
+    const { freeConfigFile, initialize } = await import("../init/initialize.ts");
+    const file = freeConfigFile(flags);
+    const options = await withAnswers(flags);
+    const result = await initialize(options, file);
+    process.stdout.write(`${options.json === true ? JSON.stringify(result) : summary(result, options)}\n`);
+  });
+}
+
+function summary({ configFile, host, caFile, admin, user }: Initialized, options: InitOptions): string {
+  const account = ({ name, password }: NewAccount): string =>
+    `${safeText(name)}, ${password === null ? "with its existing password" : `password ${password}`}`;
+  const trust = caFile === null ? ["--tls-use-os-certs"] : ["--cafile", caFile];
+  const login = ["-u", user?.name ?? "NAME", "-P", user?.password ?? "PASSWORD"];
+  const publish = [
+    "mosquitto_pub",
+    "-h",
+    host,
+    "-p",
+    String(options.mqttsPort),
+    ...trust,
+    ...login,
+    "-t",
+    "hello",
+    "-m",
+    "world",
+  ];
+  const sudo = options.service === true ? "sudo " : "";
+  return [
+    `Wrote ${configFile}. The passwords are shown only once.`,
+    "",
+    `  Dashboard   https://${host.includes(":") ? `[${host}]` : host}:${options.dashboardPort}/`,
+    `  Login       ${account(admin)}`,
+    ...(user === null ? [] : [`  MQTT user   ${account(user)}`]),
+    ...(caFile === null ? [] : [`  CA          ${caFile}; give it to devices and browsers`]),
+    "",
+    ...(options.domain === undefined
+      ? []
+      : ["The CA has to reach port 80 of the domain, now and for each renewal.", ""]),
+    "Start the broker:",
+    options.service === true ? "  sudo systemctl restart akasa" : `  akasa start --config ${shellWord(configFile)}`,
+    ...(user === null ? ["Add a device:", `  ${sudo}akasa users add NAME --generate`] : []),
+    "Publish from a device:",
+    `  ${safeText(publish.map(shellWord).join(" "))}`,
+  ].join("\n");
+}

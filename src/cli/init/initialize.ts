@@ -1,0 +1,203 @@
+// Creates the configuration file, the certificate and the first accounts of `akasa init`.
+
+import { existsSync, linkSync, lstatSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { generateUsers } from "../../auth/mod.ts";
+import { AkasaError, assert, silentLogger, systemClock, systemReason } from "../../base/mod.ts";
+import { problemsInFiles } from "../../broker/mod.ts";
+import {
+  type Config,
+  createManagedFiles,
+  installed,
+  inWorkingDirectory,
+  isPackagedFile,
+  loadConfig,
+  managedFolder,
+} from "../../config/mod.ts";
+import { listAccounts } from "../../http/mod.ts";
+import { asConfigError } from "../config-error.ts";
+import { ExitCode } from "../exit-code.ts";
+import { CommandError } from "../report-error.ts";
+import { configText, type TlsSource } from "./config-text.ts";
+import { type InitOptions, localHosts } from "./init-options.ts";
+import { createLocalCertificate } from "./local-certificate.ts";
+
+/** An account and its generated password, which is null if the account existed and was left unchanged. */
+export interface NewAccount {
+  readonly name: string;
+  readonly password: string | null;
+}
+
+/** What {@link initialize} has created. */
+export interface Initialized {
+  readonly configFile: string;
+  /** The name under which clients reach the broker. */
+  readonly host: string;
+  /** The CA that clients have to trust; null unless the certificate is local. */
+  readonly caFile: string | null;
+  readonly admin: NewAccount;
+  readonly user: NewAccount | null;
+}
+
+/**
+ * Returns the path of the configuration file.
+ * @throws CommandError if the file exists
+ */
+export function freeConfigFile({ service, output }: InitOptions): string {
+  if (service === true && !existsSync(installed.dataDirectory))
+    throw new CommandError(
+      ExitCode.usage,
+      `--service needs the Debian package: ${installed.dataDirectory} does not exist`,
+    );
+  const file = service === true ? installed.file : resolve(output ?? inWorkingDirectory.file);
+  if (service !== true || !isPackagedFile(file)) checkAbsent(file);
+  return file;
+}
+
+/**
+ * Writes everything. If a step fails, removes the configuration and the certificate again.
+ * @throws CommandError, AkasaError
+ */
+export async function initialize(options: InitOptions, configFile: string): Promise<Initialized> {
+  const { service, dataDir, bind, domain, certFile } = options;
+  const dataDirectory =
+    service === true
+      ? installed.dataDirectory
+      : resolve(dataDir ?? process.env["AKASA_DATA_DIR"] ?? inWorkingDirectory.dataDirectory);
+  const hosts = localHosts(options);
+  const local = (domain ?? certFile) === undefined ? await createLocalCertificate(hosts, systemClock) : null;
+  const tlsFolder = freePath(join(dataDirectory, managedFolder, "tls"));
+  const generated = { certFile: join(tlsFolder, "server.crt"), keyFile: join(tlsFolder, "server.key") };
+  const ports = { mqtt: options.mqttPort, mqtts: options.mqttsPort, wss: options.wssPort, http: options.dashboardPort };
+  const tls = givenTls(options) ?? { kind: "files", ...generated };
+  const text = configText({ bind: bind.includes(":") ? `[${bind}]` : bind, ports, tls, dataDirectory });
+  const config = parsed(text);
+  using undo = new DisposableStack();
+  if (service === true && isPackagedFile(configFile)) moveAside(configFile, undo);
+  createFile(configFile, text, 0o644, undo);
+  const caFile = local === null ? null : freePath(join(dirname(configFile), "akasa-ca"), ".crt");
+  if (local !== null && caFile !== null) createFile(caFile, local.ca, 0o644, undo);
+  const accounts = await asOwnerOf(dataDirectory, async () => {
+    using undoCertificate = new DisposableStack();
+    createManagedFiles(config);
+    if (local !== null) {
+      mkdirSync(tlsFolder, { mode: 0o700 });
+      undoCertificate.defer(() => rmSync(tlsFolder, { recursive: true, force: true }));
+      for (const [path, pem] of [
+        [generated.certFile, local.certificate],
+        [generated.keyFile, local.key],
+      ] as const)
+        createFile(path, pem, 0o600, undoCertificate);
+    }
+    const problems = await problemsInFiles(config, silentLogger);
+    if (problems.length > 0) throw new CommandError(ExitCode.config, problems.map(({ message }) => message).join("\n"));
+    const created = createAccounts(config, options);
+    undoCertificate.move();
+    return created;
+  });
+  undo.move();
+  return { configFile, host: domain?.[0] ?? hosts[0] ?? "localhost", caFile, ...accounts };
+}
+
+function givenTls({
+  domain,
+  email,
+  acmeDirectory,
+  acmeCaFile,
+  acmeAddr,
+  certFile,
+  keyFile,
+}: InitOptions): TlsSource | null {
+  if (certFile !== undefined && keyFile !== undefined)
+    return { kind: "files", certFile: resolve(certFile), keyFile: resolve(keyFile) };
+  if (domain === undefined) return null;
+  const ca_file = acmeCaFile === undefined ? undefined : resolve(acmeCaFile);
+  return { kind: "acme", settings: { domains: domain, email, directory: acmeDirectory, ca_file, addr: acmeAddr } };
+}
+
+function parsed(text: string): Config {
+  try {
+    return loadConfig({ text, env: {} }).config;
+  } catch (error) {
+    throw asConfigError(error);
+  }
+}
+
+function createAccounts(
+  { auth, listeners }: Config,
+  { admin = "admin", user }: InitOptions,
+): Pick<Initialized, "admin" | "user"> {
+  const [logins = null, passwords] = [listeners.http?.users_file, auth.password_file];
+  assert(logins !== null && passwords !== null, "managed_files provides both files");
+  const known = listAccounts({ kind: "login", path: logins }).find(({ name }) => name === admin);
+  if (known !== undefined && (known.role !== "admin" || known.tenant !== undefined))
+    throw new CommandError(
+      ExitCode.usage,
+      `the login ${admin} exists and is no administrator; choose another with --admin`,
+    );
+  const add = (path: string, userName: string): string | null => {
+    const result = generateUsers(path, { users: [{ userName }], overwrite: false, mode: "change" });
+    return result.ok ? (result.users[0]?.secret ?? null) : null;
+  };
+  return {
+    admin: { name: admin, password: add(logins, `${admin}:admin`) },
+    user: user === undefined ? null : { name: user, password: add(passwords, user) },
+  };
+}
+
+/**
+ * If root initializes another user's data directory, acts as that user. The broker can then read the new files, and a
+ * link in the directory cannot redirect a write of root.
+ */
+async function asOwnerOf<Result>(directory: string, run: () => Promise<Result>): Promise<Result> {
+  const owner = statSync(directory, { throwIfNoEntry: false });
+  if (process.geteuid?.() !== 0 || owner === undefined || owner.uid === 0) return run();
+  const group = process.getegid?.() ?? 0;
+  process.setegid?.(owner.gid);
+  process.seteuid?.(owner.uid);
+  try {
+    return await run();
+  } finally {
+    process.seteuid?.(0);
+    process.setegid?.(group);
+  }
+}
+
+/** Keeps the package's unchanged configuration under a name that dpkg removes when the package is purged. */
+function moveAside(file: string, undo: DisposableStack): void {
+  const aside = freePath(`${file}.dpkg-dist`);
+  try {
+    linkSync(file, aside);
+    rmSync(file);
+  } catch (error) {
+    throw new AkasaError("file_unwritable", `${file}: cannot be moved (${systemReason(error)}); run this as root`, {
+      cause: error,
+    });
+  }
+  undo.defer(() => renameSync(aside, file));
+}
+
+function createFile(path: string, text: string, mode: number, undo: DisposableStack): void {
+  checkAbsent(path);
+  try {
+    writeFileSync(path, text, { flag: "wx", mode, flush: true });
+  } catch (error) {
+    // A full disk leaves an incomplete file.
+    if ((error as NodeJS.ErrnoException).code === "ENOSPC") rmSync(path, { force: true });
+    throw new AkasaError("file_unwritable", `${path}: cannot be written (${systemReason(error)})`, { cause: error });
+  }
+  undo.defer(() => rmSync(path, { force: true }));
+}
+
+function checkAbsent(path: string): void {
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+  throw new CommandError(ExitCode.failure, `${path} exists, and init never overwrites a file; move it away first`);
+}
+
+/** Adds a number to a name that exists. */
+function freePath(base: string, suffix = ""): string {
+  for (let number = 1; ; number++) {
+    const path = `${base}${number === 1 ? "" : `-${number}`}${suffix}`;
+    if (!existsSync(path)) return path;
+  }
+}
