@@ -63,6 +63,8 @@ const fixedShardTests = [
   "flows-cloud",
   "home-assistant",
   "idle-collection",
+  "limit-isolation",
+  "refused-connections",
   "import-mosquitto",
   "init",
   "npm-start",

@@ -20,7 +20,8 @@ const drops: Readonly<Record<"en" | "zh", Sentences>> = {
     hook: "filtered by a hook or rule",
     shard_stuck: "destination shard timed out",
     damaged: "missing or corrupt in the store",
-    rate_limited: "client rate limit reached (QoS 0)",
+    rate_limited: "client rate limit reached",
+    replaced: "replaced by a newer value",
   },
   zh: {
     slow_consumer: "客户端读取太慢（QoS 0）",
@@ -36,7 +37,8 @@ const drops: Readonly<Record<"en" | "zh", Sentences>> = {
     hook: "被钩子或规则拦截",
     shard_stuck: "另一个分片未能及时接收",
     damaged: "存储中的消息已丢失",
-    rate_limited: "客户端已达到速率限制（QoS 0）",
+    rate_limited: "客户端已达到速率限制",
+    replaced: "已被更新的值替换",
   },
 };
 

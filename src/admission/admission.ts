@@ -2,6 +2,8 @@ import { networkOf } from "../base/mod.ts";
 import { Limit, type Statistics } from "../session/mod.ts";
 import type { BanList } from "./ban-list.ts";
 import { type Ban, type BanOptions, Bans } from "./bans.ts";
+import { ClientMeters } from "./client-rates.ts";
+import { TakeoverNotices } from "./takeover-notices.ts";
 import { RateLimitRegistry } from "./rates.ts";
 import { Overload, type OverloadGauges, type OverloadOptions } from "./overload.ts";
 
@@ -17,12 +19,14 @@ export interface AdmissionOptions {
 /** The cause of an automatic ban: failed logins from an address, or a flapping client. */
 export type BanOf = "logins" | "flapping";
 
-/** Reports events that count towards bans to the other shards. */
+/** Reports events that count towards bans and rate limits to the other shards. */
 export interface AdmissionReporter {
   /** A login from this network has failed. */
   failedLogin(network: string): void;
   /** This client has connected. */
   opened(clientId: string): void;
+  /** This client has disconnected before repaying its own rate limits. */
+  departed?(clientId: string, debts: string): void;
 }
 
 const sweepMilliseconds = 60_000;
@@ -33,6 +37,8 @@ export class Admission {
   /** Bans set by operators; null if no ban file is configured. */
   kept: BanList | null = null;
   readonly rates: RateLimitRegistry;
+  readonly meters: ClientMeters;
+  readonly takeovers: TakeoverNotices = new TakeoverNotices();
   readonly #reporter: AdmissionReporter;
   readonly #statistics: Statistics;
   readonly #logins: Bans | null;
@@ -48,6 +54,7 @@ export class Admission {
   ) {
     this.#reporter = reporter;
     this.rates = new RateLimitRegistry(now);
+    this.meters = new ClientMeters((clientId, debts) => reporter.departed?.(clientId, debts));
     this.overload = new Overload(options.overload, gauges);
     this.#statistics = statistics;
     this.#logins = options.logins.offencesMax === 0 ? null : new Bans(options.logins);
@@ -125,6 +132,8 @@ export class Admission {
   /** Called on every broker tick. `lateMilliseconds` is the event loop delay. */
   tick(now: number, lateMilliseconds: number): void {
     this.overload.update(lateMilliseconds);
+    this.meters.sweep(now);
+    this.takeovers.sweep(now);
     if (now < this.#nextSweep) return;
     this.#nextSweep = now + sweepMilliseconds;
     this.#logins?.sweep(now);

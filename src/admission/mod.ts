@@ -12,6 +12,7 @@ export {
   withoutBan,
 } from "./ban-list.ts";
 export type { Ban, BanOptions } from "./bans.ts";
+export type { ClientMeter } from "./client-rates.ts";
 export { ConnectionLimiter, type ConnectionLimitReporter, type ConnectionLimits } from "./connection-limiter.ts";
 export type { OverloadOptions } from "./overload.ts";
 export {
@@ -27,5 +28,7 @@ export {
   rateScopes,
   unpackRates,
 } from "./rates.ts";
+export { type RefusalCause, refusalCauses, RefusalWatch } from "./refusal-watch.ts";
+export type { Replaced } from "./takeover-notices.ts";
 export { TokenBucket } from "./token-bucket.ts";
 export { allocatedBytes, anonymousResidentBytes, MemoryInUse } from "./memory-in-use.ts";

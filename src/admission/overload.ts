@@ -42,6 +42,11 @@ export class Overload {
     return this.#memoryOver;
   }
 
+  /** Like {@link memoryOver}, but takes a new sample only if the last sample was over the limit. */
+  get wasMemoryOver(): boolean {
+    return this.#memoryOver && this.memoryOver;
+  }
+
   /** True while the event loop is consistently late. */
   get loopLate(): boolean {
     return this.#lateInARow >= lateTicksMax;

@@ -1,4 +1,4 @@
-import { TokenBucket } from "./token-bucket.ts";
+import { FairBucket, Share } from "./fair-bucket.ts";
 
 /** Inbound and outbound limits per second; 0 means unlimited. */
 export interface Rates {
@@ -17,9 +17,16 @@ export const Rate = { messagesIn: 0, bytesIn: 1, messagesOut: 2, bytesOut: 3 } a
 /** No limits. */
 export const noRates: Rates = Object.freeze({ messagesIn: 0, bytesIn: 0, messagesOut: 0, bytesOut: 0 });
 
-/** The token buckets of one client, or those shared by the clients of a user, group or listener. */
+/**
+ * The token buckets of one client, or those shared by the clients of a user, group, listener or tenant. A `rate` is an
+ * index into {@link rateNames}. A `share` identifies one of the sharing clients, and is omitted if there is only one.
+ */
 export class RateBuckets {
-  readonly #buckets: (TokenBucket | null)[] = [null, null, null, null];
+  readonly #buckets: (FairBucket | null)[] = [null, null, null, null];
+  /** The shares that apply if the caller passes none. */
+  readonly #shares: (Share | undefined)[] = [undefined, undefined, undefined, undefined];
+  /** By rate, the shares of the other shards; null until another shard reports usage. */
+  #ofShards: Map<number, Share>[] | null = null;
   readonly #rates = [0, 0, 0, 0];
   /** Usage not yet reported to other shards. */
   readonly #unreported = [0, 0, 0, 0];
@@ -39,67 +46,95 @@ export class RateBuckets {
     return { messagesIn, bytesIn, messagesOut, bytesOut };
   }
 
-  /** Returns true if either of these two {@link rateNames} indexes has a limit. */
+  /** Returns true if either of these two rates has a limit. */
   limits(messages: number, bytes: number): boolean {
     return this.#buckets[messages] !== null || this.#buckets[bytes] !== null;
   }
 
-  /** Applies new limits and keeps the current token balances. */
+  /** Applies new limits and keeps the current debts. */
   set(rates: Rates, now: number): void {
     for (const [index, name] of rateNames.entries()) {
       const rate = rates[name];
       if (rate === this.#rates[index]) continue;
-      const before = this.#buckets[index] ?? null;
-      const bucket = rate === 0 ? null : new TokenBucket(rate, now);
-      if (before !== null) bucket?.follow(before, now);
-      this.#buckets[index] = bucket;
+      const bucket = this.#buckets[index] ?? new FairBucket(rate);
+      bucket.setRate(rate, now);
+      this.#buckets[index] = rate === 0 ? null : bucket;
+      this.#shares[index] ??= new Share();
       this.#rates[index] = rate;
     }
   }
 
-  /** Carries over the token balances from the buckets that these replace. */
-  follow(before: RateBuckets, now: number): void {
-    for (const [index, bucket] of this.#buckets.entries()) {
-      const old = before.#buckets[index] ?? null;
-      if (bucket !== null && old !== null) bucket.follow(old, now);
-    }
-  }
-
-  /** Consumes tokens, going into debt if necessary. Returns the milliseconds until the debt is repaid. */
-  take(rate: number, amount: number, now: number): number {
-    const bucket = this.#buckets[rate] as TokenBucket | null;
+  /** Consumes tokens, or returns tokens if `amount` is negative. Returns the result of {@link waitMilliseconds}. */
+  take(rate: number, amount: number, now: number, share: Share | undefined = this.#shares[rate]): number {
+    const bucket = this.#buckets[rate] as FairBucket | null;
     if (bucket === null) return 0;
     this.#unreported[rate] = (this.#unreported[rate] as number) + amount;
     if (!this.#hasUnreported) {
       this.#hasUnreported = true;
       this.#onTaken?.(this);
     }
-    const wait = bucket.take(amount, now);
+    bucket.take(share as Share, amount, now);
+    return this.waitMilliseconds(rate, now, share);
+  }
+
+  /** See {@link FairBucket.waitMilliseconds}. */
+  waitMilliseconds(rate: number, now: number, share: Share | undefined = this.#shares[rate], slack = 0): number {
+    const wait = this.#buckets[rate]?.waitMilliseconds(share as Share, now, slack) ?? 0;
     if (wait > 0) this.#heldAt = now;
     return wait;
   }
 
-  /** Consumes tokens for traffic on another shard. */
-  takenElsewhere(rate: number, amount: number, now: number): void {
-    this.#buckets[rate]?.take(amount, now);
+  /** Returns true if enough tokens are available. */
+  has(rate: number, amount: number, now: number): boolean {
+    return (this.#buckets[rate]?.excess(now) ?? -Infinity) + amount <= 0;
+  }
+
+  /** Returns the tokens that a client has consumed and that are not repaid yet. */
+  debtOf(rate: number, now: number, share: Share | undefined = this.#shares[rate]): number {
+    return this.#buckets[rate]?.debtOf(share as Share, now) ?? 0;
+  }
+
+  /** Consumes tokens for traffic on another shard. That shard counts as one client, until {@link weigh} is called. */
+  takenElsewhere(shard: number, rate: number, amount: number, now: number): void {
+    const bucket = this.#buckets[rate] ?? null;
+    if (bucket === null) return;
+    const shares = (this.#ofShards ??= rateNames.map(() => new Map<number, Share>()))[rate] as Map<number, Share>;
+    const share = shares.get(shard) ?? new Share();
+    shares.set(shard, share);
+    bucket.reweigh(share, 1);
+    bucket.take(share, amount, now);
+  }
+
+  /** Sets the number of clients that have caused another shard's latest usage. */
+  weigh(shard: number, rate: number, clients: number): void {
+    const share = this.#ofShards?.[rate]?.get(shard);
+    if (share !== undefined) this.#buckets[rate]?.reweigh(share, clients);
+  }
+
+  /** Returns the number of this shard's clients that compete for a rate. */
+  clientsInDebt(rate: number): number {
+    return this.#buckets[rate]?.debtorsExcept(this.#ofShards?.[rate]?.values() ?? []) ?? 0;
   }
 
   /** Calls `report` with the usage since the last call. */
   reportUsage(report: (rate: number, amount: number) => void): void {
     for (const [rate, amount] of this.#unreported.entries()) {
-      if (amount > 0) report(rate, amount);
+      if (amount !== 0) report(rate, amount);
       this.#unreported[rate] = 0;
     }
     this.#hasUnreported = false;
   }
 
   /**
-   * Returns the milliseconds until all debt is repaid; 0 if not throttled. The result stays at least 1 for a second
-   * after throttling, so that a client that pauses briefly for each message appears throttled throughout.
+   * Returns the milliseconds until all clients are within the limits; 0 if none is throttled. The result stays at least
+   * 1 for a second after throttling, so that a client that pauses briefly for each message stays throttled.
    */
   heldBackMilliseconds(now: number): number {
     const isHeld = now - this.#heldAt < 1000 && this.#buckets.some((bucket) => bucket !== null);
-    return Math.max(isHeld ? 1 : 0, ...this.#buckets.map((bucket) => bucket?.take(0, now) ?? 0));
+    const waits = this.#buckets.map((bucket, rate) =>
+      bucket === null ? 0 : Math.ceil((bucket.excess(now) * 1000) / (this.#rates[rate] as number)),
+    );
+    return Math.max(isHeld ? 1 : 0, ...waits);
   }
 }
 
@@ -194,8 +229,17 @@ export class RateLimitRegistry {
   }
 
   /** Calls `report` with the usage since the last call. Idle users cost nothing. */
-  reportUsage(report: (key: string, rate: number, amount: number) => void): void {
-    for (const [key, buckets] of this.#taken) buckets.reportUsage((rate, amount) => report(key, rate, amount));
+  reportUsage(
+    report: (key: string, rate: number, amount: number) => void,
+    reportClients: (key: string, rate: number, clients: number) => void = () => {},
+  ): void {
+    for (const [key, buckets] of this.#taken) {
+      buckets.reportUsage((rate, amount) => {
+        report(key, rate, amount);
+        const clients = buckets.clientsInDebt(rate);
+        if (clients > 1) reportClients(key, rate, clients);
+      });
+    }
     this.#taken.clear();
   }
 
@@ -219,8 +263,8 @@ export class RateLimitRegistry {
   }
 
   /** Accounts for traffic on another shard. */
-  takenElsewhere(key: string, rate: number, amount: number): void {
-    this.inUseBy(key)?.takenElsewhere(rate, amount, this.#now());
+  takenElsewhere(shard: number, key: string, rate: number, amount: number): void {
+    this.inUseBy(key)?.takenElsewhere(shard, rate, amount, this.#now());
   }
 
   #mapFor(key: string): Shared {

@@ -40,12 +40,6 @@ export class TokenBucket {
     return this.#level >= amount;
   }
 
-  /** Carries over the balance from the bucket that this one replaces. */
-  follow(before: TokenBucket, now: number): void {
-    before.#fill(now);
-    this.#level = Math.min(this.#level, before.#level);
-  }
-
   #fill(now: number): void {
     this.#level = Math.min(this.#capacity, this.#level + (now - this.#filledAt) * this.#perMillisecond);
     this.#filledAt = now;

@@ -3,25 +3,22 @@ import { systemClock, systemReason, AkasaError } from "../base/mod.ts";
 import type { ArchiveLine } from "./archive-line.ts";
 import { type ImportedCounts, importLines } from "./import-lines.ts";
 import { readMosquittoDatabase } from "./mosquitto-database.ts";
-import { mosquittoLines } from "./mosquitto-lines.ts";
+import { type MosquittoImportOptions, mosquittoLines } from "./mosquitto-lines.ts";
 
 /**
  * Creates a data directory from the database of a stopped Mosquitto (1.6 to 2.1).
- * @param without ids of clients whose sessions are skipped
- * @param listeners the names of Akasa's listeners, by port; null: the publishers of retained messages are not kept
  * @throws AkasaError as {@link importLines}; `file_unreadable`; `file_malformed` if it is not a Mosquitto database
  */
 export async function importMosquitto(
   path: string,
   database: string,
-  without: ReadonlySet<string>,
-  listeners: ReadonlyMap<number, string> | null,
+  options: MosquittoImportOptions,
 ): Promise<ImportedCounts> {
   const bytes = await readFile(database).catch((error: unknown) => {
     throw new AkasaError("file_unreadable", `${database}: cannot be read (${systemReason(error)})`, { cause: error });
   });
   const content = readMosquittoDatabase(database, bytes);
-  return importLines(path, texts(mosquittoLines(content, systemClock.wallTime(), without, listeners)));
+  return importLines(path, texts(mosquittoLines(content, systemClock.wallTime(), options)));
 }
 
 async function* texts(lines: Iterable<ArchiveLine>): AsyncGenerator<string> {

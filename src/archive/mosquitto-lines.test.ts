@@ -23,7 +23,7 @@ function queued(number: bigint, qos: number): MosquittoQueued {
   return { clientId: "away", message: number, packetId: 0, qos, ...place };
 }
 
-it("QoS 0 messages that mosquitto had queued are not imported: they would block the queue forever", () => {
+it("QoS 0 messages that mosquitto had queued are imported only with queue_qos0_messages", () => {
   const database: MosquittoDatabase = {
     clients: [{ clientId: "away", expiryInterval: 0xffff_ffff, expiresAt: 0, lastPacketId: 0 }],
     subscriptions: [],
@@ -35,4 +35,6 @@ it("QoS 0 messages that mosquitto had queued are not imported: they would block 
     line.kind === "queued" ? [line.message?.topic] : [],
   );
   assert.deepEqual(waiting, ["t/1", "t/2"]);
+  const all = [...mosquittoLines(database, 1_700_000_000_000, { queuesQos0: true })];
+  assert.equal(all.filter(({ kind }) => kind === "queued").length, 3);
 });

@@ -11,18 +11,25 @@ const State = { resendsPubrel: 6, awaitsPubcomp: 9, queued: 11 } as const;
 const expiresNever = 0xffff_ffff;
 const packetIdMax = 0xffff;
 
+/** What to import from a Mosquitto database. */
+export interface MosquittoImportOptions {
+  /** Ids of clients whose sessions will not be resumed, such as bridges. */
+  readonly without?: ReadonlySet<string>;
+  /** The names of Akasa's listeners, by port; null: the publishers of retained messages are not kept. */
+  readonly listeners?: ReadonlyMap<number, string> | null;
+  /** True to keep queued QoS 0 messages, for a configuration with `queue_qos0_messages`. */
+  readonly queuesQos0?: boolean;
+}
+
 /**
  * Converts a Mosquitto database to export lines. In-flight messages keep their packet identifiers. Incoming QoS 2
  * messages that await PUBREL are published at startup, and their retransmissions are recognized as duplicates.
  * @param now milliseconds since 1970
- * @param without ids of clients whose sessions will not be resumed, such as bridges
- * @param listeners the names of Akasa's listeners, by port; null: the publishers of retained messages are not kept
  */
 export function* mosquittoLines(
   database: MosquittoDatabase,
   now: number,
-  without: ReadonlySet<string> = new Set(),
-  listeners: ReadonlyMap<number, string> | null = null,
+  { without = new Set(), listeners = null, queuesQos0 = false }: MosquittoImportOptions = {},
 ): Generator<ArchiveLine> {
   yield { kind: "akasa-export", version: archiveVersion };
   const messages = new Map<bigint, MessageLine>();
@@ -34,8 +41,7 @@ export function* mosquittoLines(
   for (const client of database.clients)
     if (!without.has(client.clientId)) queues.set(client.clientId, new Queue(client));
   for (const queued of database.queued) {
-    // Skip QoS 0 messages, which Mosquitto queues with queue_qos0_messages but Akasa does not store.
-    if (queued.qos > 0 && messages.has(queued.message)) queues.get(queued.clientId)?.add(queued);
+    if ((queued.qos > 0 || queuesQos0) && messages.has(queued.message)) queues.get(queued.clientId)?.add(queued);
   }
   for (const queue of queues.values()) yield queue.session;
   for (const { clientId, filter, options, identifier } of database.subscriptions) {
@@ -109,7 +115,7 @@ class Queue {
       this.unreleased.push(queued);
       return;
     }
-    const sent = queued.state !== State.queued && queued.packetId !== 0;
+    const sent = queued.qos > 0 && queued.state !== State.queued && queued.packetId !== 0;
     const sequence = sent ? this.#sequenceOf(queued.packetId) : Math.max(this.#last, this.#sent()) + 1;
     this.#last = sequence;
     if (sent) this.#sentTo = sequence;

@@ -1,4 +1,6 @@
-/** True for drops that an access rule, a hook, the publisher or the end of a session calls for. They are no fault. */
+const intended: ReadonlySet<string | undefined> = new Set(["denied", "hook", "expired", "session_ended", "replaced"]);
+
+/** True for drops that the configuration, a hook, the publisher or the end of a session calls for. */
 export function isIntendedDrop(reasonName: string | undefined): boolean {
-  return reasonName === "denied" || reasonName === "hook" || reasonName === "expired" || reasonName === "session_ended";
+  return intended.has(reasonName);
 }

@@ -414,6 +414,20 @@ export const limitKeys = {
     unit: "bytes",
     description: "Total size of the messages queued for a session. Further ones are dropped and counted.",
   },
+  queue_qos0_messages: {
+    type: "boolean",
+    default: false,
+    description: "Also queue QoS 0 messages for offline clients with a persistent session, within the same limits.",
+  },
+  newest_value_only: {
+    type: "array",
+    items: { type: "string", description: "A topic filter." },
+    default: [],
+    description: [
+      "Topic filters. The queue of a slow or offline subscriber keeps only the latest message of each matching topic.",
+      "Messages in flight, shared subscriptions, streams and flows are not affected.",
+    ],
+  },
   max_subscriptions_per_session: {
     type: "integer",
     minimum: 1,

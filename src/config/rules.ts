@@ -2,6 +2,7 @@
 
 import { isTenantName, tenantNameRule } from "../base/mod.ts";
 import { acmeProblems } from "./acme.ts";
+import { isTopicFilter } from "../protocol/mod.ts";
 import { isLocal, parseListenerAddress } from "./address.ts";
 import { durabilityProblems } from "./durability.ts";
 import { httpProxyProblems } from "./http-problems.ts";
@@ -26,6 +27,7 @@ export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Pr
     ...authenticationProblems(config, given, use),
     ...rangeProblems(config),
     ...durabilityProblems(config),
+    ...newestValueProblems(config),
     ...tenantProblems(config),
     ...destinationProblems(config),
     ...clusterProblems(config),
@@ -35,6 +37,15 @@ export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Pr
 function tenantProblems({ tenants }: Config): Problem[] {
   const invalid = Object.keys(tenants).filter((name) => !isTenantName(name));
   return invalid.map((name) => ({ path: ["tenants", name], message: `expected a name of ${tenantNameRule}` }));
+}
+
+function newestValueProblems({ newest_value_only: filters }: Config): Problem[] {
+  const message = "expected a filter of the topics that clients publish to, such as sensors/#";
+  return filters.flatMap((filter, index) =>
+    isTopicFilter(filter) && !/^\$(?:share|stream|queue)\//.test(filter)
+      ? []
+      : [{ path: ["newest_value_only", String(index)], message }],
+  );
 }
 
 function listenerProblems({ listeners }: Config, use: ConfigUse): Problem[] {

@@ -1,14 +1,14 @@
-import { noRates } from "../admission/mod.ts";
+import { noRates, rateNames, type Replaced } from "../admission/mod.ts";
 import type { Accepted, AuthenticationResult, Verdict } from "../auth/mod.ts";
 import { ProtocolError, qualified, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
-import { closeConnection, closeOnError, ConnectRefused } from "./close.ts";
+import { closeConnection, ConnectRefused } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
 import type { ConnectParameters } from "./negotiate.ts";
-import { RateLimiter } from "./rate-limiter.ts";
-import { Hold } from "./state.ts";
+import { InputLimiter } from "./input-limiter.ts";
+import { inbound, outbound, RateLimiter } from "./rate-limiter.ts";
 
 // Admission checks for a valid CONNECT, and updates of bans and limits for connected clients. `handle-connect.ts`
 // defines the order of the checks.
@@ -148,7 +148,8 @@ export function checkStore({ context }: Connection, { clientId, cleanStart, expi
 }
 
 /** @throws ConnectRefused if the client needs a new session and the session limit is reached */
-export function checkSessionCount({ context }: Connection, clientId: string): void {
+export function checkSessionCount({ context }: Connection, clientId: string, replaced: Replaced): void {
+  if (replaced !== "nothing") return;
   const { dependencies, settings, statistics } = context;
   const sessions = dependencies.sessions.size + statistics.otherShards.sessions;
   if (sessions < settings.sessionsMax || dependencies.sessions.get(clientId) !== null) return;
@@ -156,29 +157,17 @@ export function checkSessionCount({ context }: Connection, clientId: string): vo
   throw new ConnectRefused(ReasonCode.quotaExceeded, "session limit reached");
 }
 
-/** Applies the limits of an accepted client. */
+/** Applies the limits of an authenticated client, except for its rate limits. */
 export function applyLimits(connection: Connection, identity: Accepted): void {
   connection.limits = withLimits(connection.limits, identity.limits);
   connection.sendQuota = Math.min(connection.sendQuota, connection.limits.sendQuotaMax);
-  applyRates(connection, identity);
 }
 
 /** Reapplies limits after re-authentication or a reload. Limits announced in CONNACK stay unchanged. */
 export function reapplyLimits(connection: Connection, identity: AuthenticationResult): void {
-  const { rateLimiter, outRates } = connection;
   connection.limits = keepAnnounced(withLimits(connection.listener.limits, identity.limits), connection.limits);
   if (connection.session !== null) connection.session.queueLimits = connection.limits;
   applyRates(connection, identity);
-  if (rateLimiter !== null) {
-    rateLimiter.cancel();
-    connection.rateLimiter?.follow(rateLimiter);
-    if (connection.rateLimiter?.isThrottled !== true) connection.release(Hold.rate);
-  }
-  if (outRates !== null) {
-    outRates.cancel();
-    connection.outRates?.follow(outRates);
-    if (connection.outRates?.isThrottled !== true) connection.pumpLater();
-  }
 }
 
 /** Applies changed limits to all connected clients, spread over later turns. */
@@ -195,21 +184,16 @@ export function renewClientLimits(context: ConnectionContext): void {
 }
 
 function renewLimits(connection: Connection): void {
-  try {
-    reapplyLimits(connection, connection.identity);
-  } catch (error) {
-    // The client exceeds its new rate limit, and `rate_exceeded` is set to disconnect.
-    closeOnError(connection, error);
-  }
+  reapplyLimits(connection, connection.identity);
 }
 
-/** Creates the client's rate limiters. A direction without limits gets null. */
-function applyRates(
+/** Creates or updates the rate limiters of an accepted client. A direction without limits has none. */
+export function applyRates(
   connection: Connection,
   { userName, groups = [] }: Pick<AuthenticationResult, "userName" | "groups">,
 ): void {
   const { limits, listener, clientId, context } = connection;
-  const { rates: book } = context.dependencies.admission;
+  const { rates: book, meters } = context.dependencies.admission;
   const own = book.ratesOf("client", clientId, limits.rates);
   const tenant = connection.namespace?.tenant;
   const shared = [
@@ -222,7 +206,18 @@ function applyRates(
     tenant === undefined
       ? null
       : book.shared("tenant", tenant, limits.tenantRates.get(tenant) ?? limits.otherTenantRates),
-  ];
-  connection.rateLimiter = RateLimiter.of(connection, "in", own, shared);
-  connection.outRates = RateLimiter.of(connection, "out", own, shared);
+  ].filter((buckets) => buckets !== null);
+  if (connection.meter === null && shared.length === 0 && rateNames.every((name) => own[name] === 0)) return;
+  const meter = (connection.meter ??= meters.acquire(clientId, context.turn.now));
+  meter.set(own, shared, context.turn.now);
+  const { rateLimiter, outRates } = connection;
+  if (meter.limits(inbound.messages, inbound.bytes)) connection.rateLimiter ??= new InputLimiter(connection, meter);
+  else if (rateLimiter?.hasBacklog === false) connection.rateLimiter = null;
+  if (meter.limits(outbound.messages, outbound.bytes)) {
+    connection.outRates ??= new RateLimiter(connection, meter, outbound);
+  } else connection.outRates = null;
+  // A wait under the old limits may be over, and the client may have a debt from its previous connection.
+  if (rateLimiter?.isThrottled === true) rateLimiter.onWheel();
+  if (outRates === null) connection.outRates?.check();
+  else if (outRates.isThrottled) outRates.onWheel();
 }

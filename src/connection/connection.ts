@@ -1,3 +1,4 @@
+import type { ClientMeter } from "../admission/mod.ts";
 import { type AuthenticationResult, nobody, type Permissions } from "../auth/mod.ts";
 import type { ClaimedNames, SpareBuffers, WheelEntry } from "../base/mod.ts";
 import {
@@ -26,6 +27,7 @@ import { handleFrame } from "./handle-frame.ts";
 import { connectSizeMax, notePendingConnection } from "./connect-memory.ts";
 import { notifyDisconnected } from "./hooked-connect.ts";
 import type { CredentialExpiry } from "./identity.ts";
+import type { InputLimiter } from "./input-limiter.ts";
 import type { RateLimiter } from "./rate-limiter.ts";
 import type { LiveMessages } from "./live-messages.ts";
 import { type PendingAck, PendingAcks } from "./pending-acks.ts";
@@ -74,7 +76,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   session: Session | null = null;
   partial: PartialFrame | null = null;
   /** Null without an inbound rate limit. */
-  rateLimiter: RateLimiter | null = null;
+  rateLimiter: InputLimiter | null = null;
   #acks: PendingAcks | null = null;
   /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
   connectBytes = 0;
@@ -95,6 +97,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Null until the client subscribes to a stream or queue. */
   consumers: Consumers | null = null;
   readonly listener: ListenerContext;
+  /** Null without rate limits. */
+  meter: ClientMeter | null = null;
   /** The authenticated identity; {@link nobody} until the client is accepted. */
   identity: AuthenticationResult = nobody;
   /** The unverified names in CONNECT, until the client is accepted. */
@@ -117,7 +121,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   wheelDue = -1;
   /** True while scheduled to continue in the next turn. */
   #continuing = false;
-  /** The deferred close handler, if the channel closed while input was waiting to be handled. */
+  /** The deferred close handler, if the channel closed or ended while input was waiting to be handled. */
   #deferredClose: (() => void) | null = null;
 
   constructor(channel: Channel, context: ConnectionContext, listener: ListenerContext) {
@@ -157,6 +161,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     return this.connackWaits || this.overfull || (this.outRates !== null && this.outRates.isThrottled);
   }
 
+  get dropsQos0(): boolean {
+    return this.outRates?.isThrottled === true || !this.context.reserve.lend(this);
+  }
+
   /** True while the output backlog exceeds the per-client limit. */
   get overfull(): boolean {
     return this.outputBytes > this.context.settings.outputBytesMax;
@@ -178,13 +186,12 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   onBytes(bytes: Buffer, start: number, end: number): void {
-    if (this.isOver) return;
+    if (this.isOver) return this.rateLimiter?.discardInput(bytes, start, end);
     this.context.statistics.bytesReceived += end - start;
     // [MQTT-3.1.2-22] refers to complete packets, which `onFrame` records.
     if (end - start >= progressBytes) this.lastReceived = this.context.turn.now;
     const unstoredBefore = this.context.unstoredBytes;
     try {
-      if (this.rateLimiter !== null) this.rateLimiter.bytes(end - start);
       if (this.connectBytes === 0) recognizeProtocol(this, bytes[start] as number);
       if (this.context.hookBudget.isSpent && this.#mayPublish(bytes[start] as number)) this.rest();
       if (this.#buffersInput) {
@@ -206,7 +213,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   onFrame(first: number, bytes: Buffer, start: number, end: number): boolean {
     this.lastReceived = this.context.turn.now;
-    handleFrame(this, first, bytes, start, end);
+    if (this.rateLimiter === null || this.rateLimiter.admits(first, bytes, start, end)) {
+      handleFrame(this, first, bytes, start, end);
+    }
     return !this.#buffersInput && !this.isOver;
   }
 
@@ -228,6 +237,11 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** True while input is buffered instead of parsed. */
   get #buffersInput(): boolean {
     return (this.held & ~(Hold.output | Hold.store)) !== 0;
+  }
+
+  /** True while no further packet may be handled, not even a packet from the rate limiter's backlog. */
+  get isBusy(): boolean {
+    return (this.held & ~(Hold.output | Hold.store | Hold.rate)) !== 0;
   }
 
   /** Pauses reading until {@link release} is called with the same reason. */
@@ -254,6 +268,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** Handles buffered input and resumes reading. */
   #resumeInput(): void {
+    if (this.#hasBacklog && !this.isBusy) this.pumpLater();
     if (this.#buffersInput || this.isOver) return;
     // The pause does not count towards the client's Keep Alive.
     this.lastReceived = this.context.turn.now;
@@ -275,7 +290,25 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     });
   }
 
+  /** True while packets wait for a rate limit. */
+  get #hasBacklog(): boolean {
+    return this.rateLimiter?.hasBacklog === true;
+  }
+
+  /** Handles the packets that have waited for a rate limit. */
+  #handleBacklog(limiter: InputLimiter): void {
+    const unstoredBefore = this.context.unstoredBytes;
+    limiter.proceed(handleFrame);
+    if (limiter.hasRoom) this.release(Hold.rate);
+    if (this.context.unstoredBytes > unstoredBefore) this.context.pauseIfStoreIsBehind(this);
+  }
+
   onEnded(): void {
+    if (this.phase === "closing") return this.channel.end();
+    // The last packet of a backlog may still be waiting for a hook.
+    const waits = this.#hasBacklog || (this.#deferredClose !== null && this.isBusy);
+    this.#deferredClose = waits ? () => this.onEnded() : null;
+    if (waits) return;
     // The peer closed its side without DISCONNECT. Its packets have been handled, and its will is published.
     guarded(this, () => closeConnection(this, null));
   }
@@ -285,7 +318,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
    * CONNECT, because some devices publish and close without waiting for CONNACK.
    */
   get #defersClose(): boolean {
-    if ((this.held & Hold.turn) !== 0) return true;
+    if ((this.held & Hold.turn) !== 0 || this.#hasBacklog) return true;
     if (this.isOver || this.#watchesLogin || (this.held & (Hold.packet | Hold.connack)) === 0) return false;
     if (this.#deferredClose !== null) return true;
     if (this.partial === null || (this.phase !== "connecting" && !this.connackWaits)) return false;
@@ -301,14 +334,24 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     }
     guarded(this, () => this.leaveSession({ reasonCode: null, reason: cause ?? "" }));
     this.phase = "closed";
+    this.#endRateLimits();
     this.partial = null;
     if (this.pendingConnectBytes > 0) notePendingConnection(this);
     this.credentialExpiry?.cancel();
-    this.rateLimiter?.cancel();
-    this.outRates?.cancel();
     this.context.dependencies.loop.wheel.cancel(this);
     this.context.takeovers.closed(this, cause);
     this.context.forget(this);
+  }
+
+  /** Returns true if the rate limiter ends the channel, after counting the messages that are still in the socket. */
+  #endRateLimits(): boolean {
+    const { meter, context } = this;
+    if (meter === null) return false;
+    this.meter = null;
+    this.outRates?.cancel();
+    const isCounting = this.rateLimiter?.discard() === true;
+    context.dependencies.admission.meters.release(meter, context.turn.now);
+    return isCounting;
   }
 
   onWheel(): void {
@@ -328,7 +371,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // Release the topic, so that it and its route can be garbage collected.
     this.lastTopic = null;
     // Time during which the broker pauses reading does not count.
-    const isPaused = this.#buffersInput || this.#isAckQueueFull || (this.held & Hold.store) !== 0;
+    const isPaused = this.#buffersInput || this.#hasBacklog || this.#isAckQueueFull || (this.held & Hold.store) !== 0;
     const due = (isPaused ? this.context.turn.now : this.lastReceived) + this.keepAliveTimeoutMilliseconds;
     if (this.context.turn.now < due) {
       this.context.dependencies.loop.wheel.schedule(this, due);
@@ -385,8 +428,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     const before = statistics.bytesSent;
     const result = this.#send(publication);
     if (result !== SendResult.sent) return result;
-    rates.message();
-    rates.bytes(statistics.bytesSent - before);
+    rates.charge(1, statistics.bytesSent - before);
+    rates.check();
     return result;
   }
 
@@ -508,6 +551,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   runPostponed(): void {
     this.#continuing = false;
     this.release(Hold.turn);
+    if (this.rateLimiter !== null) this.#handleBacklog(this.rateLimiter);
     // The buffered input may have been postponed again.
     this.#deferredClose?.();
     if (this.channel.waitingBytes <= drainReportedAbove) this.#releaseOutputHold();
@@ -535,14 +579,13 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.context.pendingConnections.leave(this);
     this.context.beginClosing(this);
     this.phase = "closing";
+    const endsLater = this.#endRateLimits();
     this.partial = null;
     if (this.pendingConnectBytes > 0) notePendingConnection(this);
-    this.rateLimiter?.cancel();
-    this.outRates?.cancel();
     this.credentialExpiry?.cancel();
     this.context.waitingForCommit.delete(this);
     this.context.dependencies.loop.wheel.schedule(this, this.context.turn.now + lingerMilliseconds);
-    this.channel.end();
+    if (!endsLater) this.channel.end();
     if (this.#deferredClose !== null) this.pumpLater();
   }
 

@@ -15,6 +15,7 @@ import {
   checkWillSize,
   isBanned,
   applyLimits,
+  applyRates,
 } from "./admit.ts";
 import { ConnectRefused } from "./close.ts";
 import { makeConnack, sendConnack, sendConnackWhenStored } from "./connack.ts";
@@ -117,13 +118,16 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const connack = makeConnack(connection, packet, keyed, data);
 
   // 6. Claim the session from the shard that owns it. Only then is it known whether a new session is needed.
+  const claimStart = connection.context.turn.now;
   const { isOnOtherShard, claimedAt } =
     claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
   if (onlyDeletes) checkStore(connection, keyed);
   // The tenant may have been suspended during the claim.
   checkTenantLock(connection);
-  checkSessionCount(connection, keyed.clientId);
-  checkTenantQuotas(connection, keyed.clientId);
+  const replaced = connection.context.dependencies.admission.takeovers.take(keyed.clientId, claimStart);
+  checkSessionCount(connection, keyed.clientId, replaced);
+  checkTenantQuotas(connection, keyed.clientId, replaced);
+  applyRates(connection, identity);
 
   // 7. Open the session and send CONNACK.
   // A connection that is taken over immediately must still see Session Present.

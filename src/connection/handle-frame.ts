@@ -8,7 +8,7 @@ import { handleDisconnect } from "./handle-disconnect.ts";
 import { beginPublish, handlePublish } from "./handle-publish.ts";
 import { handleSubscribe } from "./handle-subscribe.ts";
 import { handleUnsubscribe } from "./handle-unsubscribe.ts";
-import { sendPacket } from "./send-packet.ts";
+import { sendPingresp } from "./send-packet.ts";
 import { Hold } from "./state.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 
@@ -44,7 +44,6 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
     return;
   }
   if (type === PacketType.publish) {
-    if (connection.rateLimiter !== null) connection.rateLimiter.message();
     const { claims, router } = connection.context.dependencies;
     if (publishDelay(connection, session) !== null) {
       handleInSteps(connection, publishLater(connection, session, first, Buffer.from(bytes.subarray(start, end))));
@@ -117,7 +116,7 @@ function handleOther(
     case PacketType.pingreq:
       // [MQTT-3.12.4-1]
       if (start !== end) throw new ProtocolError(ReasonCode.malformedPacket, "3.12.1", "PINGREQ with a body");
-      sendPacket(connection, PacketType.pingresp, 2, writePingresp);
+      sendPingresp(connection);
       return;
     case PacketType.disconnect:
       handleDisconnect(connection, session, decodeDisconnect(bytes, start, end, connection.version));
@@ -128,12 +127,6 @@ function handleOther(
     default:
       handleAuth(connection, session, decodeAuth(bytes, start, end));
   }
-}
-
-function writePingresp(target: Buffer, at: number): number {
-  target[at] = PacketType.pingresp << 4;
-  target[at + 1] = 0;
-  return at + 2;
 }
 
 function handleAck(

@@ -1,4 +1,5 @@
 // The steps of a CONNECT that put an authenticated client into its tenant.
+import type { Replaced } from "../admission/mod.ts";
 import type { AuthenticationResult } from "../auth/mod.ts";
 import { isTenantName } from "../base/mod.ts";
 import { qualified, ReasonCode, topicBytesMax } from "../protocol/mod.ts";
@@ -83,17 +84,17 @@ function qualifiedWill(will: ArmedWill, tenant: string, publisherId: string): Ar
 }
 
 /** @throws ConnectRefused if the client would exceed its tenant's quota of connections or sessions */
-export function checkTenantQuotas({ context }: Connection, sessionKey: string): void {
+export function checkTenantQuotas({ context }: Connection, sessionKey: string, replaced: Replaced): void {
   const tenant = context.statistics.tenants.of(sessionKey);
   if (tenant === null) return;
   const { sessions } = context.dependencies;
   const { connectionsMax, sessionsMax } = quotasOf(sessions.settings, tenant.name);
   const session = sessions.get(sessionKey);
   // A client that takes over its own connection adds none.
-  if (session?.online !== true && !tenant.admits("clients", 1, connectionsMax)) {
+  if (session?.online !== true && replaced !== "connection" && !tenant.admits("clients", 1, connectionsMax)) {
     throw new ConnectRefused(ReasonCode.quotaExceeded, "connection limit of the tenant reached");
   }
-  if (session === null && !tenant.admits("sessions", 1, sessionsMax)) {
+  if (session === null && replaced === "nothing" && !tenant.admits("sessions", 1, sessionsMax)) {
     throw new ConnectRefused(ReasonCode.quotaExceeded, "session limit of the tenant reached");
   }
 }

@@ -1,4 +1,4 @@
-import type { PacketType } from "../protocol/mod.ts";
+import { PacketType } from "../protocol/mod.ts";
 import { chunkBytes } from "../transport/mod.ts";
 import type { Connection } from "./connection.ts";
 
@@ -21,4 +21,15 @@ export function sendPacket(
   const offset = turn.reserve(size);
   encode(turn.bytes, turn.at);
   turn.append(connection.channel, offset, size);
+}
+
+/** Sends PINGRESP. */
+export function sendPingresp(connection: Connection): void {
+  sendPacket(connection, PacketType.pingresp, 2, writePingresp);
+}
+
+function writePingresp(target: Buffer, at: number): number {
+  target[at] = PacketType.pingresp << 4;
+  target[at + 1] = 0;
+  return at + 2;
 }

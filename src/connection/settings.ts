@@ -2,6 +2,8 @@
 export interface ConnectionSettings {
   /** Maximum number of concurrent connections. */
   readonly connectionsMax: number;
+  /** True if {@link connectionsMax} results from the open file limit, and not from the configuration. */
+  readonly isLimitedByOpenFiles: boolean;
   /** Largest packet sent to a client that sets no Maximum Packet Size, in bytes. */
   readonly sentPacketSizeMax: number;
   /** Output backlog above which QoS 0 messages use the shared reserve, and others are queued in the session. */

@@ -24,7 +24,7 @@ export const Hold = {
   connack: 4,
   /** The client's messages are costly, so other clients get the rest of this turn. */
   turn: 8,
-  /** The client has exceeded its rate limit. */
+  /** Too many of the client's packets wait for a rate limit: see `input-limiter.ts`. */
   rate: 16,
   /** It added data while the store is behind. Input that has already arrived is still handled. */
   store: 32,

@@ -50,7 +50,11 @@ async function statisticsWarnings(broker: Broker, own: ListenerStats | null): Pr
   const stats = await broker.stats();
   const listeners = own === null ? stats.gauges.listeners : [...stats.gauges.listeners, own];
   const ofCertificates = certificateWarnings(listeners, stats.certificates);
-  return [...storeWarnings(stats), ...authenticationWarnings(stats), ...ofCertificates];
+  return [...storeWarnings(stats), ...authenticationWarnings(stats), ...refusalWarnings(stats), ...ofCertificates];
+}
+
+function refusalWarnings({ gauges: { refusals = [] } }: BrokerStats): string[] {
+  return refusals.map((reason) => `connections: new connections are refused; ${reason}`);
 }
 
 function authenticationWarnings({ authentication }: BrokerStats): string[] {

@@ -144,7 +144,7 @@ function denied(rule: string): Reason {
 }
 
 function offlineBlocker(session: Session, qos: number): Reason | null {
-  if (qos > 0) return fullQueue(session);
+  if (qos > 0 || session.queuesQos0) return fullQueue(session);
   return undelivered(
     "offlineQos0",
     "the client is offline, and messages with QoS 0 are not queued: publisher and subscriber both need QoS 1 or 2",

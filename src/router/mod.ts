@@ -21,3 +21,5 @@ export {
   withoutNoLocal,
 } from "./subscription.ts";
 export { Topic, TopicPrefix, type TopicRefusal, TopicTable } from "./topic-table.ts";
+export { hasAffinity } from "./shared-group.ts";
+export { Readiness } from "./subscription.ts";

@@ -1,7 +1,7 @@
 import type { Random } from "../base/mod.ts";
 import type { Qos, TopicFilter, TopicName } from "../protocol/mod.ts";
 import type { CrossShardGroup } from "./cross-shard-group.ts";
-import type { Subscriber, Subscription } from "./subscription.ts";
+import { Readiness, type Subscriber, type Subscription } from "./subscription.ts";
 
 /** How a shared group chooses the member that gets a message. The first three come from the Rust implementation. */
 export type SharedStrategy = "Random" | "HashClientId" | "HashTopicName" | "round_robin" | "sticky" | "least_inflight";
@@ -24,12 +24,21 @@ export interface MemberPick {
   readonly position: number;
   /** A subscriber that must not get the message. */
   readonly except: Subscriber | null;
+  /** The worst acceptable readiness. Default: any. */
+  readonly worst?: Readiness;
 }
 
 /** How to choose a member. */
 export interface SharedChoice {
   readonly strategy: SharedStrategy;
   readonly random: Random;
+  /** True if offline members can get QoS 0 messages. */
+  readonly queuesQos0?: boolean;
+}
+
+/** Returns true for a strategy that keeps related messages with one member, unless that member would drop them. */
+export function hasAffinity(strategy: SharedStrategy): boolean {
+  return strategy === "HashClientId" || strategy === "HashTopicName" || strategy === "sticky";
 }
 
 /**
@@ -105,12 +114,24 @@ export class SharedGroup {
 
   /**
    * Chooses the member that gets a message; null if there is none apart from `except` and those without permission.
-   * Connected members are preferred. Offline ones can only get QoS 1 and 2 messages, which are queued.
+   * Connected members are preferred. A member that would drop the message is chosen only if all members would.
    */
   choose(choice: SharedChoice, publication: SharedMessage, except: Subscriber | null): Subscription | null {
-    const online = this.chooseAmong("online", choice, publication, { position: -1, except });
-    if (online !== null || publication.qos === 0) return online;
-    return this.chooseAmong("offline", choice, publication, { position: -1, except });
+    return (
+      this.#chooseUpTo(Readiness.stalled, choice, publication, except) ??
+      this.#chooseUpTo(Readiness.full, choice, publication, except)
+    );
+  }
+
+  #chooseUpTo(
+    worst: Readiness,
+    choice: SharedChoice,
+    publication: SharedMessage,
+    except: Subscriber | null,
+  ): Subscription | null {
+    const online = this.#best(this.#online, choice, publication, -1, except, worst);
+    if (online !== null || (publication.qos === 0 && choice.queuesQos0 !== true)) return online;
+    return this.#best(this.#offline, choice, publication, -1, except, worst);
   }
 
   /** Chooses among connected or offline members only, optionally starting with a given one. */
@@ -118,19 +139,39 @@ export class SharedGroup {
     kind: MemberKind,
     choice: SharedChoice,
     publication: SharedMessage,
-    { position, except }: MemberPick,
+    { position, except, worst = Readiness.full }: MemberPick,
   ): Subscription | null {
-    const members = kind === "online" ? this.#online : this.#offline;
+    return this.#best(kind === "online" ? this.#online : this.#offline, choice, publication, position, except, worst);
+  }
+
+  /** Returns the first member that is good enough for the strategy, or else the least loaded of the best members. */
+  #best(
+    members: readonly Subscription[],
+    choice: SharedChoice,
+    publication: SharedMessage,
+    position: number,
+    except: Subscriber | null,
+    worst: Readiness,
+  ): Subscription | null {
     if (members.length === 0) return null;
     const start = (position < 0 ? this.#startAt(members, choice, publication) : position) % members.length;
+    const enough = hasAffinity(choice.strategy) ? Readiness.stalled : Readiness.ready;
+    let best: Subscription | null = null;
+    let bestReadiness = worst;
     for (let step = 0; step < members.length; step++) {
       const member = members[(start + step) % members.length] as Subscription;
-      if (member.subscriber === except || (member.qos === 0 && !member.subscriber.online)) continue;
-      if (!member.subscriber.mayReceive(publication.publishedTopic ?? publication.topic.name)) continue;
-      if (choice.strategy === "sticky") this.#sticky = member;
-      return member;
+      const { subscriber } = member;
+      if (subscriber === except || (member.qos === 0 && !subscriber.online && choice.queuesQos0 !== true)) continue;
+      const readiness = subscriber.readinessFor?.(publication, member) ?? Readiness.ready;
+      if (readiness > bestReadiness) continue;
+      if (best !== null && readiness === bestReadiness && subscriber.load >= best.subscriber.load) continue;
+      if (!subscriber.mayReceive(publication.publishedTopic ?? publication.topic.name)) continue;
+      best = member;
+      bestReadiness = readiness;
+      if (readiness <= enough) break;
     }
-    return null;
+    if (best !== null && choice.strategy === "sticky") this.#sticky = best;
+    return best;
   }
 
   #startAt(members: readonly Subscription[], choice: SharedChoice, publication: SharedMessage): number {

@@ -1,6 +1,21 @@
 import type { Linked } from "../base/mod.ts";
 import type { Qos, SubscriptionOptions, TopicFilter, TopicName } from "../protocol/mod.ts";
-import type { SharedGroup } from "./shared-group.ts";
+import type { SharedGroup, SharedMessage } from "./shared-group.ts";
+
+/** How well a member of a shared group can take a message, from best to worst. */
+export const Readiness = {
+  /** The message is sent now, or queued for an offline member. */
+  ready: 0,
+  /** The message has to wait for earlier messages. */
+  busy: 1,
+  /** The message has to wait, and the client does not seem to read. */
+  stalled: 2,
+  /** The message would be dropped. */
+  full: 3,
+} as const;
+
+/** One of {@link Readiness}'s values. */
+export type Readiness = (typeof Readiness)[keyof typeof Readiness];
 
 /** The holder of subscriptions, usually a session. The router reads these fields, and writes the two marks. */
 export interface Subscriber {
@@ -17,6 +32,10 @@ export interface Subscriber {
   readonly persistent?: boolean;
   /** True if its client may receive messages of this topic. */
   mayReceive(topic: TopicName): boolean;
+  /** The readiness for a message that fits into the subscriber's queue. Default: ready. */
+  readonly readiness?: Readiness;
+  /** The readiness for this message. Default: ready. */
+  readinessFor?(message: SharedMessage, subscription: Subscription): Readiness;
   /** Used by the router while it merges overlapping subscriptions. */
   routeMark: number;
   routeIndex: number;

@@ -19,6 +19,8 @@ export interface ClientWriter {
   readonly sendQuota: number;
   /** True while the output backlog is too large to add more. */
   readonly congested: boolean;
+  /** While congested: true if {@link sendLater} would drop a message. Default: false. */
+  readonly dropsQos0?: boolean;
   /**
    * Sends a PUBLISH.
    * @param flags the low four bits of the fixed header: {@link PublishFlag}

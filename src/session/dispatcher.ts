@@ -110,7 +110,8 @@ export class Dispatcher {
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
     this.#dependencies = dependencies;
-    this.#choice = { strategy: dependencies.settings.sharedStrategy, random: dependencies.random };
+    const { sharedStrategy: strategy, queuesQos0 = false } = dependencies.settings;
+    this.#choice = { strategy, random: dependencies.random, queuesQos0 };
   }
 
   /** Enables delivery to other shards. */
@@ -288,6 +289,18 @@ export class Dispatcher {
       const expired = publication.secondsLeft(this.#now()) === 0;
       if (!expired && this.#share(group, publication, from)) continue;
       this.#drop(expired ? DropReason.expired : DropReason.sessionEnded, from.clientId, publication);
+    }
+  }
+
+  /** Offers a stalled member's unsent messages to its whole group again. The member keeps those that no other takes. */
+  rebalance(messages: readonly ExtractedMessage[], from: Subscriber): void {
+    for (const { publication, subscription } of messages) {
+      const group = subscription.group as SharedGroup;
+      const isTaken =
+        group.crossShard === null
+          ? this.#share(group, publication, null)
+          : (this.#crossShard as GroupDelivery).begin(group.crossShard, publication, null, "queue");
+      if (!isTaken) this.#drop(DropReason.denied, from.clientId, publication);
     }
   }
 

@@ -46,6 +46,16 @@ export function dropQueued({ statistics, hooks }: DropReports, clientId: string,
   countUnread({ statistics, hooks }, DropReason.sessionEnded, clientId, count);
 }
 
+/** Reports a client's own messages as dropped: they were waiting for a rate limit when the connection ended. */
+export function dropUnhandled({ statistics, hooks }: DropReports, publisherId: string, count: number): void {
+  if (count === 0) return;
+  const { logger, dropped } = hooks;
+  const reason = dropReasonNames[DropReason.rateLimited] as string;
+  if (logger.debugEnabled !== false) logger.debug("messages dropped", { reason, publisherId, count });
+  countDropped(statistics, DropReason.rateLimited, publisherId, count);
+  if (dropped !== null) hooks.observe(dropped, { clientId: null, reason, count, message: null }, null);
+}
+
 /** Reports queued messages that are missing or corrupt in the store as dropped. */
 export function dropDamaged({ statistics, hooks }: DropReports, clientId: string, count: number): void {
   if (count === 0) return;
@@ -56,13 +66,22 @@ export function dropDamaged({ statistics, hooks }: DropReports, clientId: string
   countUnread({ statistics, hooks }, DropReason.damaged, clientId, count);
 }
 
-/** Counts dropped messages that are not loaded in memory. */
-function countUnread({ statistics, hooks }: DropReports, reason: DropReason, clientId: string, count: number): void {
+/** Reports dropped messages that are not loaded in memory. */
+export function countUnread(
+  { statistics, hooks }: DropReports,
+  reason: DropReason,
+  clientId: string,
+  count: number,
+): void {
+  countDropped(statistics, reason, clientId, count);
+  const { dropped } = hooks;
+  const name = dropReasonNames[reason] as string;
+  if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
+}
+
+function countDropped(statistics: Statistics, reason: DropReason, clientId: string, count: number): void {
   statistics.messagesDropped[reason] = (statistics.messagesDropped[reason] as number) + count;
   const tenant = statistics.tenants.of(clientId);
   if (tenant !== null) tenant.messagesDropped += count;
   if (tenant !== null && !isIntendedDrop(dropReasonNames[reason])) tenant.messagesLost += count;
-  const { dropped } = hooks;
-  const name = dropReasonNames[reason] as string;
-  if (dropped !== null) hooks.observe(dropped, { ...clientFields(clientId), reason: name, count, message: null }, null);
 }

@@ -3,6 +3,7 @@ import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { EventLog, Journal, KeptMessage, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
+import type { StoredName } from "./stored-slots.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
 
 /** Maximum number of messages per read from the store. */
@@ -72,6 +73,8 @@ export class DurableQueue implements Reader {
   #readGeneration = 0;
   /** True while deletions from the store-only part of the queue may be uncommitted. */
   #unsettled = false;
+  /** Sequences of replaced messages that the current read may still return; null if there are none. */
+  #replaced: Set<number> | null = null;
 
   constructor(session: number, journal: Journal, log: EventLog, expirySeconds: number) {
     this.session = session;
@@ -247,6 +250,7 @@ export class DurableQueue implements Reader {
 
   onTurn(): void {
     this.#waiting = false;
+    this.#replaced = null;
     const generation = this.#readGeneration;
     const { committed } = this.#journal;
     this.#pageBytes = this.#readAhead?.pageBytes ?? 0;
@@ -328,6 +332,15 @@ export class DurableQueue implements Reader {
     });
   }
 
+  /** Reads the messages that are only in the store, without loading them into the outbox. */
+  async *pages(): AsyncGenerator<readonly StoredMessage[]> {
+    for (let after: number | undefined = this.loadedTo; after !== undefined;) {
+      const messages: readonly StoredMessage[] = await this.readMessages(after);
+      yield messages;
+      after = messages.at(-1)?.sequence;
+    }
+  }
+
   /** Returns true if the number of messages in memory, including those in flight, is low enough to read more. */
   wantsMore(held: number): boolean {
     return this.messages > 0 && !this.#loading && held <= this.#lastBatchSize / 2;
@@ -357,6 +370,26 @@ export class DurableQueue implements Reader {
     this.#unsettled = true;
     this.stopReading();
     this.log.finished(this.session, message.sequence, message.body);
+  }
+
+  /**
+   * Deletes a store-only message that a newer message replaces. A read in progress continues, because frequent
+   * replacements would otherwise keep every read from completing.
+   */
+  replaced({ sequence, handle, body, storedBytes }: StoredName & { readonly storedBytes: number }): void {
+    this.messages--;
+    this.bytes -= storedBytes;
+    this.#unsettled = true;
+    if (!this.log.takeBack(handle)) this.log.finished(this.session, sequence, body);
+    if (this.messages === 0) this.stopReading();
+    else if (this.#loading || this.#page !== null) (this.#replaced ??= new Set()).add(sequence);
+  }
+
+  /** Returns true, and moves on, if a message that was read has been replaced since. */
+  skips({ sequence }: StoredMessage): boolean {
+    if (this.#replaced?.delete(sequence) !== true) return false;
+    this.loadedTo = sequence;
+    return true;
   }
 
   /** Accounts for a message moved to the outbox. Returns true if it may have been sent before and must be resent. */

@@ -1,10 +1,10 @@
-import type { SharedChoice, CrossShardGroup, Subscriber } from "../router/mod.ts";
+import { type CrossShardGroup, hasAffinity, Readiness, type SharedChoice, type Subscriber } from "../router/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 import type { Receiver } from "./receiver.ts";
 
 /** Maximum number of rounds over all shards. Members may move between shards faster than the message does. */
-const roundsMax = 3;
+const roundsMax = 4;
 
 /**
  * Delivers a message to one member of a shared group that spans several shards (MQTT 5.0 section 4.8.2).
@@ -13,6 +13,9 @@ const roundsMax = 3;
  * forwards the message if none can take it: first to shards with online members, then, at QoS 1 and 2, to shards with
  * offline members. Only one shard holds the message at a time, so exactly one member receives it. Each round tries a
  * shard at most once per member kind, so the search terminates.
+ *
+ * The first round skips stalled members, and the second round skips only members that would drop the message. A member
+ * that is merely busy keeps the message, because a detour would let later messages overtake it.
  */
 export class GroupDelivery {
   readonly #otherShards: RemoteShards;
@@ -23,10 +26,17 @@ export class GroupDelivery {
     this.#choice = choice;
   }
 
-  /** Routes a message published on this shard. Returns false if no member is available. */
-  begin(group: CrossShardGroup, publication: Publication, except: Subscriber | null): boolean {
-    // A departed member's message stays in the store until the delivery to the next member is recorded.
-    const isNew = except === null;
+  /**
+   * Routes a message on this shard. Returns false if no member is available.
+   * @param origin `queue` for another member's message, which stays in the store until its next delivery is recorded
+   */
+  begin(
+    group: CrossShardGroup,
+    publication: Publication,
+    except: Subscriber | null,
+    origin: "publisher" | "queue" = except === null ? "publisher" : "queue",
+  ): boolean {
+    const isNew = origin === "publisher";
     return this.#route(group, publication, { kind: "online", position: -1, tried: [], rounds: 0, isNew }, except);
   }
 
@@ -47,7 +57,7 @@ export class GroupDelivery {
     for (;;) {
       const chosen = group.choose(progress.kind, this.#choice, publication, progress.tried);
       if (chosen === null) {
-        if (!nextRound(progress, publication)) return false;
+        if (!nextRound(progress, publication.qos > 0 || this.#choice.queuesQos0 === true)) return false;
         continue;
       }
       progress.position = chosen.position;
@@ -60,6 +70,11 @@ export class GroupDelivery {
     }
   }
 
+  #worstIn({ rounds }: GroupProgress): Readiness {
+    if (rounds > 1) return Readiness.full;
+    return rounds === 0 && !hasAffinity(this.#choice.strategy) ? Readiness.busy : Readiness.stalled;
+  }
+
   /** Returns true if the message was delivered to a member on this shard. */
   #deliver(
     group: CrossShardGroup,
@@ -69,22 +84,27 @@ export class GroupDelivery {
   ): boolean {
     const { local } = group;
     if (local === null) return false;
-    const pick = { position: progress.position, except };
+    const pick = { position: progress.position, except, worst: this.#worstIn(progress) };
     let member = local.chooseAmong(progress.kind, this.#choice, publication, pick);
     // The client may have reconnected since the message was forwarded.
-    if (member === null && progress.kind === "offline") member = local.choose(this.#choice, publication, except);
+    if (member === null && progress.kind === "offline")
+      member = local.chooseAmong("online", this.#choice, publication, pick);
     if (member === null) return false;
     (member.subscriber as Receiver).deliver(publication, member, publication.retain && member.retainAsPublished);
     return true;
   }
 }
 
-/** Switches between online and offline members. Returns false if no rounds are left. */
-function nextRound(progress: GroupProgress, { qos }: Publication): boolean {
-  // QoS 0 messages are not queued for offline members.
-  if (qos === 0 || progress.rounds >= roundsMax) return false;
-  if (progress.kind === "offline") progress.rounds++;
-  progress.kind = progress.kind === "online" ? "offline" : "online";
+/**
+ * Switches between online and offline members. Returns false if no rounds are left.
+ * @param isQueued true if the message is queued for an offline member
+ */
+function nextRound(progress: GroupProgress, isQueued: boolean): boolean {
+  if (progress.rounds >= (isQueued ? roundsMax : 2)) return false;
+  // A stalled member is still preferred to an offline member.
+  const triesOffline = isQueued && progress.kind === "online" && progress.rounds > 0;
+  if (!triesOffline) progress.rounds++;
+  progress.kind = triesOffline ? "offline" : "online";
   progress.tried.length = 0;
   return true;
 }

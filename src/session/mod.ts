@@ -2,7 +2,7 @@
 export { type ClaimingClient, ClaimOutcome, type SessionClaims } from "./claims.ts";
 export { DelayedMessages, type DelayedDependencies, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
 export { type Appender, Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";
-export { dropMessage, type DropReports } from "./drop-message.ts";
+export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
 export { FullQueues } from "./full-queues.ts";
 export type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 export { admitted } from "./hooked-delivery.ts";

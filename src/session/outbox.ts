@@ -38,7 +38,7 @@ function wordOf(packetId: number, state: OutState, qos: Qos, retain: boolean): n
 }
 
 /**
- * The QoS 1 and 2 messages for one client, in sending order: first those in flight, then the queued ones.
+ * One client's messages, in sending order: first those in flight, then the queued ones. QoS 0 messages are only queued.
  *
  *     position   head            sentEnd     idEnd           tail
  *                 | 2 | 0 | 4 | 3 | 2 | 0 | 3 | 1 | 1 | 1 | 1 |
@@ -78,6 +78,8 @@ export class Outbox {
   #stored: StoredSlots | null = null;
   /** How the store identifies the next message that is added; set by the caller if the session is stored. */
   readonly name: StoredName = { sequence: 0, handle: 0, body: 0 };
+  /** Incremented whenever the positions of the messages change. */
+  generation = 0;
 
   /** @param named true if the session is stored, so that {@link name} applies */
   constructor(named = false) {
@@ -145,6 +147,8 @@ export class Outbox {
   get next(): number {
     while (this.#sentEnd < this.#tail && this.state(this.#sentEnd) === OutState.done) this.#sentEnd++;
     if (this.#sentEnd > this.#idEnd) this.#idEnd = this.#sentEnd;
+    // Removed messages at the head have no packet identifier from which others could be derived.
+    while (this.#head < this.#sentEnd && this.state(this.#head) === OutState.done) this.#head++;
     return this.#sentEnd < this.#tail ? this.#sentEnd : -1;
   }
 
@@ -174,6 +178,35 @@ export class Outbox {
     this.#advance();
     // The drop leaves a gap, so positions can no longer be derived from packet identifiers.
     if (this.#head !== this.#idEnd && this.#byId === null) this.#makeTable();
+  }
+
+  /** Position of the message that was added last. */
+  get last(): number {
+    return this.#tail - 1;
+  }
+
+  /** Puts another message in the place of a message that has never been sent. */
+  replace(
+    position: number,
+    publication: Publication,
+    options: DeliveryOptions,
+    as: { qos: Qos; retain: boolean },
+  ): void {
+    const slot = position & this.#mask;
+    assert(this.state(slot) === OutState.queued, "only unsent messages can be replaced");
+    this.#queuedBytes += publication.queuedBytes(options.identifiers) - this.#bytesAt(slot);
+    this.#publications[slot] = publication;
+    this.#options[slot] = options;
+    this.#words[slot] = wordOf(0, OutState.queued, as.qos, as.retain);
+  }
+
+  /** Removes a message of a stored session that has never been sent. The other messages keep their positions. */
+  remove(position: number): void {
+    const slot = position & this.#mask;
+    assert(this.#stored !== null && this.state(slot) === OutState.queued, "only unsent stored messages can be removed");
+    this.#queuedBytes -= this.#bytesAt(slot);
+    this.#waiting--;
+    this.#free(slot);
   }
 
   /** Position of the message with this packet identifier, or -1. */
@@ -448,6 +481,7 @@ export class Outbox {
     this.#options = options;
     this.#stored = stored;
     this.#mask = slots - 1;
+    this.generation++;
     this.#head = 0;
     this.#sentEnd = sent;
     this.#idEnd = withId;

@@ -1,6 +1,6 @@
 import { assert, type Loop, StripedMap, type StripedPage } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
-import type { Router, Subscription } from "../router/mod.ts";
+import { hasAffinity, type Router, type Subscription } from "../router/mod.ts";
 import type { Journal } from "../store/mod.ts";
 import { clientFields } from "../protocol/mod.ts";
 import type { Dispatcher } from "./dispatcher.ts";
@@ -13,6 +13,7 @@ import { ReadAhead } from "./read-ahead.ts";
 import { Session } from "./session.ts";
 import type { SessionContext } from "./session-context.ts";
 import { recordExpiry, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
+import { StalledMembers } from "./stalled-members.ts";
 import { handOverStored } from "./stored-handover.ts";
 import { neverExpires, type SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
@@ -34,6 +35,8 @@ export interface RegistryDependencies {
   readonly onUnreadable: (session: Session, error: unknown) => void;
   /** Called before a handoff. Must deliver all pending messages to the session before it returns. */
   readonly onSurrender: (session: Session) => void;
+  /** Called before this shard responds to another shard's claim, while the client's session is unchanged. */
+  readonly onClaimed?: (clientId: string, session: Session | null) => void;
   /** Returns false until the subscriptions of all shards are known. */
   readonly allShardsReady: () => boolean;
 }
@@ -70,8 +73,12 @@ export class SessionRegistry {
   #held = new Set<Session>();
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
   readonly #ending = new Map<string, number>();
+  readonly #stalledMembers: StalledMembers;
+  /** The last of the long reads, which run one after the other. */
+  #longRead = Promise.resolve();
 
   constructor(dependencies: RegistryDependencies) {
+    this.#stalledMembers = new StalledMembers(dependencies);
     this.#dependencies = dependencies;
     this.wills = new WillPublisher(dependencies);
     this.#context = {
@@ -88,6 +95,17 @@ export class SessionRegistry {
       onUnreadable: dependencies.onUnreadable,
       noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
       onTimer: (session) => this.#onTimer(session),
+      onMemberBehind: (session) => {
+        if (!hasAffinity(dependencies.settings.sharedStrategy))
+          this.#stalledMembers.watch(session, dependencies.loop.now());
+      },
+      readInTurn: (session, read) => {
+        this.#longRead = this.#longRead
+          .then(() => (this.#stopping ? undefined : read()))
+          .catch((error: unknown) => {
+            if (!this.#stopping) dependencies.onUnreadable(session, error);
+          });
+      },
     };
     this.awaited = new AwaitedClients({
       wheel: dependencies.loop.wheel,
@@ -127,6 +145,7 @@ export class SessionRegistry {
   stop(): void {
     this.#stopping = true;
     this.wills.stop();
+    this.#stalledMembers.stop();
   }
 
   /** Iterates over the sessions of network clients. */
@@ -251,7 +270,7 @@ export class SessionRegistry {
    * @param offlineSince monotonic milliseconds
    */
   resume(session: Session, offlineSince: number): void {
-    session.accountTenantBytes();
+    session.accountQueuedBytes();
     // End it immediately, so that no shared group chooses it. A will must wait for the other shards' subscriptions.
     if (session.expirySeconds === 0 && session.will === null) this.end(session);
     else this.#startTimers(session, offlineSince);
@@ -261,6 +280,7 @@ export class SessionRegistry {
   onTick(now: number): void {
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
+    this.#stalledMembers.onTick(now);
   }
 
   /** Resumes the sessions that were waiting for a commit. */
@@ -308,6 +328,7 @@ export class SessionRegistry {
    */
   surrender(clientId: string, cleanStart: boolean): Session | null {
     this.awaited.returned(clientId);
+    this.#dependencies.onClaimed?.(clientId, this.get(clientId));
     const wasOnline = this.get(clientId)?.online === true;
     const session = this.#takeOver(clientId, cleanStart);
     if (session === null) return null;
@@ -448,6 +469,8 @@ export class SessionRegistry {
    */
   #detach(session: Session, then: "wait" | "resume" | "end"): void {
     session.writer = null;
+    session.stalledAt = 0;
+    session.accountQueuedBytes();
     this.#countClient(session, -1);
     if (session.expirySeconds === 0) {
       this.#notifyDiscarded(session.clientId, then === "end" ? "cleanStart" : "disconnected");
@@ -491,7 +514,7 @@ export class SessionRegistry {
     // Two concurrent runs would release the same messages twice, deleting bodies that other queues still reference.
     const shouldContinue = (): boolean => !this.#stopping && session.writer === null && durable.absences === absence;
     handOverStored(session, durable, { ...this.#dependencies, shouldContinue })
-      .finally(() => session.accountTenantBytes())
+      .finally(() => session.accountQueuedBytes())
       .catch((error: unknown) => {
         if (!this.#stopping) this.#dependencies.onUnreadable(session, error);
       });

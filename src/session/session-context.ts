@@ -19,6 +19,10 @@ export interface SessionContext {
   readonly onUnreadable: (session: Session, error: unknown) => void;
   /** Called when an in-process client's queue becomes full (true) or has space again (false). */
   readonly noteFull: (isFull: boolean) => void;
+  /** Called when a message of a shared subscription is queued for a connected member. */
+  readonly onMemberBehind?: (session: Session) => void;
+  /** Runs a long read of a session's stored queue, after the long reads of other sessions. */
+  readonly readInTurn: (session: Session, read: () => Promise<void>) => void;
   /** Runs when a session's timer is due. */
   readonly onTimer: (session: Session) => void;
 }

@@ -1,7 +1,7 @@
 import type { Permissions, ReceiveGate } from "../auth/mod.ts";
 import type { TimerWheel } from "../base/mod.ts";
 import { isFailure, type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
-import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
+import { type DeliveryOptions, Readiness, type SharedGroup, type Subscription } from "../router/mod.ts";
 import { type KeptMessage, type Publication, durableHandle, type StoredMessage } from "../store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
@@ -9,6 +9,8 @@ import { dropDamaged, dropMessage } from "./drop-message.ts";
 import { admitted, notifyAcknowledged } from "./hooked-delivery.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+import { NewestValues, newestValueKey } from "./newest-values.ts";
+import { QueueAccount } from "./queue-account.ts";
 import type { Receiver } from "./receiver.ts";
 import { ReceivedIds } from "./received-ids.ts";
 import type { QueueLimits } from "./settings.ts";
@@ -19,7 +21,7 @@ import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 import { offlineMessagesMax, pumpedMax, windowOf } from "./window-sizes.ts";
-import { quotasOf, type Tenant } from "./tenants.ts";
+import type { Tenant } from "./tenants.ts";
 
 /**
  * The state of one client, online or offline: subscriptions, messages in flight in both directions, and the will (MQTT
@@ -34,6 +36,8 @@ export class Session implements Receiver {
   writer: ClientWriter | null = null;
   /** The client's permissions as of its last CONNECT; null if unrestricted. */
   permissions: Permissions | null = null;
+  /** True if the configuration lets some QoS 0 messages wait in the queue. */
+  readonly #mayQueueQos0: boolean;
   readonly #context: SessionContext;
   #outbox: Outbox | null = null;
   /** The stored part of the session; null if the session is not stored. */
@@ -51,10 +55,12 @@ export class Session implements Receiver {
   #timer: SessionTimer | null = null;
   routeMark = 0;
   routeIndex = 0;
-  /** This session's current contribution to `Statistics.queuedBytes`. */
-  #accountedBytes = 0;
-  /** This session's current contribution to `Tenant.queuedBytes`. */
-  #tenantBytes = 0;
+  /** Null until a message is queued. */
+  #account: QueueAccount | null = null;
+  /** Null until a message of a `newest_value_only` topic is queued. */
+  #newest: NewestValues | null = null;
+  /** The value of {@link progress} when the client was found to take no messages; 0 if that has not happened. */
+  stalledAt = 0;
   /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
   lastConnection = "";
   /** Messages that the client lost since it last connected. Messages that rules or hooks withhold do not count. */
@@ -65,6 +71,7 @@ export class Session implements Receiver {
     this.tenant = context.statistics.tenants.of(clientId);
     this.#context = context;
     this.queueLimits = context.settings;
+    this.#mayQueueQos0 = context.settings.queuesQos0 === true || context.settings.newestValueFilters !== undefined;
   }
 
   get will(): ArmedWill | null {
@@ -144,6 +151,29 @@ export class Session implements Receiver {
     return this.queued + this.inflight;
   }
 
+  /** A positive number that changes whenever a QoS 1 or 2 message is sent for the first time. */
+  get progress(): number {
+    return this.#outbox?.nextPacketId ?? 1;
+  }
+
+  get readiness(): Readiness {
+    const { writer } = this;
+    if (writer === null || (!writer.congested && this.load < writer.sendQuota)) return Readiness.ready;
+    return this.stalledAt === this.progress ? Readiness.stalled : Readiness.busy;
+  }
+
+  readinessFor(publication: Publication, { qos, identifiers }: Subscription): Readiness {
+    const { writer } = this;
+    if (writer !== null && deliveryQos(publication.qos, qos, this.qosMin) === 0) {
+      if (!writer.congested) return Readiness.ready;
+      return writer.dropsQos0 === true ? Readiness.full : Readiness.stalled;
+    }
+    const { readiness } = this;
+    if (writer !== null && readiness === Readiness.ready && this.queued === 0) return readiness;
+    const isFull = this.room === 0 || this.#limitFor(publication.queuedBytes(identifiers)) !== null;
+    return isFull ? Readiness.full : readiness;
+  }
+
   /** Messages sent and not yet acknowledged. */
   get inflight(): number {
     return this.#outbox?.inflight ?? 0;
@@ -205,6 +235,11 @@ export class Session implements Receiver {
   /** True if the session outlives its connection, so that sent messages must be kept until they are acknowledged. */
   get outlivesConnection(): boolean {
     return this.expirySeconds > 0;
+  }
+
+  /** True if QoS 0 messages are queued while the client is offline. */
+  get queuesQos0(): boolean {
+    return this.#context.settings.queuesQos0 === true && this.outlivesConnection;
   }
 
   mayReceive(topic: TopicName): boolean {
@@ -271,11 +306,31 @@ export class Session implements Receiver {
   }
 
   #deliverWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): void {
+    if (this.#mayQueueQos0 && this.#queuesWithoutAck(publication, subscription, retain)) return;
     const { writer } = this;
     if (writer === null) return;
     const flags = retain ? PublishFlag.retain : 0;
     if (!writer.congested) this.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
     else if (!writer.sendLater(publication, subscription, retain)) this.drop(DropReason.slowConsumer, publication);
+  }
+
+  /** Returns true if a QoS 0 message goes to the queue: for an offline client, or to be replaced by a newer value. */
+  #queuesWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const { writer, durable } = this;
+    // After a reconnect, new messages must not overtake the queued ones.
+    const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
+    const isBehind = writer !== null && (writer.congested || this.queued > 0);
+    if (!isKept && (!isBehind || this.#newestKey(publication, subscription) === null)) return false;
+    if (writer?.holdLive(publication, subscription, retain) === true) return true;
+    if (durable?.refuses === true) this.drop(DropReason.storeRefused, publication);
+    else this.#enqueue((this.#outbox ??= new Outbox(durable !== null)), publication, subscription, retain);
+    writer?.pumpLater();
+    return true;
+  }
+
+  /** An in-process client, which raises the QoS, must get every message. */
+  #newestKey(publication: Publication, options: DeliveryOptions): string | null {
+    return this.qosMin > 0 ? null : newestValueKey(this.#context.settings, publication, options);
   }
 
   #deliverWithAck(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
@@ -354,7 +409,7 @@ export class Session implements Receiver {
     const outbox = this.#outbox;
     if (writer === null || outbox === null) return false;
     const unfinished = this.#pump(writer, outbox);
-    this.#accountQueuedBytes();
+    this.accountQueuedBytes();
     return unfinished;
   }
 
@@ -362,7 +417,7 @@ export class Session implements Receiver {
     let unfinished = false;
     for (let sent = 0; sent < pumpedMax; sent++) {
       const position = outbox.next;
-      if (position < 0 || outbox.inflight >= writer.sendQuota || writer.congested) break;
+      if (position < 0 || (outbox.inflight >= writer.sendQuota && outbox.qos(position) > 0) || writer.congested) break;
       if (outbox.state(position) !== OutState.queued) {
         if (!this.#resend(writer, outbox, position)) break;
       } else if (this.#isHeld(outbox, position)) {
@@ -394,11 +449,12 @@ export class Session implements Receiver {
         if (durable !== this.durable || writer === null) return;
         let lost = 0;
         for (const message of messages ?? []) {
+          if (durable.skips(message)) continue;
           if (message.isLost) lost++;
           this.#take(durable, message);
         }
         dropDamaged(this.#context, this.clientId, lost);
-        this.#accountQueuedBytes();
+        this.accountQueuedBytes();
         // An empty result means that the messages are not committed yet.
         if (messages?.length === 0) this.#context.pumpWhenCommitted(this);
         else writer.pumpLater();
@@ -415,11 +471,15 @@ export class Session implements Receiver {
     outbox.name.handle = durableHandle;
     outbox.name.body = message.body;
     const wasSent = durable.taken(message);
-    if (message.isLost) return durable.log.finished(durable.session, message.sequence, message.body);
+    // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
+    const isSpent = wasSent && qos === 0 && publication !== null;
+    if (isSpent) this.drop(DropReason.slowConsumer, publication);
+    if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
     const options = deliveryOptionsOf(this, message);
-    if (wasSent || publication === null) outbox.resume(publication, options, qos, retain);
-    else outbox.enqueue(publication, options, qos, retain);
-    return undefined;
+    if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
+    outbox.enqueue(publication, options, qos, retain);
+    const key = this.#newest === null ? null : this.#newestKey(publication, options);
+    return key === null ? undefined : this.#newest?.added(key, null);
   }
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
@@ -431,13 +491,16 @@ export class Session implements Receiver {
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
     const maySend = !expired && this.#maySend(writer, publication);
     if (maySend === null) return false;
-    if (!maySend) {
+    const key = this.#newest === null ? null : this.#newestKey(publication, subscription);
+    if (key !== null) this.#newest?.leaves(key, position);
+    let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
+    if (!maySend || outbox.qos(position) === 0) {
       this.removing(outbox, position);
       outbox.dropNext();
-      this.drop(expired ? DropReason.expired : DropReason.denied, publication);
+      if (maySend) this.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
+      else this.drop(expired ? DropReason.expired : DropReason.denied, publication);
       return true;
     }
-    let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     if (this.durable !== null) {
       this.durable.sentTo = outbox.sequence(position);
       if (this.durable.sentTo <= this.durable.unsureTo) flags |= PublishFlag.dup;
@@ -484,8 +547,9 @@ export class Session implements Receiver {
   /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
   takeOn(outbox: Outbox | null, received: readonly number[]): void {
     this.#outbox = outbox;
+    this.#discardNewest();
     if (received.length > 0) this.#received = new ReceivedIds(received);
-    this.#accountQueuedBytes();
+    this.accountQueuedBytes();
   }
 
   /** Marks all unacknowledged messages for resending after a reconnect. */
@@ -503,8 +567,14 @@ export class Session implements Receiver {
   evict(kept: number = offlineMessagesMax): void {
     if (this.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
+    this.#discardNewest();
     this.durable.evict(this.#outbox, kept);
-    this.#accountQueuedBytes();
+    this.accountQueuedBytes();
+  }
+
+  #discardNewest(): void {
+    this.#newest?.discard();
+    this.#newest = null;
   }
 
   /** Releases the state of an ended session, in case references to the session remain. */
@@ -594,17 +664,18 @@ export class Session implements Receiver {
    * Removes and returns the queued messages and in-flight QoS 1 messages of the shared groups that `wanted` selects. A
    * QoS 2 message that was already sent stays with this client [MQTT-4.8.2-4] [MQTT-4.8.2-5].
    */
-  takeShared(wanted: (group: SharedGroup) => boolean): ExtractedMessage[] {
+  takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent" = "all"): ExtractedMessage[] {
     const outbox = this.#outbox;
     if (outbox === null) return [];
     const taken = outbox.extract((position) => {
       const group = outbox.subscription(position).group;
       if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
+      if (which === "unsent" && outbox.state(position) !== OutState.queued) return false;
       this.durable?.log.requireWrite();
       this.durable?.finished(outbox, position);
       return true;
     });
-    this.#accountQueuedBytes();
+    this.accountQueuedBytes();
     return taken;
   }
 
@@ -657,56 +728,59 @@ export class Session implements Receiver {
   #enqueue(outbox: Outbox, publication: Publication, subscription: Subscription, retain: boolean): void {
     const { durable } = this;
     const bytes = publication.queuedBytes(subscription.identifiers);
-    if (this.queued >= this.#queuedMessagesMax) return this.drop(DropReason.queueFull, publication);
-    if (!this.hasRoomFor(bytes) || !this.#fitsQuota(bytes)) return this.drop(DropReason.queueBytesFull, publication);
+    const key = this.#newestKey(publication, subscription);
+    const newest = key === null ? null : (this.#newest ??= new NewestValues(this, outbox, this.#context));
+    const replaced = key === null ? null : (newest?.get(key) ?? null);
+    if (replaced === null && this.room === 0) return this.drop(DropReason.queueFull, publication);
+    const more = bytes - (replaced?.storedBytes ?? 0);
+    const limit = more > 0 ? this.#limitFor(more) : null;
+    if (limit === DropReason.queueBytesFull && this.tenant !== null && this.hasRoomFor(more))
+      this.tenant.quotaRejections++;
+    if (limit !== null) return this.drop(limit, publication);
     const qos = deliveryQos(publication.qos, subscription.qos, this.qosMin);
-    const room = this.hasMemoryFor(bytes);
-    if (durable === null) {
-      if (!room) return this.drop(DropReason.allQueuesFull, publication);
-      outbox.enqueue(this.keep(publication), subscription, qos, retain);
-      return this.#accountQueuedBytes();
+    if (durable === null && key !== null && replaced !== null) {
+      newest?.overwrite(key, this.keep(publication), subscription, { qos, retain });
+      return this.accountQueuedBytes();
     }
+    const room = durable === null || this.hasMemoryFor(bytes);
     if (!room) this.#context.statistics.reached(Limit.queuedBytes);
-    const inMemory = room && durable.messages === 0 && outbox.queued < windowOf(this);
-    // The message is not durable, so it may be dropped.
-    if (!inMemory && !publication.durable && durable.isBacklogFull)
-      return this.drop(DropReason.storeRefused, publication);
-    durable.describe(qos, retain, false);
-    durable.record(outbox, publication, subscription, !inMemory);
-    if (!inMemory) {
-      durable.waits(bytes);
-      return this.accountTenantBytes();
+    const inMemory = durable === null || (room && durable.messages === 0 && outbox.queued < windowOf(this));
+    if (durable !== null) {
+      // The message is not durable, so it may be dropped.
+      if (!inMemory && !publication.durable && durable.isBacklogFull)
+        return this.drop(DropReason.storeRefused, publication);
+      durable.describe(qos, retain, false);
+      durable.record(outbox, publication, subscription, !inMemory);
+      if (inMemory) durable.loadedTo = durable.lastSequence;
+      else durable.waits(bytes);
     }
-    outbox.enqueue(this.keep(publication), subscription, qos, retain);
-    durable.loadedTo = durable.lastSequence;
-    return this.#accountQueuedBytes();
+    if (inMemory) outbox.enqueue(this.keep(publication), subscription, qos, retain);
+    if (key !== null) newest?.added(key, inMemory ? null : bytes);
+    if (subscription.group !== null && this.writer !== null) this.#context.onMemberBehind?.(this);
+    return this.accountQueuedBytes();
   }
 
-  /** Updates the shard's total of queued bytes with this session's current usage. */
-  #accountQueuedBytes(): void {
-    const queuedBytes = this.#outbox?.memoryBytes ?? 0;
-    this.#context.statistics.queuedBytes += queuedBytes - this.#accountedBytes;
-    this.#accountedBytes = queuedBytes;
-    this.accountTenantBytes();
+  /** Returns the reason why the queue cannot grow by this many bytes, or null. */
+  #limitFor(moreBytes: number): DropReason | null {
+    const account = (this.#account ??= new QueueAccount(this, this.#context));
+    if (!this.hasRoomFor(moreBytes) || !account.fitsQuota(moreBytes)) return DropReason.queueBytesFull;
+    // A stored session keeps the message on disk instead.
+    if (this.durable !== null || this.hasMemoryFor(moreBytes)) return null;
+    // The publishers of an in-process client are refused instead, so its queue needs no share.
+    return this.qosMin === 0 && account.fitsMemoryShare(moreBytes) ? null : DropReason.allQueuesFull;
   }
 
-  /** Updates the tenant's total of queued bytes. Callers that change the stored queue directly must call this. */
-  accountTenantBytes(): void {
-    if (this.tenant === null) return;
-    const { queuedBytes } = this;
-    this.tenant.queuedBytes += queuedBytes - this.#tenantBytes;
-    this.#tenantBytes = queuedBytes;
-  }
-
-  #fitsQuota(bytes: number): boolean {
-    const { tenant } = this;
-    if (tenant === null) return true;
-    return tenant.admits("queuedBytes", bytes, quotasOf(this.#context.settings, tenant.name).queuedBytesMax);
+  /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
+  accountQueuedBytes(): void {
+    const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#newest?.bytes ?? 0);
+    if (memoryBytes > 0 || this.queuedBytes > 0) this.#account ??= new QueueAccount(this, this.#context);
+    this.#account?.update(memoryBytes);
   }
 
   /** Reports a message as dropped for this client. */
   drop(reason: DropReason, publication: Publication): void {
-    if (reason !== DropReason.denied && reason !== DropReason.hook) this.lostMessages++;
+    if (reason !== DropReason.denied && reason !== DropReason.hook && reason !== DropReason.replaced)
+      this.lostMessages++;
     dropMessage(this.#context, reason, this.clientId, publication);
   }
 }

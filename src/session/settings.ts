@@ -1,3 +1,4 @@
+import type { TopicFilter } from "../protocol/mod.ts";
 import type { SharedStrategy } from "../router/mod.ts";
 import type { TenantSettings } from "./tenants.ts";
 
@@ -19,6 +20,10 @@ export interface SessionSettings extends QueueLimits {
   /** Upper bound for the Session Expiry Interval; 0xFFFFFFFF means no limit. */
   readonly sessionExpirySecondsMax: number;
   readonly sharedStrategy: SharedStrategy;
+  /** True if QoS 0 messages are queued for offline clients. Default: false. */
+  readonly queuesQos0?: boolean;
+  /** The topics of which a queue keeps only the latest message. Absent if there are none. */
+  readonly newestValueFilters?: readonly TopicFilter[];
   /** Memory limit for messages that all sessions together read ahead from the store. */
   readonly readAheadBytesMax: number;
 }

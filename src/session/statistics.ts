@@ -29,8 +29,10 @@ export const DropReason = {
   shardStuck: 11,
   /** The stored message is missing or corrupt. */
   damaged: 12,
-  /** QoS 0 to a client that has reached its outbound rate limit. */
+  /** QoS 0 to a client at its outbound rate limit, or from a client that was throttled when its connection ended. */
   rateLimited: 13,
+  /** A newer message of the same topic has replaced it in the queue. */
+  replaced: 14,
 } as const;
 
 /** One of {@link DropReason}'s values. */
@@ -52,6 +54,7 @@ export const dropReasonNames: readonly string[] = [
   "shard_stuck",
   "damaged",
   "rate_limited",
+  "replaced",
 ];
 
 /** Limits that refuse or slow down a client. The labels of the metric `akasa_limits_reached_total`. */
@@ -164,6 +167,9 @@ export class Statistics {
   pendingConnectBytes = 0;
   /** Gauge: bytes queued in memory for all sessions. A message in several queues counts once per queue. */
   queuedBytes = 0;
+  /** Gauges: sessions with queued messages, and those of them whose client is connected. */
+  queues = 0;
+  onlineQueues = 0;
   /** Gauge: bytes of the wills of all sessions. */
   willBytes = 0;
   /** Gauges: number and bytes of delayed messages. */
@@ -184,6 +190,8 @@ export class Statistics {
     sessions: 0,
     subscriptionBytes: 0,
     queuedBytes: 0,
+    queues: 0,
+    onlineQueues: 0,
     pendingConnectBytes: 0,
     willBytes: 0,
   };

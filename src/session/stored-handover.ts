@@ -1,3 +1,4 @@
+import type { SharedGroup } from "../router/mod.ts";
 import type { Journal } from "../store/mod.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { DurableQueue } from "./durable-queue.ts";
@@ -11,7 +12,9 @@ const pageBytes = 1024 * 1024;
 /** Dependencies of {@link handOverStored}. */
 export interface HandoverDependencies {
   readonly journal: Journal;
-  readonly dispatcher: Dispatcher;
+  readonly dispatcher: Pick<Dispatcher, "redispatch">;
+  /** Selects the groups whose messages are redelivered. Default: those with a connected member. */
+  readonly isWanted?: (group: SharedGroup) => boolean;
   /** Called before each message; returning false stops the redelivery. */
   readonly shouldContinue: () => boolean;
 }
@@ -26,7 +29,7 @@ export async function handOverStored(
   durable: DurableQueue,
   dependencies: HandoverDependencies,
 ): Promise<number> {
-  const { journal, dispatcher, shouldContinue } = dependencies;
+  const { journal, dispatcher, shouldContinue, isWanted = (group) => group.hasOnline } = dependencies;
   let handedOver = 0;
   let after = durable.loadedTo;
   let unsure = durable.unsureCount;
@@ -42,7 +45,7 @@ export async function handOverStored(
       const mayBeSent = sequence <= durable.sentTo || (unsure-- > 0 && sequence <= durable.unsureTo);
       if (publication === null || shared === "" || (qos === 2 && mayBeSent)) continue;
       const subscription = deliveryOptionsOf(session, message);
-      if (subscription.group === null || !subscription.group.hasOnline) continue;
+      if (subscription.group === null || !isWanted(subscription.group)) continue;
       dispatcher.redispatch([{ publication, subscription }], session);
       durable.handedOver(message);
       handedOver++;

@@ -36,6 +36,8 @@ export const tenantGauges = [
   "clients",
   "sessions",
   "queuedBytes",
+  "queues",
+  "onlineQueues",
   "subscriptions",
   "subscriptionBytes",
   "willBytes",
@@ -68,6 +70,9 @@ export class Tenant {
   /** Length of the subscriptions' filters. */
   subscriptionBytes = 0;
   queuedBytes = 0;
+  /** See `QueueCounts`. */
+  queues = 0;
+  onlineQueues = 0;
   willBytes = 0;
   delayedMessages = 0;
   /** The part of `queuedBytes` that is in delayed messages. */

@@ -25,6 +25,8 @@ export interface BrokerGauges {
   readonly storeRefuses: boolean;
   /** True while the store is near `max_store_bytes`, or its disk is almost full. */
   readonly storeAlmostFull?: boolean;
+  /** The broker-wide limits that refuse new connections now, or did in the last few seconds. */
+  readonly refusals?: readonly string[];
 }
 
 /** Authentication counters of a running broker. */

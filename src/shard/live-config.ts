@@ -85,7 +85,8 @@ export function renewSettings(settings: BrokerSettings, config: Config, connecti
   const next = settingsOf(config, connectionsMax);
   const renewed = Object.values(connectionKeys).map((name) => [name, next.connection[name]]);
   Object.assign(settings.connection, Object.fromEntries(renewed));
-  Object.assign(settings.connection, { checksRewrittenTopics: next.connection.checksRewrittenTopics });
+  const { checksRewrittenTopics, isLimitedByOpenFiles } = next.connection;
+  Object.assign(settings.connection, { checksRewrittenTopics, isLimitedByOpenFiles });
   const { sessionExpirySecondsMax, queuedMessagesMax, storedMessagesMax, queuedBytesMax } = next.session;
   // These queue limits apply to clients that have not connected since startup. Others use their listener's limits.
   const ofSessions = { sessionExpirySecondsMax, queuedMessagesMax, storedMessagesMax, queuedBytesMax };

@@ -75,6 +75,7 @@ export function gaugesOf({ shard, journal, listeners, clock }: ShardDependencies
     storeBytes: journal.statistics.storeBytes,
     storeRefuses: journal.refuses,
     storeAlmostFull: journal.isAlmostFull === true,
+    refusals: shard.refusals.current,
     listeners: listeners.map((listener) => readListener(listener, clock.wallTime())),
   };
 }

@@ -38,7 +38,7 @@ export function storeWaitingBytesMax(): number {
 const cachedTopicShareBytes = 2048;
 
 /**
- * @param connectionsMax the connection limit if the configuration sets none
+ * @param connectionsMax the connections that the open file limit allows; more would leave no descriptors for the store
  * @param localShards the shards that share this process's memory; in a cluster, fewer than the slots
  */
 export function settingsOf(
@@ -47,10 +47,12 @@ export function settingsOf(
   localShards: Config["shards"] = config.shards,
 ): BrokerSettings {
   const { dataBytes, shards } = memoryBudget({ ...config, shards: localShards });
+  const newestValueFilters = config.newest_value_only.filter((filter) => isTopicFilter(filter));
   const cacheBytes = Math.min(memoryForObjects(), dataBytes / shards);
   return {
     connection: {
-      connectionsMax: config.max_connections === 0 ? connectionsMax : config.max_connections,
+      connectionsMax: Math.min(config.max_connections || Infinity, connectionsMax),
+      isLimitedByOpenFiles: (config.max_connections || Infinity) > connectionsMax,
       sentPacketSizeMax: config.max_packet_size_client,
       outputBytesMax: config.max_output_bytes_per_connection,
       outputBurstBytesMax: config.max_output_burst_bytes,
@@ -86,6 +88,8 @@ export function settingsOf(
       queuedBytesOfAllMax: config.max_queued_bytes,
       sessionExpirySecondsMax: config.max_session_expiry_interval,
       sharedStrategy: config.shared_subscription_mode,
+      queuesQos0: config.queue_qos0_messages,
+      ...(newestValueFilters.length === 0 ? {} : { newestValueFilters }),
       readAheadBytesMax: config.max_read_ahead_bytes,
       tenants: tenantSettingsOf(config),
     },

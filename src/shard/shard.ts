@@ -10,7 +10,14 @@ import {
   TimerWheel,
 } from "../base/mod.ts";
 import { type Authorizer, OpenAuthorizer } from "../auth/mod.ts";
-import { Admission, allocatedBytes, anonymousResidentBytes, MemoryInUse } from "../admission/mod.ts";
+import {
+  Admission,
+  allocatedBytes,
+  anonymousResidentBytes,
+  MemoryInUse,
+  type RefusalCause,
+  RefusalWatch,
+} from "../admission/mod.ts";
 import type { Carrier, CreateMesh, Mesh } from "../mesh/mod.ts";
 import {
   closeConnection,
@@ -97,6 +104,7 @@ export class Shard {
   readonly sessions: SessionRegistry;
   readonly journal: Journal;
   readonly admission: Admission;
+  readonly refusals: RefusalWatch;
   readonly context: ConnectionContext;
   readonly hooks: HookRunner;
   /** The API for hooks and the embedding application. */
@@ -171,6 +179,7 @@ export class Shard {
       settings: settings.session,
       onUnreadable: ({ clientId }, error) => logUnreadable(logger, clientId, error),
       onSurrender: (session) => this.context.offlinePendingRetained.finish(session),
+      onClaimed: (clientId, session) => this.sharedLimits?.claimed(clientId, session),
       allShardsReady: () => this.mesh === null || this.mesh.pendingShards() === null,
     });
 
@@ -187,6 +196,7 @@ export class Shard {
       {
         failedLogin: (network) => this.sharedLimits?.failedLogin(network),
         opened: (clientId) => this.sharedLimits?.opened(clientId),
+        departed: (clientId, debts) => this.sharedLimits?.departed(clientId, debts),
       },
     );
     admission.rates.onChanged = () => renewClientLimits(this.context);
@@ -228,6 +238,7 @@ export class Shard {
     this.sessions = sessions;
     this.journal = journal;
     this.admission = admission;
+    this.refusals = new RefusalWatch(logger, () => this.#refusalCause());
     this.hooks = hooks;
     this.mesh = mesh;
     this.actions = new BrokerActions(this, settings.actions, clock);
@@ -276,13 +287,26 @@ export class Shard {
     else this.journal.log?.cleared(bytes);
   }
 
+  /** True if `max_connections` is reached. */
+  get #isFull(): boolean {
+    const { connections, closing, settings } = this.context;
+    // A client may reconnect before its old connection has closed.
+    const staying = connections.size - Math.min(closing, closingMax, settings.connectionsMax);
+    return staying + this.statistics.otherShards.connections >= settings.connectionsMax;
+  }
+
+  /** Returns the broker-wide limit that refuses new connections now, or null. */
+  #refusalCause(): RefusalCause | null {
+    const { overload } = this.admission;
+    if (this.#isFull) return this.context.settings.isLimitedByOpenFiles ? "openFiles" : "connections";
+    if (overload.wasMemoryOver) return "memory";
+    return overload.loopLate ? "eventLoop" : null;
+  }
+
   /** Accepts a new channel from `listener`. Returns null if a limit is reached or the shard is stopping. */
   accept(channel: Channel, listener: ListenerContext): ChannelOwner | null {
-    const { connections, closing, settings } = this.context;
-    const { connectionsMax } = settings;
-    // A client may reconnect before its old connection has closed.
-    const staying = connections.size - Math.min(closing, closingMax, connectionsMax);
-    const full = staying + this.statistics.otherShards.connections >= connectionsMax;
+    const { connections } = this.context;
+    const full = this.#isFull;
     if (full) this.statistics.reached(Limit.connections);
     const { limiter } = listener;
     const refused =
@@ -294,13 +318,15 @@ export class Shard {
     if (refused) {
       this.statistics.connectionsRefused++;
       if (this.isDraining) return null;
+      const cause = this.#accepting ? this.#refusalCause() : null;
+      if (cause !== null) this.refusals.note(cause, this.#clock.now());
       this.context.denials.report("connection refused: a limit is reached", () => ({
         action: "connect",
         clientId: null,
         address: channel.remoteAddress,
         listener: listener.name,
         reasonCode: null,
-        reason: this.#accepting ? limitReached(this.admission, listener, channel, full) : "the broker is stopping",
+        reason: this.#accepting ? limitReached(cause, listener, channel) : "the broker is stopping",
       }));
       return null;
     }
@@ -354,6 +380,7 @@ export class Shard {
 
   #onTick(now: number): void {
     this.sessions.onTick(now);
+    this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
     const { refuses, onlyDeletes = false } = this.journal;
     if ((refuses && !onlyDeletes) || this.journal.pending === 0) this.context.resumePausedForStore();

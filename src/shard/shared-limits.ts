@@ -4,6 +4,7 @@ import {
   type Ban,
   type ConnectionLimiter,
   packRates,
+  type Replaced,
   unpackRates,
 } from "../admission/mod.ts";
 import type { Loop } from "../base/mod.ts";
@@ -14,6 +15,8 @@ import {
   type Dispatcher,
   type FullQueues,
   isAtFlowQuota,
+  type LocalSession,
+  type Session,
   type SessionRegistry,
   type Statistics,
   type Tenant,
@@ -49,11 +52,22 @@ const Kind = {
   ratesSet: 9,
   fullQueue: 10,
   tenant: 11,
+  // Older releases take the following kinds for gauges, and ignores them only because their value is always 0.
+  ratesClients: 20,
+  clientDebts: 21,
+  takenOver: 22,
 } as const;
 
 /** Gauges for broker-wide limits. Counts are sent at the end of each turn, byte totals on each tick. */
 const counts = ["connections", "sessions"] as const;
-const bytes = ["subscriptionBytes", "queuedBytes", "pendingConnectBytes", "willBytes"] as const;
+const bytes = [
+  "subscriptionBytes",
+  "queuedBytes",
+  "queues",
+  "onlineQueues",
+  "pendingConnectBytes",
+  "willBytes",
+] as const;
 type Gauge = (typeof counts)[number] | (typeof bytes)[number];
 
 /** Separates the fields of an update's name. It cannot occur in a topic filter. */
@@ -99,6 +113,21 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     this.#sendOffence(Kind.opened, clientId);
   }
 
+  departed(clientId: string, debts: string): void {
+    const { limitUpdates, loop } = this.#dependencies;
+    limitUpdates.broadcast(Kind.clientDebts, `${debts}${separator}${clientId}`, 0);
+    loop.wake();
+  }
+
+  /** Sends what the claiming shard needs to check its quotas, ahead of the response to its claim. */
+  claimed(clientId: string, session: Session | null): void {
+    // The client's old connection may have closed in this turn.
+    this.#sendCounts();
+    if (session === null) return;
+    const replaced: Replaced = session.online ? "connection" : "session";
+    this.#dependencies.limitUpdates.broadcast(Kind.takenOver, `${replaced}${separator}${clientId}`, 0);
+  }
+
   #sendOffence(kind: number, name: string): void {
     const { limitUpdates, loop } = this.#dependencies;
     limitUpdates.broadcast(kind, name, 1);
@@ -131,12 +160,16 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     }
   }
 
-  endTurn(): void {
+  #sendCounts(): void {
     for (const gauge of counts) this.#sendGauge(gauge);
     if (this.#changedTenants.size > 0) {
       for (const tenant of this.#changedTenants) this.#sendTenant(tenant);
       this.#changedTenants.clear();
     }
+  }
+
+  endTurn(): void {
+    this.#sendCounts();
     const { fullQueues, sessions } = this.#dependencies;
     // A new queue is reported together with its subscriptions, so that its messages have their user names.
     const hasNewQueue = sessions.local.size > this.#sentQueues.size;
@@ -149,9 +182,10 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     for (const gauge of bytes) this.#sendGauge(gauge);
     for (const tenant of this.#dependencies.statistics.tenants.all.values()) this.#sendTenant(tenant);
     const { admission, limitUpdates } = this.#dependencies;
-    admission.rates.reportUsage((key, rate, amount) => {
-      limitUpdates.broadcast(Kind.ratesTaken, `${rate}${separator}${key}`, amount);
-    });
+    admission.rates.reportUsage(
+      (key, rate, amount) => limitUpdates.broadcast(Kind.ratesTaken, `${rate}${separator}${key}`, amount),
+      (key, rate, clients) => limitUpdates.broadcast(Kind.ratesClients, `${rate},${clients}${separator}${key}`, 0),
+    );
   }
 
   #value(gauge: Gauge): number {
@@ -230,7 +264,20 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
         return admission.openedOnOtherShards(name, now());
       case Kind.ratesTaken: {
         const [rate, key] = halves(name);
-        return admission.rates.takenElsewhere(key, Number(rate), value);
+        return admission.rates.takenElsewhere(from, key, Number(rate), value);
+      }
+      case Kind.ratesClients: {
+        const [numbers, key] = halves(name);
+        const [rate = 0, clients = 1] = numbers.split(",").map(Number);
+        return admission.rates.inUseBy(key)?.weigh(from, rate, clients);
+      }
+      case Kind.clientDebts: {
+        const [debts, clientId] = halves(name);
+        return admission.meters.adopt(clientId, debts, now());
+      }
+      case Kind.takenOver: {
+        const [replaced, clientId] = halves(name);
+        return admission.takeovers.note(clientId, replaced as Replaced, now());
       }
       case Kind.ratesSet: {
         const [rates, key] = halves(name);

@@ -123,13 +123,15 @@ function sumOfSteps(left: StepStatsByName, right: StepStatsByName): StepStatsByN
 const noSteps: StepStats = { longest: 0, long: 0 };
 
 function sumOfGauges(left: BrokerGauges, right: BrokerGauges): BrokerGauges {
-  const { listeners, storeRefuses, storeAlmostFull, ...numbers } = left;
-  const { listeners: more, storeRefuses: otherRefuses, storeAlmostFull: otherAlmostFull, ...others } = right;
+  const { listeners, storeRefuses, storeAlmostFull, refusals = [], ...numbers } = left;
+  const { listeners: more, storeRefuses: otherRefuses, storeAlmostFull: otherAlmostFull, ...rest } = right;
+  const { refusals: otherRefusals = [], ...others } = rest;
   const names = new Set([...listeners, ...more].map(({ name }) => name));
   return {
     ...sum(numbers, others),
     storeRefuses: storeRefuses || otherRefuses,
     storeAlmostFull: storeAlmostFull === true || otherAlmostFull === true,
+    refusals: [...new Set([...refusals, ...otherRefusals])],
     listeners: Array.from(names, (name) => {
       const [first, second] = [listeners, more].map((list) => list.find((listener) => listener.name === name));
       return first === undefined || second === undefined
@@ -181,6 +183,8 @@ export function countersOf(reading: BrokerStats): BrokerStats {
       connections: 0,
       clients: 0,
       queuedBytes: 0,
+      queues: 0,
+      onlineQueues: 0,
       pendingConnectBytes: 0,
       willBytes: 0,
       delayedMessages: 0,

@@ -146,7 +146,9 @@ async function importData(file: string, conversion: Conversion, dataDir: string)
       `${cause}; stop it first, or import the configuration only with --no-data`,
     );
   }
-  return isMissing(database) ? null : importMosquitto(dataDir, database, bridgeClients, listenerNames);
+  const queuesQos0 = conversion.config["queue_qos0_messages"] === true;
+  const options = { without: bridgeClients, listeners: listenerNames, queuesQos0 };
+  return isMissing(database) ? null : importMosquitto(dataDir, database, options);
 }
 
 function isMissing(file: string): boolean {

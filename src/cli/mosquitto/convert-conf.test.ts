@@ -432,6 +432,11 @@ it("autosave_interval becomes a suggestion, and durability stays local", () => {
   assert.match(notes.find(({ line }) => line?.name === "autosave_interval")?.text ?? "", /flush_interval_seconds: 60;/);
 });
 
+it("queue_qos0_messages is translated", () => {
+  const values = ["true", "false"].map((on) => converted(`queue_qos0_messages ${on}`).config["queue_qos0_messages"]);
+  assert.deepEqual(values, [true, undefined]);
+});
+
 it("a size limit of 0 becomes the largest valid packet size", () => {
   for (const line of ["message_size_limit 0", "max_packet_size 0", "message_size_limit 268435455"]) {
     assert.equal(converted(line).config["max_packet_size_server"], 268_435_460, line);

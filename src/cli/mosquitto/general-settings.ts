@@ -101,6 +101,7 @@ export function generalKeys(sections: Sections, findings: Findings): Keys {
     }
   }
   if (global.line("retain_available") !== undefined) keys["retain_available"] = global.isOn("retain_available");
+  if (global.isOn("queue_qos0_messages")) keys["queue_qos0_messages"] = true;
   const [, count, unit = ""] = /^(\d+)([shdwmy])$/.exec(global.value("persistent_client_expiration") ?? "") ?? [];
   if (Number(count) > 0) {
     keys["max_session_expiry_interval"] = Math.min(uint32Max, Number(count) * (secondsByUnit[unit] ?? 1));

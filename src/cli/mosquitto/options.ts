@@ -107,7 +107,7 @@ export const mosquittoOptions: ReadonlyMap<string, OptionClass> = new Map(
     log_type: translated("global"),
     log_dest: translated("global"),
     sys_interval: translated("global", integer),
-    queue_qos0_messages: harmless("global", "Akasa does not queue QoS 0 messages for offline clients; use QoS 1"),
+    queue_qos0_messages: translated("global", boolean),
     upgrade_outgoing_qos: harmless("global", "Akasa delivers with the lower of the published and the subscribed QoS"),
     user: harmless("global", "Akasa does not switch users; start it as the user that it should run as"),
     allow_duplicate_messages: harmless("global"),

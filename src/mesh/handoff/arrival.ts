@@ -69,7 +69,10 @@ export class Arrival implements Receiver {
     const { queuedMessagesMax, storedMessagesMax } = sessions.settings;
     // QoS 0 messages get the lower limit, which leaves space for QoS 1 and 2.
     // A flow's queue stores messages of every QoS.
-    const isQueued = (publication.qos > 0 && subscription.qos > 0) || isReservedClientId(this.clientId);
+    const isQueued =
+      (publication.qos > 0 && subscription.qos > 0) ||
+      sessions.settings.queuesQos0 === true ||
+      isReservedClientId(this.clientId);
     const mayBeStored = this.persistent && isQueued;
     if (this.#held.length >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0)) {
       dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);

@@ -109,10 +109,10 @@ export class Departure implements Receiver, ClaimName {
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
     if (!this.hasSession) return;
-    const { source, shard, forwarding } = this.#dependencies;
+    const { source, shard, forwarding, sessions } = this.#dependencies;
     const isDurable = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
     if (isDurable || this.#sources.has(source.shard)) this.#session.deliver(publication, subscription, retain);
-    else if (publication.qos > 0 && this.#held.length < this.#session.room) {
+    else if ((publication.qos > 0 || sessions.settings.queuesQos0 === true) && this.#held.length < this.#session.room) {
       this.#held.push({ publication: publication.keep(), subscription, retain });
     }
   }

@@ -14,6 +14,7 @@ export interface ThreadsOnOwnPorts {
   readonly transport: ThreadedBroker["transport"];
   /** Advances the clocks of all shards and waits for them to settle. Requires `manualClock`. */
   advance(milliseconds: number): Promise<void>;
+  readonly stats: ThreadedBroker["stats"];
   stop(): Promise<void>;
 }
 
@@ -43,6 +44,7 @@ export async function startThreadsOnOwnPorts(
   return {
     ports: broker.listeners.filter(({ name }) => name === first?.name).map(({ port }) => port),
     transport: broker.transport,
+    stats: () => broker.stats(),
     async advance(milliseconds) {
       await settle();
       await advanceAll(milliseconds);
