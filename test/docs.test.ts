@@ -23,6 +23,11 @@ const main = join(root, "src/cli/main.ts");
 /** A call of the command: its name, and what follows. */
 const commandCall = /(?:^|[\s|`])(?:akasa|(?:npx )?node bin\/akasa\.js) ([a-z][a-z-]*)([^|>`\n]*)/g;
 
+/** True for the pages that are written by hand for users. */
+function isInManual(path: string): boolean {
+  return /^docs\/(?:guide|quickstart|reference\/topics)\//.test(path);
+}
+
 function textOf(path: string): string {
   return pages.find((page) => page.path === path)?.text ?? assert.fail(`${path} is missing`);
 }
@@ -84,7 +89,7 @@ describe("configurations in the documentation", () => {
     // These pages name the settings of other brokers, or of earlier versions.
     const otherKeys = /\/(?:mosquitto|emqx|rmqtt|hivemq|upgrading)\.md$/;
     const named = pages
-      .filter(({ path }) => path.startsWith("docs/guide/") && !otherKeys.test(path))
+      .filter(({ path }) => isInManual(path) && !otherKeys.test(path))
       .flatMap(({ path, text: page }) => keysNamedIn(page).map((key) => ({ path, key })));
     assert.deepEqual(
       named.filter(({ key }) => !known.has(key)),
@@ -205,12 +210,12 @@ describe("programs in the documentation", () => {
   }
 });
 
-describe("docs/guide", () => {
+describe("the manual", () => {
   it("asks for the Node.js that the package asks for", () => {
     const { engines } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { engines: { node: string } };
     const version = /(?<![.\d])24(?:\.\d+)?(?=\s+or newer)|(?<=older than )24(?:\.\d+)?/g;
     const named = pages
-      .filter(({ path }) => path.startsWith("docs/guide/"))
+      .filter(({ path }) => isInManual(path))
       .flatMap(({ path, text: page }) => (page.match(version) ?? []).map((asked) => ({ path, asked })));
     assert.deepEqual(
       named.filter(({ asked }) => engines.node !== `>=${asked}`),

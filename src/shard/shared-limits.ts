@@ -15,7 +15,6 @@ import {
   type Dispatcher,
   type FullQueues,
   isAtFlowQuota,
-  type LocalSession,
   type Session,
   type SessionRegistry,
   type Statistics,

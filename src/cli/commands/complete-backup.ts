@@ -4,11 +4,17 @@ import { existsSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
 import { backupEnd, BackupFiles, type BackupSource, headLine, type Manifest } from "../../archive/mod.ts";
 import { AkasaError } from "../../base/mod.ts";
-import { type ConfigSource, configValuesOf, durabilityLevels, loadConfig } from "../../config/mod.ts";
+import {
+  type ConfigSource,
+  configValuesOf,
+  durabilityLevels,
+  installed,
+  inWorkingDirectory,
+  loadConfig,
+} from "../../config/mod.ts";
 import type { BrokerOrigin } from "../../http/mod.ts";
 import { callApi, readChunks } from "../api-connection.ts";
 import { asConfigError } from "../config-error.ts";
-import { installed, inWorkingDirectory } from "../default-paths.ts";
 import { ExitCode } from "../exit-code.ts";
 import { findLocalBroker } from "../local-broker.ts";
 import { reportInterrupted } from "../output/report-interrupted.ts";

@@ -57,7 +57,8 @@ test("a copy of the store ends with the log position, which marks the copy as co
   await store.fill([[Buffer.of(KeySpace.block, 0, 0, 0, 1), Buffer.from("block")]]);
   await store.attachTo({ log: 7n, position: 100 });
   const writer = writerOf(store);
-  const spaces = (await Array.fromAsync(writer.copy())).flat().map(([key]) => key[0]);
+  const spaces: (number | undefined)[] = [];
+  for await (const entries of writer.copy()) spaces.push(...entries.map(([key]) => key[0]));
   assert.deepEqual(spaces, [KeySpace.block, KeySpace.position]);
   await writer.close();
 });
