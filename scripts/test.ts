@@ -71,6 +71,7 @@ const fixedShardTests = [
   "onnx",
   "otlp",
   "packed-examples",
+  "quick-starts",
   "revocation",
   "setup-advice",
   "start-cost",

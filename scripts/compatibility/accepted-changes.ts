@@ -1,6 +1,6 @@
 /**
  * Differences from a release that are accepted, each with its reason. The keys are the lines that the check reports.
- * See docs/guide/compatibility.md before you add one.
+ * See docs/reference/topics/compatibility.md before you add one.
  */
 export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "354b24a": {
