@@ -99,7 +99,7 @@ describe("configurations in the documentation", () => {
   });
 
   it("name every limit that is counted, and none that is not", () => {
-    const page = textOf("docs/guide/limits.md");
+    const page = textOf("docs/reference/topics/limits.md");
     for (const name of limitNames) assert.ok(page.includes(`\`${name}\``) || page.includes(`{limit="${name}"}`), name);
     const named = Array.from(page.matchAll(/\{limit="(\w+)"\}/g), ([, name = ""]) => name);
     assert.deepEqual(
@@ -225,7 +225,7 @@ describe("the manual", () => {
   });
 });
 
-describe("docs/guide/limits.md", () => {
+describe("docs/reference/topics/limits.md", () => {
   /** What a unit multiplies. */
   const units = new Map([
     ["", 1],
@@ -234,7 +234,7 @@ describe("docs/guide/limits.md", () => {
     ["GiB", 1024 ** 3],
     ["days", 86_400],
   ]);
-  const rows = [...textOf("docs/guide/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm)];
+  const rows = [...textOf("docs/reference/topics/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm)];
 
   it("states the actual defaults", () => {
     const defaults = new Map<string, unknown>(Object.entries(createConfig({})));

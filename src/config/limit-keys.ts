@@ -250,8 +250,8 @@ export const limitKeys = {
     default: null,
     description: [
       "File with addresses, client identifiers and user names that are refused with 0x8A Banned, temporarily or",
-      "permanently; see docs/guide/limits.md. Reloaded when it changes; it need not exist. null: none. A relative path",
-      "starts at the working directory.",
+      "permanently; see docs/reference/topics/limits.md. Reloaded when it changes; it need not exist. null: none.",
+      "A relative path starts at the working directory.",
     ],
   },
   max_connect_bytes: {
@@ -262,7 +262,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total size of received data of all connections that are not authenticated yet. A connection that needs more is",
-      "closed. The default is lower with little memory; see docs/guide/limits.md.",
+      "closed. The default is lower with little memory; see docs/reference/topics/limits.md.",
     ],
   },
   max_sessions: {
@@ -273,7 +273,7 @@ export const limitKeys = {
     description: [
       "Maximum number of sessions, with connected and offline clients. A client that needs a new one is refused with",
       "0x97. null: 1,000,000, but at most one for every 2 KiB of the V8 heap limit",
-      "(--max-old-space-size). The default is lower with little memory; see docs/guide/limits.md.",
+      "(--max-old-space-size). The default is lower with little memory; see docs/reference/topics/limits.md.",
     ],
   },
   max_subscription_bytes: {
@@ -285,7 +285,7 @@ export const limitKeys = {
     description: [
       "Total memory for the subscriptions of all sessions. Further ones are refused with 0x97. 0: half of the V8",
       "heap limit (--max-old-space-size). The default is lower with little memory; see",
-      "docs/guide/limits.md.",
+      "docs/reference/topics/limits.md.",
     ],
   },
   max_queued_bytes: {
@@ -298,7 +298,7 @@ export const limitKeys = {
       "Total size of the messages queued in memory for all sessions. Further ones are kept on disk for stored",
       "sessions, and otherwise dropped and counted. Wills may take the same amount again. null: a quarter of the",
       "V8 heap limit (--max-old-space-size), at most 1 GiB. The default is lower with",
-      "little memory; see docs/guide/limits.md.",
+      "little memory; see docs/reference/topics/limits.md.",
     ],
   },
   max_shard_waiting_bytes: {
@@ -310,7 +310,7 @@ export const limitKeys = {
     description: [
       "Data in transit from one shard to another. Beyond this, the broker reads from publishers more slowly. Messages",
       "for a shard that accepts nothing for a second are dropped. The default is lower with little memory; see",
-      "docs/guide/limits.md.",
+      "docs/reference/topics/limits.md.",
     ],
   },
   max_memory_bytes: {
@@ -355,7 +355,7 @@ export const limitKeys = {
     description: [
       "Memory that all clients share for QoS 0 messages beyond max_output_bytes_per_connection. One client can use",
       "half of it to absorb a burst; with many slow clients each gets less. The limit applies to each shard",
-      "separately. The default is lower with little memory; see docs/guide/limits.md.",
+      "separately. The default is lower with little memory; see docs/reference/topics/limits.md.",
     ],
   },
   max_output_bytes_hard: {
@@ -392,7 +392,7 @@ export const limitKeys = {
     unit: "bytes",
     description: [
       "Total memory for messages that were read from disk but not sent yet. If many sessions resume concurrently,",
-      "each reads a little at a time. The default is lower with little memory; see docs/guide/limits.md.",
+      "each reads a little at a time. The default is lower with little memory; see docs/reference/topics/limits.md.",
     ],
   },
   max_store_bytes: {
@@ -489,7 +489,8 @@ export const limitKeys = {
     description: [
       "Total size of retained messages, including their topics and 100 bytes for each topic level. Further ones are",
       "refused with 0x97 Quota exceeded. null: a quarter of the V8 heap limit",
-      "(--max-old-space-size), at most 1 GiB. The default is lower with little memory; see docs/guide/limits.md.",
+      "(--max-old-space-size), at most 1 GiB. The default is lower with little memory; see",
+      "docs/reference/topics/limits.md.",
     ],
   },
   retained_replay_batch: {

@@ -126,7 +126,7 @@ export const processKeys = {
     default: "auto",
     description: [
       "I/O backend of mqtt listeners: auto (the best that this system supports), io_uring, epoll or node.",
-      "See docs/guide/transport.md.",
+      "See docs/reference/topics/transport.md.",
     ],
   },
   gather_microseconds: {

@@ -180,7 +180,7 @@ const cluster: KeySchema = {
 };
 
 const acme = kind(
-  "Obtains and renews a certificate by ACME, for mqtts, wss and http.tls without cert_file. See docs/guide/listeners.md.",
+  "Obtains and renews a certificate by ACME, for mqtts, wss and http.tls without cert_file. See docs/guide/tls.md.",
   acmeKeys,
 );
 

@@ -5,7 +5,6 @@ import { startTestAdmin } from "../../test/kit/admin-under-test.ts";
 import { metricsReference } from "./metrics-reference.ts";
 
 const committed = readFileSync(new URL("../../docs/reference/metrics.md", import.meta.url), "utf8");
-const guide = readFileSync(new URL("../../docs/guide/monitoring.md", import.meta.url), "utf8");
 
 /** Names of metrics in a text, without what Prometheus appends to those of histograms. */
 function namesIn(text: string): Set<string> {
@@ -27,10 +26,13 @@ describe("docs/reference/metrics.md", () => {
   });
 });
 
-describe("docs/guide/monitoring.md", () => {
-  it("names only metrics that there are", () => {
-    const known = namesIn(committed);
-    const unknown = [...namesIn(guide)].filter((name) => !known.has(name));
-    assert.deepEqual(unknown, []);
+for (const path of ["docs/guide/monitoring.md", "docs/reference/topics/monitoring.md"]) {
+  describe(path, () => {
+    it("names only metrics that there are", () => {
+      const known = namesIn(committed);
+      const page = readFileSync(new URL(`../../${path}`, import.meta.url), "utf8");
+      const unknown = [...namesIn(page)].filter((name) => !known.has(name));
+      assert.deepEqual(unknown, []);
+    });
   });
-});
+}
