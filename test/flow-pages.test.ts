@@ -3,6 +3,7 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 import { readFlowFolder } from "../src/flow/mod.ts";
+import { manualText } from "./kit/manual.ts";
 import { temporaryFolder } from "./kit/temporary-folder.ts";
 import { type CodeBlock, codeBlocksOf } from "./tidy/markdown.ts";
 
@@ -10,7 +11,7 @@ const root = join(import.meta.dirname, "..");
 const examples = join(root, "examples/flows");
 
 /** The guide's page about a system, by the folder of its example. */
-const pageOf = (system: string): string => `docs/guide/flows-${system === "file" ? "files" : system}.md`;
+const pageOf = (system: string): string => `flows-${system === "file" ? "files" : system}.md`;
 
 /** The file that a block says to be, in its first line. */
 function pathOf({ code }: CodeBlock): string | null {
@@ -23,7 +24,7 @@ function withoutComments(text: string): string {
 
 describe("the guide's page about flows to", () => {
   for (const { name: system } of readdirSync(examples, { withFileTypes: true }).filter((one) => one.isDirectory())) {
-    const blocks = codeBlocksOf(pageOf(system), readFileSync(join(root, pageOf(system)), "utf8"));
+    const blocks = codeBlocksOf(pageOf(system), manualText(pageOf(system)));
 
     it(`${system} has flows and connections that can be used as they are`, () => {
       const folder = temporaryFolder("flow-pages");

@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, it } from "node:test";
 
+import { manualText } from "../../test/kit/manual.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { tryFlow } from "./commands/flow-test.ts";
 import type { TriedMessage } from "./output/print-trial.ts";
 import { tryRules } from "./commands/rule-test.ts";
 
-const page = readFileSync(join(import.meta.dirname, "../../docs/guide/recipes.md"), "utf8");
-const recipes = page.split(/^## /m).slice(1);
+const sections = manualText("recipes.md").split(/^## /m).slice(1);
+const recipes = sections.filter((section) => !section.startsWith("More recipes\n"));
 
 /** Writes the files of a recipe, and runs its messages through it. */
 function tried(recipe: string): AsyncGenerator<TriedMessage> {

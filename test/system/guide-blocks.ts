@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
+import { manualText } from "../kit/manual.ts";
 
-/** The code blocks of a page of docs/guide that have this language. */
+/** The code blocks of a how-to page and its reference page that have this language. */
 export function guideBlocks(page: string, language: string): string[] {
-  const text = readFileSync(join(import.meta.dirname, "../../docs/guide", page), "utf8");
+  const text = manualText(page);
   const blocks = text.matchAll(new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, "gms"));
   return Array.from(blocks, ([, block = ""]) => block);
 }

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { gzipSync } from "node:zlib";
 
+import { manualText } from "../../../test/kit/manual.ts";
 import { sequencedPayload, sparkplugPayload } from "../../../test/kit/sparkplug.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { silentLogger, systemClock } from "../../base/mod.ts";
@@ -14,7 +15,7 @@ import { FlowSteps, type StepsResult } from "./flow-steps.ts";
 import { FlowTrial, publicationOf } from "./flow-trial.ts";
 
 const head = { qos: 1, retain: false, properties: {}, clientId: "c", at: 0 } as const;
-const guide = readFileSync(join(import.meta.dirname, "../../../docs/guide/flows-decoding.md"), "utf8");
+const guide = manualText("flows-decoding.md");
 
 type Sent = readonly [topic: string, payload: Buffer | string];
 

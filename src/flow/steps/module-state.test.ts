@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 
+import { manualText } from "../../../test/kit/manual.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { type Logger, ManualClock, silentLogger } from "../../base/mod.ts";
 import { textModule } from "../../rules/fuzz/text-module.ts";
@@ -42,7 +43,7 @@ async function run(steps: FlowSteps, payloads: readonly string[], first = 1): Pr
 }
 
 function recipe(name: string): string {
-  const page = readFileSync(join(import.meta.dirname, "../../../docs/guide/recipes.md"), "utf8");
+  const page = manualText("recipes.md");
   return page.split(`// flows/${name}\n`)[1]?.split("```")[0] ?? assert.fail(`no recipe has ${name}`);
 }
 
