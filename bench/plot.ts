@@ -6,7 +6,7 @@ import { latestResults, ofNewestProcessor } from "./results.ts";
 import { writeTable } from "./result-table.ts";
 import { summarize, summaryWorkloads } from "./summary.ts";
 
-// Renders the latest results: the charts, bench/results.md, and the tables in the READMEs and the performance guide.
+// Renders the latest results: the charts, bench/results.md, and the tables in the READMEs and the performance page.
 const results = latestResults();
 const summarized = results.filter(({ workload }) => summaryWorkloads.some(({ name }) => name === workload));
 const summary = summarize(ofNewestProcessor(summarized));
@@ -19,7 +19,7 @@ writeFileSync(new URL("results.md", import.meta.url), writeTable(results));
 for (const [name, table] of [
   ["../README.md", writeCosts(summary, "en")],
   ["../README-CN.md", writeCosts(summary, "zh")],
-  ["../docs/guide/performance.md", writeRates(summary)],
+  ["../docs/reference/topics/performance.md", writeRates(summary)],
 ] as const) {
   const page = new URL(name, import.meta.url);
   writeFileSync(page, replaceTable(readFileSync(page, "utf8"), table));

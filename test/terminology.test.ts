@@ -44,9 +44,9 @@ const testNameParaphrases: typeof paraphrases = [
   ["take-overs?", "takeover"],
 ];
 
-/** The upgrade guide quotes old messages, and the lists under test/ quote standards and reports. */
+/** The upgrading reference quotes old messages, and the lists under test/ quote standards and reports. */
 function quotesOldText(path: string): boolean {
-  return path === "docs/guide/upgrading.md" || path.startsWith("test/");
+  return path === "docs/reference/topics/upgrading.md" || path.startsWith("test/");
 }
 
 const files = sourceFiles();

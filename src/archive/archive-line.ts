@@ -431,7 +431,7 @@ export class LineParser {
     const check = this.#checkOf(kind as ArchiveLine["kind"]);
     if (!check.Check(value)) {
       const cause = causeOf(check.Errors(value)[1]);
-      throw badLine(number, `invalid ${kind} line: ${cause} (see docs/guide/durability.md for the export format)`);
+      throw badLine(number, `invalid ${kind} line: ${cause} (export format: docs/reference/topics/backup.md)`);
     }
     return value as ArchiveLine;
   }

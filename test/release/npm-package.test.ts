@@ -45,7 +45,9 @@ const yarn = ["npm", "exec", "--yes", "--package=yarn@1", "--", "yarn", "add"];
 /** What npm and pnpm say of packages with scripts that nobody has allowed or forbidden. */
 const asksAboutScripts = /install-scripts|ignored build/i;
 
-const guide = readFileSync(join(import.meta.dirname, "../../docs/guide/embedding.md"), "utf8");
+const guide = ["guide/embedding.md", "reference/topics/embedding.md"]
+  .map((page) => readFileSync(join(import.meta.dirname, "../../docs", page), "utf8"))
+  .join("\n");
 
 /** A project that has the package, for what is tried with it; made by the first test that needs one. */
 async function npmProject(): Promise<string> {

@@ -84,7 +84,9 @@ function runtimeBinary(scope: string, path: string): string | null {
 }
 
 it("the embedding guide shows the examples that are tested here", () => {
-  const guide = readFileSync(join(root, "docs/guide/embedding.md"), "utf8");
+  const guide = ["guide/embedding.md", "reference/topics/embedding.md"]
+    .map((page) => readFileSync(join(root, "docs", page), "utf8"))
+    .join("\n");
   for (const file of ["vitest/broker.spec.mjs", "jest/broker.spec.mjs", "esbuild/build.mjs"]) {
     assert.ok(guide.includes(readFileSync(join(root, "examples", file), "utf8")), file);
   }

@@ -9,9 +9,9 @@ import { scenario } from "./scenario.ts";
 
 const settings = { streams: { telemetry: { filter: "plant/#" } }, queues: { jobs: { filter: "jobs/#" } } };
 
-/** The only example of a language in the guide. */
-function example(language: string, after: string): string {
-  const guide = readFileSync(join(import.meta.dirname, "../../docs/guide/streams.md"), "utf8");
+/** The first example of a language after some text, in a page below docs. */
+function example(page: string, language: string, after: string): string {
+  const guide = readFileSync(join(import.meta.dirname, "../../docs", page), "utf8");
   return guide.slice(guide.indexOf(after)).split(`\`\`\`${language}\n`)[1]?.split("```")[0] ?? "";
 }
 
@@ -41,7 +41,7 @@ scenario("the guide's MQTT.js chart gets history and then live values", async ()
   const drawChart = (points: { time: number; value: number }[]): void => {
     if (points.length === 2) resolve(points);
   };
-  const code = `export default (mqtt, drawChart) => { ${example("js", "last 24 hours")} }`;
+  const code = `export default (mqtt, drawChart) => { ${example("reference/topics/streams.md", "js", "last 24 hours")} }`;
   (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default({ connect: () => client }, drawChart);
   client.emit("connect", { cmd: "connack", sessionPresent: false });
   await publishAll(publisher, [["plant/7/temperature", "21"]]);
@@ -63,7 +63,7 @@ scenario("the guide's Paho worker takes the jobs that were waiting", async () =>
     numbers(0, 5).map((text) => ["jobs/print", text]),
   );
   await using worker = await paho(
-    example("python", "a worker pool").replace('"localhost", 1883', `"${broker.host}", ${broker.port}`),
+    example("guide/streams.md", "python", "a worker pool").replace('"localhost", 1883', `"${broker.host}", ${broker.port}`),
   );
   for (const text of numbers(0, 5)) await worker.line(new RegExp(`^jobs/print ${text}$`));
 });

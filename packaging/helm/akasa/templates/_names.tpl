@@ -23,7 +23,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- $name }}
 {{- end }}
 
-{{- /* The defaults of a cluster node are derived in docs/guide/cluster-size.md. */}}
+{{- /* The defaults of a cluster node are derived in docs/reference/topics/cluster-size.md. */}}
 {{- define "akasa.volumeSize" -}}
 {{- /* Kubernetes rejects a change to the volume template, so an existing release keeps its size. */}}
 {{- $size := "" }}
