@@ -211,6 +211,21 @@ describe("programs in the documentation", () => {
 });
 
 describe("the manual", () => {
+  const howTos = pages.filter(({ path }) => path.startsWith("docs/guide/"));
+
+  it("keeps each how-to under 800 words", () => {
+    const long = howTos.filter(({ text: page }) => page.split(/\s+/).length >= 800).map(({ path }) => path);
+    assert.deepEqual(long, []);
+  });
+
+  it("opens each how-to with an example", () => {
+    const late = howTos.filter(({ text: page }) => !/^```/m.test(page.split("\n", 12).join("\n")));
+    assert.deepEqual(
+      late.map(({ path }) => path),
+      [],
+    );
+  });
+
   it("asks for the Node.js that the package asks for", () => {
     const { engines } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { engines: { node: string } };
     const version = /(?<![.\d])24(?:\.\d+)?(?=\s+or newer)|(?<=older than )24(?:\.\d+)?/g;
@@ -234,7 +249,9 @@ describe("docs/reference/topics/limits.md", () => {
     ["GiB", 1024 ** 3],
     ["days", 86_400],
   ]);
-  const rows = [...textOf("docs/reference/topics/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm)];
+  const rows = [
+    ...textOf("docs/reference/topics/limits.md").matchAll(/^\| `(\w+)` \| (\d+)(?: (KiB|MiB|GiB|days))?\b/gm),
+  ];
 
   it("states the actual defaults", () => {
     const defaults = new Map<string, unknown>(Object.entries(createConfig({})));

@@ -45,9 +45,11 @@ async function followPage(name: string, postgresql?: Postgresql): Promise<void> 
   for (const { info, code } of blocks) {
     if (info === "text") assert.ok(output.endsWith(code), `expected ${code}, got ${output}`);
     else if (info === "sql") for (const statement of code.trim().split("\n")) await postgresql?.query(statement);
-    else if (info.startsWith("yaml")) writeFileSync(join(folder.path, /^# (\S+)/.exec(code)?.[1] ?? "akasa.yaml"), code);
+    else if (info.startsWith("yaml"))
+      writeFileSync(join(folder.path, /^# (\S+)/.exec(code)?.[1] ?? "akasa.yaml"), code);
     // A flow writes in the background, so repeat the query until it returns a row.
-    else if (code.startsWith("psql")) output = await shell(`for _ in {1..3000}; do ${code.trim()} | grep . && break; done`);
+    else if (code.startsWith("psql"))
+      output = await shell(`for _ in {1..3000}; do ${code.trim()} | grep . && break; done`);
     else {
       const [commands = "", start] = code.split("akasa start");
       output = await shell(commands);

@@ -63,7 +63,10 @@ scenario("the guide's Paho worker takes the jobs that were waiting", async () =>
     numbers(0, 5).map((text) => ["jobs/print", text]),
   );
   await using worker = await paho(
-    example("guide/streams.md", "python", "a worker pool").replace('"localhost", 1883', `"${broker.host}", ${broker.port}`),
+    example("guide/streams.md", "python", "a worker pool").replace(
+      '"localhost", 1883',
+      `"${broker.host}", ${broker.port}`,
+    ),
   );
   for (const text of numbers(0, 5)) await worker.line(new RegExp(`^jobs/print ${text}$`));
 });
