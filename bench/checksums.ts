@@ -12,8 +12,8 @@ const usage = `node bench/checksums.ts [--rounds N] [--folder PATH]
   session, each with one message in flight. The store is on disk.
 
   Prints the broker's CPU time per message and the share spent on checksums (goal: less than 5 percent). Exits with
-  code 1 if the goal is missed. Encoding with and without a checksum is timed separately between rounds, because whole
-  rounds vary by ten percent in either direction.
+  code 1 if the goal is missed. The checksums are timed separately between rounds, because whole rounds
+  vary by ten percent in either direction.
 
   --rounds N        rounds of 100 ms (default 40)
   --folder PATH     where to create the data directory (default ${tmpdir()})
@@ -50,28 +50,26 @@ const publishers = `
   }
 `;
 
-interface Sealer {
-  seal(key: Buffer, source: Buffer, from: number, to: number): Buffer;
-}
+type AppendChecksum = (key: Buffer, bytes: Buffer, start: number, end: number) => void;
 
-async function newSealer(): Promise<Sealer> {
-  const { ValueChecksummer } = (await import(`${import.meta.dirname}/../src/store/events/value-checksum.ts`)) as {
-    readonly ValueChecksummer: new () => Sealer;
+async function loadAppendChecksum(): Promise<AppendChecksum> {
+  const { appendChecksum } = (await import(`${import.meta.dirname}/../src/store/events/value-checksum.ts`)) as {
+    readonly appendChecksum: AppendChecksum;
   };
-  return new ValueChecksummer();
+  return appendChecksum;
 }
 
 function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
 
-/** The CPU time to prepare one value, in microseconds. */
-function valueTime(make: (at: number) => Buffer): number {
-  let length = 0;
+/** The CPU time to checksum one value, in microseconds. */
+function checksumTime(appendChecksum: AppendChecksum): number {
+  const events = Buffer.alloc(valuesPerRound + valueBytes + 4, "event");
+  const key = Buffer.alloc(13, 1);
   const before = process.cpuUsage();
-  for (let at = 0; at < valuesPerRound; at++) length += make(at).length;
+  for (let at = 0; at < valuesPerRound; at++) appendChecksum(key, events, at, at + valueBytes);
   const { user, system } = process.cpuUsage(before);
-  if (length < valuesPerRound * valueBytes) throw new Error("values are missing");
   return (user + system) / valuesPerRound;
 }
 
@@ -87,9 +85,7 @@ async function measure(folder: string, rounds: number): Promise<void> {
   const port = String(broker.listeners[0]?.port);
   const load = spawn(process.execPath, ["--input-type=module", "-e", publishers, port], { stdio: "inherit" });
   const published = async (): Promise<number> => (await broker.read()).statistics.messagesPublished;
-  const sealer = await newSealer();
-  const events = Buffer.alloc(valuesPerRound + valueBytes, "event");
-  const key = Buffer.alloc(13, 1);
+  const appendChecksum = await loadAppendChecksum();
   const messages: number[] = [];
   const checksums: number[] = [];
   while ((await published()) < 10_000) await new Promise((resolve) => setTimeout(resolve, roundMilliseconds));
@@ -98,8 +94,7 @@ async function measure(folder: string, rounds: number): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, roundMilliseconds));
     const { user, system } = process.cpuUsage(before);
     messages.push((user + system) / ((await published()) - first));
-    const sealed = valueTime((at) => sealer.seal(key, events, at, at + valueBytes));
-    checksums.push(sealed - valueTime((at) => events.subarray(at, at + valueBytes)));
+    checksums.push(checksumTime(appendChecksum));
   }
   load.kill();
   const part = median(checksums) / median(messages);

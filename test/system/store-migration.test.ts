@@ -11,7 +11,7 @@ import {
   KeySpace,
   offsetKey,
   queuedKey,
-  ValueChecksummer,
+  sealValue,
 } from "../../src/store/contract/stored-entries.ts";
 import { DiskStore } from "../../src/store/mod.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
@@ -24,7 +24,7 @@ const keys = [
 ];
 const entries = keys.map((key): Entry => {
   const value = createHash("shake256", { outputLength: 20_000 }).update(key).digest().fill(7, 0, 1);
-  return [key, Buffer.from(new ValueChecksummer().seal(key, value))];
+  return [key, Buffer.from(sealValue(key, value))];
 });
 
 async function oldFolder(path = temporaryFolder("migration")): Promise<string> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { silentLogger, systemClock } from "../../base/mod.ts";
-import { KeySpace, ValueChecksummer } from "../../store/contract/stored-entries.ts";
+import { KeySpace, sealValue } from "../../store/contract/stored-entries.ts";
 import { positionEvent } from "../../store/mod.ts";
 import { localNodeInfo } from "../node/node-info.ts";
 import type { ClusterState } from "../node/membership.ts";
@@ -10,7 +10,7 @@ import { keepProcessAlive } from "../node/retry.ts";
 
 const positionKey = Buffer.of(KeySpace.position);
 const event = positionEvent({ log: 1n, position: 1, lastSession: 0, lastBody: 0 });
-const position = [positionKey, new ValueChecksummer().seal(positionKey, event)] as const;
+const position = [positionKey, sealValue(positionKey, event)] as const;
 
 test("a copy that a full disk interrupted is repeated in a reopened database", async () => {
   const steps: string[] = [];

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { type Clock, ManualClock, silentLogger, systemClock } from "../../base/mod.ts";
 import { testFolder } from "../../store/contract/journal-kind.ts";
 import { convertToLevelDb } from "../../store/contract/leveldb-folder.ts";
-import { entriesIn, KeySpace, queuedKey, spaceRange, ValueChecksummer } from "../../store/contract/stored-entries.ts";
+import { entriesIn, KeySpace, queuedKey, spaceRange, sealValue } from "../../store/contract/stored-entries.ts";
 import {
   DiskStore,
   isDamage,
@@ -24,7 +24,7 @@ import { repairReplica, salvagerIn } from "./repair-replica.ts";
 
 type Entry = StoreEntries[number];
 
-const sealed = (key: Buffer, value: Buffer): Entry => [key, Buffer.from(new ValueChecksummer().seal(key, value))];
+const sealed = (key: Buffer, value: Buffer): Entry => [key, Buffer.from(sealValue(key, value))];
 const message = (sequence: number): Entry => sealed(queuedKey(1, sequence), Buffer.from(`.message ${sequence}`));
 const messages = [1, 2, 3].map(message);
 const positionIn = (log: bigint): Entry =>

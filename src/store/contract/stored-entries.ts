@@ -5,7 +5,7 @@ import { KeySpace } from "../events/store-keys.ts";
 
 export type { Entry } from "../engine/database.ts";
 export { KeySpace, queuedKey, spaceRange } from "../events/store-keys.ts";
-export { ValueChecksummer } from "../events/value-checksum.ts";
+export { sealValue } from "../events/value-checksum.ts";
 export { offsetKey } from "../streams/stream-values.ts";
 
 /** Returns true for the batch of the time record, which is not a commit. */

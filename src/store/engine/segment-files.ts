@@ -9,7 +9,7 @@ import { closeSync, fdatasyncSync, openSync, readSync, rmSync, statSync, truncat
 import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { syncDirectorySync } from "../../base/mod.ts";
-import { openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
+import { openIfIntact, sealValue } from "../events/value-checksum.ts";
 
 const pointerTag = 0x42;
 const pointerBytes = 13;
@@ -70,7 +70,6 @@ export function readBlock(folder: string, key: Buffer, stored: Buffer): Buffer |
 export class SegmentWriter {
   readonly #folder: string;
   readonly #sql: Readonly<Record<"insert" | "grow" | "release" | "size" | "unused" | "delete", StatementSync>>;
-  readonly #checksummer = new ValueChecksummer();
   /** By stream. */
   readonly #open = new Map<number, OpenSegment>();
   /** The descriptors of the files with unsynced blocks, by segment. */
@@ -103,7 +102,7 @@ export class SegmentWriter {
     segment.bytes += block.length;
     totals.segmentBytes += block.length;
     this.#sql.grow.run(segment.bytes, segment.id);
-    return this.#checksummer.seal(key, pointer);
+    return sealValue(key, pointer);
   }
 
   /** Notes that a stored pointer is being deleted. */

@@ -15,14 +15,11 @@ export const checksumBytes = 4;
 /** Larger values are checksummed by zlib. */
 const loopBytesMax = 256;
 
-/** Appends a checksum of key and value to each value, so that a corrupt byte costs only the value that it is in. */
-export class ValueChecksummer {
-  /** Returns a copy of the value with its checksum. */
-  seal(key: Buffer, value: Buffer): Buffer {
-    const stored = Buffer.allocUnsafe(value.length + checksumBytes);
-    appendChecksum(key, stored, 0, value.copy(stored));
-    return stored;
-  }
+/** Returns a copy of the value with a checksum of key and value, so that a corrupt byte costs only this value. */
+export function sealValue(key: Buffer, value: Buffer): Buffer {
+  const stored = Buffer.allocUnsafe(value.length + checksumBytes);
+  appendChecksum(key, stored, 0, value.copy(stored));
+  return stored;
 }
 
 /** Turns `bytes[start..end)` into a stored value, by writing its checksum at `end`. */

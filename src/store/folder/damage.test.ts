@@ -11,7 +11,7 @@ import { intactEntries } from "../engine/runs.ts";
 import { EntryList } from "../engine/entries.ts";
 import { openSqlite } from "../engine/sqlite.ts";
 import { KeySpace, queuedKey, spaceRange } from "../events/store-keys.ts";
-import { hasValidChecksum, ValueChecksummer } from "../events/value-checksum.ts";
+import { hasValidChecksum, sealValue } from "../events/value-checksum.ts";
 import { Publication } from "../publication.ts";
 import { DiskStore } from "./disk-store.ts";
 import { StoreView } from "./store-view.ts";
@@ -190,7 +190,7 @@ describe("a damaged store", () => {
 it("any flipped bit in a run of messages costs exactly one message", () => {
   const run = new EntryList();
   const keys = [1, 2, 3, 4].map((sequence) => queuedKey(7, sequence));
-  for (const key of keys) run.put(key, new ValueChecksummer().seal(key, Buffer.from("\x07 a message")));
+  for (const key of keys) run.put(key, sealValue(key, Buffer.from("\x07 a message")));
   for (let bit = 0; bit < run.length * 8; bit++) {
     const bytes = Buffer.from(run.bytes);
     bytes[bit >> 3] = (bytes[bit >> 3] as number) ^ (1 << (bit % 8));

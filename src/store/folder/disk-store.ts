@@ -17,7 +17,7 @@ import { damagedStore } from "../events/damaged-store.ts";
 import { formatVersion } from "../events/event-type.ts";
 import { movePosition, positionEvent } from "../events/position-event.ts";
 import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
-import { openValue, ValueChecksummer } from "../events/value-checksum.ts";
+import { openValue, sealValue } from "../events/value-checksum.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
 import { type LogPosition, positionOf } from "../writer/restore.ts";
 import { createStore } from "./create-store.ts";
@@ -138,10 +138,7 @@ export class DiskStore implements JournalDatabase {
   }
 
   #writePosition(value: Buffer): Promise<void> {
-    return this.database.write(
-      new EntryList().put(positionKey, new ValueChecksummer().seal(positionKey, value)),
-      "now",
-    );
+    return this.database.write(new EntryList().put(positionKey, sealValue(positionKey, value)), "now");
   }
 }
 

@@ -10,7 +10,7 @@ import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { isFlowSession } from "../events/state-record.ts";
 import { KeySpace, numberKey, spaceRange, TimeKey } from "../events/store-keys.ts";
 import { readEvent } from "../events/stored-event.ts";
-import { openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
+import { openIfIntact, sealValue } from "../events/value-checksum.ts";
 import { contentOf, taggedValue } from "../streams/stream-values.ts";
 import { readTimeMark } from "../writer/time-record.ts";
 import { storeFolder } from "./data-folder.ts";
@@ -54,7 +54,7 @@ export function withSkippedNumbers(last: number, savedAt: number): number {
  */
 export async function skipFlowNumbers(database: Database): Promise<void> {
   const savedAt = (await readTimeMark(database))?.wall ?? 0;
-  const [batch, checksummer] = [new EntryList(), new ValueChecksummer()];
+  const batch = new EntryList();
   for await (const page of pagesOf(database, spaceRange(KeySpace.session))) {
     for (const [sessionKey, stored] of entriesOf(page)) {
       const value = openIfIntact(sessionKey, stored);
@@ -69,7 +69,7 @@ export async function skipFlowNumbers(database: Database): Promise<void> {
         sentToAt,
         numberBytes,
       );
-      batch.put(key, checksummer.seal(key, presence));
+      batch.put(key, sealValue(key, presence));
     }
   }
   await database.write(batch, "now");
@@ -84,7 +84,7 @@ export async function skipFlowNumbersIfCopied({ path, database }: JournalDatabas
   const stored = await getValue(database, TimeKey.origin);
   if (stored !== null && contentOf(TimeKey.origin, stored)?.equals(origin) === true) return;
   await skipFlowNumbers(database);
-  const value = new ValueChecksummer().seal(TimeKey.origin, taggedValue(origin));
+  const value = sealValue(TimeKey.origin, taggedValue(origin));
   await database.write(new EntryList().put(TimeKey.origin, value), "later");
 }
 

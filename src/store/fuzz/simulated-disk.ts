@@ -4,7 +4,7 @@ import type { Database, DatabaseReader, Flush, Page, ReadRequest } from "../engi
 import { entryEnd, EntryList, keyAt, valueAt, valueLength } from "../engine/entries.ts";
 import { positionEvent } from "../events/position-event.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
+import { sealValue } from "../events/value-checksum.ts";
 import type { DiskStore } from "../folder/disk-store.ts";
 import type { JournalDatabase } from "../writer/journal-database.ts";
 import { type LogPosition, positionOf } from "../writer/restore.ts";
@@ -86,7 +86,7 @@ export class SimulatedDisk {
       isEmpty: () => Promise.resolve([...this.entries.keys()].every((key) => key.charCodeAt(0) === KeySpace.time)),
       beginCopy: (log) => {
         const start = positionEvent({ log, position: 0, lastSession: 0, lastBody: 0 });
-        const sealed = Buffer.from(new ValueChecksummer().seal(positionKey, start));
+        const sealed = Buffer.from(sealValue(positionKey, start));
         return write([...Array.from(this.entries.keys(), (key): Change => [key, null]), [textOf(positionKey), sealed]]);
       },
       fill: (page) => write(page.map(([key, value]) => [textOf(key), value])),

@@ -14,7 +14,7 @@ import type { InterruptedWrite } from "../engine/log-records.ts";
 import { damagedStore } from "./damaged-store.ts";
 import { formatVersion } from "../events/event-type.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
-import { hasChecksum, isCorrupt, openIfIntact, ValueChecksummer } from "../events/value-checksum.ts";
+import { hasChecksum, isCorrupt, openIfIntact, sealValue } from "../events/value-checksum.ts";
 import { clearStore, createStore, firstLogFile } from "../folder/create-store.ts";
 import { corruptionMarker, levelFolder, migrationMarker, storeFolder, writeFormat } from "../folder/data-folder.ts";
 import { checkDatabase } from "./check-database.ts";
@@ -165,7 +165,6 @@ async function checkSpace(path: string, needed: number): Promise<void> {
 
 /** Yields all entries in key order. */
 async function* slicesOf(database: LevelDatabase, path: string): AsyncGenerator<Buffer<ArrayBuffer>> {
-  const checksummer = new ValueChecksummer();
   await using iterator = database.iterator({ fillCache: false, highWaterMarkBytes: 1 << 20 });
   let previous: Buffer = allKeys.gte;
   for (;;) {
@@ -178,7 +177,7 @@ async function* slicesOf(database: LevelDatabase, path: string): AsyncGenerator<
       if (key.compare(previous) <= 0) throw damagedStore(join(path, levelFolder), "its keys are out of order");
       previous = key;
       const value = hasChecksum(stored) ? null : openIfIntact(key, stored);
-      slice.put(key, value === null ? stored : checksummer.seal(key, value));
+      slice.put(key, value === null ? stored : sealValue(key, value));
     }
     yield slice.bytes;
   }

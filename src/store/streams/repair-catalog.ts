@@ -3,7 +3,7 @@ import type { TopicFilter } from "../../protocol/mod.ts";
 import { type Database, entriesOf, firstKey, getValue, pagesOf, readEntries } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
+import { sealValue } from "../events/value-checksum.ts";
 import type { CatalogHead, CatalogValue, DefinitionCopy } from "./catalog.ts";
 import { countQueue } from "./count-queue.ts";
 import type { DestinationDefinition } from "./destination.ts";
@@ -39,10 +39,10 @@ export async function repairCatalog(database: Database): Promise<readonly Destin
   if (ids.size === 0) return [];
   const versions = [...values.values()].map((value) => ("changedAt" in value ? value.changedAt : 0));
   const version = versions.reduce((last, each) => Math.max(last, each), oldHead?.version ?? 0) + 1;
-  const [batch, checksummer] = [new EntryList(), new ValueChecksummer()];
+  const batch = new EntryList();
   const put = (id: number, value: CatalogValue | CatalogHead): void => {
     const key = idKey(KeySpace.destination, id);
-    batch.put(key, checksummer.seal(key, jsonValue(value)));
+    batch.put(key, sealValue(key, jsonValue(value)));
   };
   const madeUp: DestinationDefinition[] = [];
   for (const id of ids) {

@@ -9,7 +9,7 @@ import { noVisitor } from "../contract/journal-kind.ts";
 import { setValue } from "../contract/stored-entries.ts";
 import { type Database, getValue } from "../engine/database.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
+import { sealValue } from "../events/value-checksum.ts";
 import { DiskStore } from "../folder/disk-store.ts";
 import { repairStore } from "../folder/repair-store.ts";
 import { PacedChannel, PacedPort } from "../fuzz/paced-ports.ts";
@@ -180,7 +180,7 @@ describe("retention", () => {
     const key = idKey(KeySpace.destination, id);
     const value = readJson(key, (await getValue(site.database, key)) ?? assert.fail()) as { counters: object };
     value.counters = { ...value.counters, position: 2 ** 53 - 150_000 };
-    await setValue(site.database, key, new ValueChecksummer().seal(key, jsonValue(value)));
+    await setValue(site.database, key, sealValue(key, jsonValue(value)));
     await site.start();
     await site.append(20, 10_000);
     assert.deepEqual(await site.range(), [10, 20]);

@@ -2,7 +2,7 @@ import type { Timer } from "../../base/mod.ts";
 import { deleteRange } from "../engine/delete-range.ts";
 import { EntryList } from "../engine/entries.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
+import { sealValue } from "../events/value-checksum.ts";
 import type { Catalog } from "./catalog.ts";
 import type { QueueAudit } from "./queue-audit.ts";
 import { type RetentionRecord, StoredStream } from "./stored-stream.ts";
@@ -201,5 +201,5 @@ export class StreamMaintenance {
 
 function retentionBatch({ id, trimmedTo }: StoredStream, first: number): EntryList {
   const record: RetentionRecord = { offset: trimmedTo, first };
-  return new EntryList().put(trimmedKey(id), new ValueChecksummer().seal(trimmedKey(id), jsonValue(record)));
+  return new EntryList().put(trimmedKey(id), sealValue(trimmedKey(id), jsonValue(record)));
 }

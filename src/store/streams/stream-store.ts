@@ -3,7 +3,7 @@ import { EntryList } from "../engine/entries.ts";
 import { appendedLayout, eventHead, EventType, messageLayout, numberBytes } from "../events/event-type.ts";
 import { TimeKey } from "../events/store-keys.ts";
 import { eventEnd } from "../events/stored-event.ts";
-import { ValueChecksummer } from "../events/value-checksum.ts";
+import { sealValue } from "../events/value-checksum.ts";
 import type { TurnEvents } from "../writer/store-writer.ts";
 import { Catalog } from "./catalog.ts";
 import { QueueAudit } from "./queue-audit.ts";
@@ -122,10 +122,10 @@ export class StreamStore {
   /** If the write fails, the next commit that changes the same destination stores its counters. */
   #writeOwn(changes: KeyChanges): Promise<void> {
     this.#catalog.flush(changes);
-    const [batch, checksummer] = [new EntryList(), new ValueChecksummer()];
+    const batch = new EntryList();
     for (const [key, value] of changes) {
       if (value === null) batch.delete(key);
-      else batch.put(key, checksummer.seal(key, value));
+      else batch.put(key, sealValue(key, value));
     }
     this.#publish();
     return this.#dependencies.database.write(batch, "later");

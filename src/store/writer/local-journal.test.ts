@@ -9,7 +9,7 @@ import { Publication } from "../publication.ts";
 import type { StoredMessage } from "../stored-message.ts";
 import { DiskStore } from "../folder/disk-store.ts";
 import { LocalJournal } from "./local-journal.ts";
-import { openValue, ValueChecksummer } from "../events/value-checksum.ts";
+import { openValue, sealValue } from "../events/value-checksum.ts";
 import { entriesIn, keysIn, setValue } from "../contract/stored-entries.ts";
 
 function message(payload: string, qos: Qos = 1): Publication {
@@ -129,7 +129,7 @@ describe("the journal of the level local", () => {
     // As if its session's entries had gone, and the process before the body could.
     const stray = Buffer.from(key);
     stray[stray.length - 1] = 99;
-    await setValue(crashed.database, stray, new ValueChecksummer().seal(stray, openValue(key, value)));
+    await setValue(crashed.database, stray, sealValue(stray, openValue(key, value)));
     await crashed.close();
     const again = await openLocal(folder.path);
     again.log.finished(1, 1, 1);

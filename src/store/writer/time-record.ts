@@ -4,7 +4,7 @@ import type { TimeMark } from "../store-time.ts";
 import { idKey, jsonValue, readJson } from "../streams/stream-values.ts";
 import type { Database } from "../engine/database.ts";
 import { EntryList } from "../engine/entries.ts";
-import { openValue, ValueChecksummer } from "../events/value-checksum.ts";
+import { openValue, sealValue } from "../events/value-checksum.ts";
 
 const key = spaceStart(KeySpace.time);
 
@@ -35,8 +35,7 @@ export async function writeTimeMark(database: Database, { stored, wall, uptime, 
   value.writeDoubleBE(Math.max(0, wall), 8);
   value.writeDoubleBE(uptime?.milliseconds ?? 0, 16);
   value.write(uptime?.boot ?? "", bootAt);
-  const checksummer = new ValueChecksummer();
-  const batch = new EntryList().put(key, checksummer.seal(key, value));
-  batch.put(TimeKey.clockSteps, checksummer.seal(TimeKey.clockSteps, jsonValue(steps)));
+  const batch = new EntryList().put(key, sealValue(key, value));
+  batch.put(TimeKey.clockSteps, sealValue(TimeKey.clockSteps, jsonValue(steps)));
   await database.write(batch, "now");
 }
