@@ -15,7 +15,7 @@ const threadBytes = 48 * mebibyte;
 /** Added on a cluster node, for replication and the etcd process in the same container. */
 const clusterBytes = 96 * mebibyte;
 
-/** Memory of a cluster node with one shard and its etcd member under load; see docs/reference/topics/cluster-size.md. */
+/** Memory of a node with one shard and its etcd member under load; see docs/reference/topics/cluster-size.md. */
 const loadedNodeBytes = 768 * mebibyte;
 
 /**

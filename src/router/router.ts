@@ -86,7 +86,7 @@ export class Router {
     return { reasonCode: ReasonCode.topicNameInvalid, reason };
   }
 
-  /** Subscriptions of all sessions that are not internal, shared ones included. A filter that applies in all tenants counts once. */
+  /** Subscriptions of sessions that are not internal, shared ones included. A filter for all tenants counts once. */
   get subscriptionCount(): number {
     return this.#subscriptionCount - this.#uncounted;
   }

@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { test } from "node:test";
+import { SkipTest } from "../../../test/kit/skip-test.ts";
 import { SmallDisk } from "../../../test/kit/small-disk.ts";
-import { scenario } from "../../../test/system/scenario.ts";
 import { queuedKey } from "../events/store-keys.ts";
 import { createStore } from "../folder/create-store.ts";
 import { CheckpointHost } from "./checkpoint-host.ts";
@@ -23,6 +24,16 @@ class VagueCheckpoint extends CheckpointHost {
   override finish(firstLog: number): Promise<void> {
     return super.finish(firstLog).catch(() => Promise.reject(new Error("disk I/O error")));
   }
+}
+
+/** A test that is skipped where no disk can be mounted. */
+function diskTest(name: string, body: () => Promise<void>): void {
+  void test(name, (context) =>
+    body().catch((error: unknown) => {
+      if (!(error instanceof SkipTest)) throw error;
+      context.skip(error.message);
+    }),
+  );
 }
 
 async function open(folder: string): Promise<Engine> {
@@ -54,7 +65,7 @@ async function fill(engine: Engine): Promise<number> {
 }
 
 for (const megabytes of [8, 16, 40]) {
-  scenario(`a store at a quota of ${megabytes} MB is full until its data is deleted`, async () => {
+  diskTest(`a store at a quota of ${megabytes} MB is full until its data is deleted`, async () => {
     using disk = new SmallDisk(megabytes);
     const engine = await open(disk.path);
     const count = await fill(engine);
@@ -67,7 +78,7 @@ for (const megabytes of [8, 16, 40]) {
   });
 }
 
-scenario("a store at its quota accepts data again when the quota is raised", async () => {
+diskTest("a store at its quota accepts data again when the quota is raised", async () => {
   using disk = new SmallDisk(64);
   const other = join(disk.path, "other");
   const engine = await open(disk.path);
