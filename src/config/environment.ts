@@ -105,7 +105,9 @@ const misspelledMax = 2;
 function suggestionFor(name: string, known: ReadonlyMap<string, unknown>): string | undefined {
   const similar = nearest(name, known.keys());
   const suggestion = similar === undefined ? "" : `; did you mean ${similar}?`;
-  if (similar !== undefined && editDistance(name, similar) <= misspelledMax) return suggestion;
+  // A name that differs in half of its letters is another word: HOME is no misspelling of ACME.
+  const editsMax = Math.min(misspelledMax, Math.floor((name.length - prefix.length - 1) / 2));
+  if (similar !== undefined && editDistance(name, similar) <= editsMax) return suggestion;
   const words = name.slice(prefix.length).split("_");
   const knownWords = new Set([...known.keys()].flatMap((variable) => variable.split("_")));
   return words.length > 1 && words.every((word) => knownWords.has(word)) ? suggestion : undefined;

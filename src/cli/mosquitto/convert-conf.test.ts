@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { parse } from "yaml";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { createConfig } from "../../config/mod.ts";
+import { createConfig, loadConfig } from "../../config/mod.ts";
 import { loadPskFileCheck } from "../../listener/mod.ts";
 import type { Conversion, ConversionOptions, Keys } from "./conversion.ts";
 import { convertConf } from "./convert-conf.ts";
@@ -311,8 +311,8 @@ describe("the import writes a configuration that does not start", () => {
   };
   for (const [name, text] of Object.entries(cases)) {
     it(name, () => {
-      const written: unknown = parse(configText("mosquitto.conf", converted(text), {}));
-      assert.throws(() => createConfig(written as Keys), /listeners/);
+      const written = configText("mosquitto.conf", converted(text), {});
+      assert.throws(() => loadConfig({ text: written, env: {} }), /listeners/);
     });
   }
 });
