@@ -149,18 +149,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       api.addHook("onRoute", addTenantParameter);
       offerListFiles(api);
       api.addSchema(ProblemSchema);
-      api.get("/openapi.json", { config: { role: "viewer", tenants: "shared" }, schema: { hide: true } }, async () => {
-        const { completeDocument } = await import("./document/complete-document.ts");
-        return completeDocument(app.swagger());
-      });
-      api.get(
-        "/problems",
-        {
-          config: { role: "viewer", tenants: "shared" },
-          schema: { summary: "List the problem types of error responses" },
-        },
-        async () => ({ items: Object.entries(problemKinds).map(([kind, about]) => ({ kind, ...about })) }),
-      );
+      addDocumentRoutes(api, app);
       addSessionRoutes(api, access);
       addNodeRoutes(api, broker, dependencies);
       addClusterRoutes(api, broker);
@@ -337,3 +326,19 @@ function problemOfOperationalError({ code, message }: AkasaError): Problem {
 }
 
 const contextNames: Readonly<Record<string, string>> = { querystring: "query", params: "path", headers: "headers" };
+
+/** Registers the routes that describe the API itself. */
+function addDocumentRoutes(api: FastifyInstance, app: FastifyInstance): void {
+  api.get("/openapi.json", { config: { role: "viewer", tenants: "shared" }, schema: { hide: true } }, async () => {
+    const { completeDocument } = await import("./document/complete-document.ts");
+    return completeDocument(app.swagger());
+  });
+  api.get(
+    "/problems",
+    {
+      config: { role: "viewer", tenants: "shared" },
+      schema: { summary: "List the problem types of error responses" },
+    },
+    async () => ({ items: Object.entries(problemKinds).map(([kind, about]) => ({ kind, ...about })) }),
+  );
+}
