@@ -241,7 +241,7 @@ describe("akasa insert-password and remove-password", { concurrency: 4 }, () => 
     assert.equal((await akasa(insert(file, "ann", "--create"), "secret\n")).code, 0);
     assert.match(readFileSync(file, "utf8"), /^ann:scrypt,16384,8,5,[\w+/]{22},[\w+/]{43}\n$/);
     assert.equal((await akasa(["remove-password", "--path", file, "--username", "ann"])).code, 0);
-    assert.equal(readFileSync(file, "utf8"), "");
+    assert.equal(readFileSync(file, "utf8"), "# All users have been removed.\n");
   });
 
   it("show the password nowhere", async () => {
