@@ -1,4 +1,4 @@
-import { loadRepair, type RepairResult, spaceName, type StoreLoss } from "../store/mod.ts";
+import { holdsStore, loadRepair, type RepairResult, spaceName, type StoreLoss } from "../store/mod.ts";
 import { checkDataFolder } from "./open-folder.ts";
 
 /** What the entries of each key space are to an operator. */
@@ -31,7 +31,8 @@ const contents: Readonly<Record<string, string>> = {
  * @throws AkasaError `file_missing`, `usage`, `store_locked`, `file_unwritable`, `store_damaged`
  */
 export async function repairFolder(path: string, options: { readonly force: boolean }): Promise<RepairResult> {
-  await checkDataFolder(path);
+  // A repair also replaces a lost FORMAT file.
+  if (!holdsStore(path)) await checkDataFolder(path);
   return (await loadRepair())(path, options);
 }
 
@@ -39,6 +40,8 @@ export async function repairFolder(path: string, options: { readonly force: bool
 export function describeLoss(loss: StoreLoss): string {
   if (loss.kind === "checkpoint") return "the whole database: everything but the most recent changes";
   if (loss.kind === "header") return "the header of the database; other losses may be missing from this list";
+  if (loss.kind === "deletions") return `the list of unused pages in ${loss.file}, so deleted data may be back`;
+  if (loss.kind === "blocks") return `parts of ${loss.file}: data of any kind, and deleted data may be back`;
   if (loss.kind === "log") {
     const part = loss.bytes === null ? loss.file : `${loss.bytes} bytes of ${loss.file}`;
     return `${part}: recent changes of any kind, so delivered messages may be sent again`;

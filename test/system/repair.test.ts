@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { convertToLevelDb, openLevelDb } from "../../src/store/contract/leveldb-folder.ts";
 import { DiskStore } from "../../src/store/mod.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
@@ -106,4 +108,39 @@ scenario("repair refuses a running broker, and a cluster node unless it is force
   assert.match((await akasa("repair", folder).finished).errors, /belongs to a cluster node/);
   assert.deepEqual(readdirSync(folder).toSorted(), ["FORMAT", "RESERVE", "store"]);
   assert.match((await akasa("repair", folder, "--force").finished).output, /Nothing was lost/);
+});
+
+scenario("repair replaces a missing or corrupt FORMAT file, and loses nothing", async () => {
+  const folder = await filled("stopped");
+  const format = join(folder, "FORMAT");
+  writeFileSync(join(folder, "store", "LOCK"), "x".repeat(4096));
+  for (const damage of [() => rmSync(format), () => writeFileSync(format, Buffer.alloc(28))]) {
+    damage();
+    assert.match(await repair(folder), /Nothing was lost/);
+  }
+  await assertOthersAreServed(folder);
+});
+
+scenario("repair saves a directory of format 3 that is too corrupt to be migrated", async () => {
+  const folder = await filled("stopped");
+  {
+    // These messages fill blocks of their own.
+    await using running = await start(folder);
+    const publisher = await RawClient.connected(running, 5);
+    for (const name of ["a", "b", "c"]) {
+      const payload = Buffer.concat([randomBytes(4000), Buffer.from(`value ${name}`), randomBytes(4000)]);
+      await publisher.publishAcked(`a/${name}`, payload, { qos: 1, retain: true });
+    }
+  }
+  await convertToLevelDb(folder);
+  const [table = ""] = readdirSync(join(folder, "db")).filter((name) => name.endsWith(".ldb"));
+  {
+    await using _ = await openLevelDb(folder);
+    assert.match((await akasa("repair", folder).finished).errors, /another process uses/);
+  }
+  const damaged = overwrite(join(folder, "db", table), "value b");
+  assert.match(await repair(folder), new RegExp(`parts of ${table}`));
+  const [originals = ""] = readdirSync(join(folder, "corrupt"));
+  assert.ok(readFileSync(join(folder, "corrupt", originals, "db", table)).equals(damaged));
+  await assertOthersAreServed(folder);
 });

@@ -21,7 +21,7 @@ export function addRepair(program: Command): void {
     .action(async (folder: string, { force }: { readonly force?: true }) => {
       const { losses, orphanedSessions, renamed, originals } = await repairFolder(folder, { force: force === true });
       const lines = losses.map((loss) =>
-        describeLoss(loss.kind === "log" ? { ...loss, file: basename(loss.file) } : loss),
+        describeLoss("file" in loss ? { ...loss, file: basename(loss.file) } : loss),
       );
       if (orphanedSessions > 0) lines.push(`the subscriptions and messages of ${orphanedSessions} lost sessions`);
       for (const { kind, name } of renamed)

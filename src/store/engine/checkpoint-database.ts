@@ -13,12 +13,11 @@ import { type CheckpointHeader, RunReader, type RunReaderOptions } from "./run-r
 import { RunWriter } from "./run-writer.ts";
 import type { OnCorrupt } from "./runs.ts";
 import { segmentsSchema, SegmentWriter } from "./segment-files.ts";
+import { pageBytes } from "./sqlite-pages.ts";
 import { openSqlite, translated } from "./sqlite.ts";
 
 /** The name of the database in the store's directory. */
 export const checkpointFile = "checkpoint.sqlite";
-
-const pageBytes = 4096;
 
 /** Runs are appended to a rowid table, so that only the small index is written in key order. */
 const schema =

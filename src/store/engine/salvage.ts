@@ -2,15 +2,17 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { DatabaseSync } from "node:sqlite";
+import { crc32 } from "node:zlib";
 import { KeySpace } from "../events/store-keys.ts";
 import { corruptValue, hasValidChecksum, isCorrupt } from "../events/value-checksum.ts";
 import { checkpointFile } from "./checkpoint-database.ts";
-import { asBuffer, entryEnd, EntryList, keyAt, valueAt } from "./entries.ts";
+import { asBuffer, entryEnd, entryHead, EntryList, keyAt, valueAt } from "./entries.ts";
 import { FolderLogFiles } from "./folder-disk.ts";
 import { nextHeader, readRecords } from "./log-records.ts";
 import { type CheckpointHeader, RunReader } from "./run-reader.ts";
 import { intactEntries, isMessageSpace, runChecksum } from "./runs.ts";
 import { readBlock } from "./segment-files.ts";
+import { type PageRow, SqlitePages } from "./sqlite-pages.ts";
 import { openSqlite } from "./sqlite.ts";
 
 /** A part of a store that could not be read. */
@@ -23,6 +25,10 @@ export type StoreLoss =
   | { readonly kind: "header" }
   /** No row of the checkpoint is readable. */
   | { readonly kind: "checkpoint" }
+  /** A file no longer says which of its entries are deleted or replaced, so these entries may be back. */
+  | { readonly kind: "deletions"; readonly file: string }
+  /** Parts of a file of formats 1 to 3, with entries and deletions of any kind. */
+  | { readonly kind: "blocks"; readonly file: string }
   /** A part of a log file, or with null all of it. */
   | { readonly kind: "log"; readonly file: string; readonly bytes: number | null };
 
@@ -46,37 +52,107 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
   }
 }
 
+/** A row of the table `runs`, not verified yet. */
+interface Row {
+  readonly id: number;
+  readonly last: Buffer;
+  readonly checksum: unknown;
+  readonly entries: Buffer;
+}
+
 function* salvageCheckpoint(folder: string, losses: StoreLoss[]): Generator<Buffer, CheckpointHeader | null> {
   const path = join(folder, checkpointFile);
-  using database = existsSync(path) ? orNull(() => openSqlite(path, { readOnly: true })) : null;
+  using pages = existsSync(path) ? new SqlitePages(path) : null;
+  using database = pages && orNull(() => openSqlite(path, { readOnly: true }));
   const options = { segmentsFolder: folder, onCorrupt: () => {} };
-  const header = database && orNull(() => new RunReader(database, options).header());
-  const rows = new Map<number, number>();
-  const corrupt = new Map<number, number>();
-  for (const id of database === null ? [] : rowIds(database)) {
-    const row = orNull(() => database?.prepare("SELECT last, checksum, entries FROM runs WHERE id = ?").get(id));
-    const { last, checksum, entries } = row ?? {};
-    if (!(last instanceof Uint8Array && entries instanceof Uint8Array && last.length > 0)) continue;
-    const space = last[0] as number;
-    const isIntact = runChecksum(last, entries) === checksum;
-    const run = isIntact
-      ? { entries: asBuffer(entries), omitted: 0 }
-      : intactEntries(asBuffer(last), asBuffer(entries), isMessageSpace(space) ? "replace" : "omit");
-    const batch = space === KeySpace.block ? withBlocks(run.entries, folder) : run.entries;
-    const lost = run.omitted + (isIntact && space !== KeySpace.block ? 0 : countCorrupt(batch));
-    rows.set(space, (rows.get(space) ?? 0) + 1);
-    if (lost > 0) corrupt.set(space, (corrupt.get(space) ?? 0) + lost);
-    yield batch;
-  }
-  const wasEmpty = header !== null && Object.values(header.runs).every((count) => count === 0);
-  if (rows.size === 0 && !wasEmpty) losses.push({ kind: "checkpoint" });
+  const header = (database && orNull(() => new RunReader(database, options).header())) ?? (pages && headerIn(pages));
+  const saved = new SavedRuns(folder);
+  if (database !== null) yield* saved.add(rowsOf(database));
+  const lacksRows = (): boolean => header === null || saved.missing(header).length > 0;
+  if (pages !== null && lacksRows()) yield* saved.add(runsIn(pages.rows("used")));
+  const certain = saved.count;
+  if (pages !== null && lacksRows()) yield* saved.add(runsIn(pages.rows("unmapped")));
+  if (saved.count === 0 && lacksRows()) losses.push({ kind: "checkpoint" });
   else if (header === null) losses.push({ kind: "header" });
-  for (const [space, count] of corrupt) losses.push({ kind: "entries", space, count });
-  for (const [name, expected] of Object.entries(header?.runs ?? {})) {
-    const count = expected - (rows.get(Number(name)) ?? 0);
-    if (count > 0) losses.push({ kind: "rows", space: Number(name), count });
-  }
+  if (saved.count > certain) losses.push({ kind: "deletions", file: path });
+  for (const [space, count] of saved.corrupt) losses.push({ kind: "entries", space, count });
+  if (header !== null) losses.push(...saved.missing(header));
   return header;
+}
+
+/** Verifies rows, and counts what they have lost. */
+class SavedRuns {
+  /** The number of corrupt entries, by key space. */
+  readonly corrupt = new Map<number, number>();
+  readonly #folder: string;
+  readonly #ids = new Set<number>();
+  /** By key space. */
+  readonly #rows = new Map<number, number>();
+
+  constructor(folder: string) {
+    this.#folder = folder;
+  }
+
+  get count(): number {
+    return this.#ids.size;
+  }
+
+  /** Yields the readable entries of each row that is new. */
+  *add(rows: Iterable<Row>): Generator<Buffer> {
+    for (const { id, checksum, entries, ...row } of rows) {
+      if (this.#ids.has(id)) continue;
+      this.#ids.add(id);
+      const last = [row.last, lastKeyOf(entries)].find((key) => runChecksum(key, entries) === checksum);
+      const space = (last ?? row.last)[0] as number;
+      const run = last === undefined ? intactEntries(row.last, entries, "replace") : { entries, omitted: 0 };
+      this.#rows.set(space, (this.#rows.get(space) ?? 0) + 1);
+      if (run.omitted > 0) this.corrupt.set(space, (this.corrupt.get(space) ?? 0) + run.omitted);
+      // Even in an intact run, a value may have changed before the engine got it.
+      yield intactOf(space === KeySpace.block ? withBlocks(run.entries, this.#folder) : run.entries, this.corrupt);
+    }
+  }
+
+  /** Returns the rows that the header counts, and that have not been added. */
+  missing({ runs }: CheckpointHeader): StoreLoss[] {
+    return Object.entries(runs).flatMap(([name, expected]): StoreLoss[] => {
+      const count = expected - (this.#rows.get(Number(name)) ?? 0);
+      return count > 0 ? [{ kind: "rows", space: Number(name), count }] : [];
+    });
+  }
+}
+
+/** Returns the key of the last entry, which replaces a corrupt column `last`. */
+function lastKeyOf(entries: Buffer): Buffer {
+  let last = 0;
+  for (let at = 0; at + entryHead < entries.length; at = entryEnd(entries, at)) last = at;
+  return entries.length > entryHead ? keyAt(entries, last) : entries;
+}
+
+function* rowsOf(database: DatabaseSync): Generator<Row> {
+  const select = orNull(() => database.prepare("SELECT last, checksum, entries FROM runs WHERE id = ?"));
+  for (const id of rowIds(database)) {
+    const { last, checksum, entries } = orNull(() => select?.get(id)) ?? {};
+    if (!(last instanceof Uint8Array && entries instanceof Uint8Array && last.length > 0)) continue;
+    yield { id, last: asBuffer(last), checksum, entries: asBuffer(entries) };
+  }
+}
+
+function* runsIn(rows: Iterable<PageRow>): Generator<Row> {
+  for (const { id, columns } of rows) {
+    const [, last, checksum, entries] = columns;
+    if (last instanceof Buffer && entries instanceof Buffer && last.length > 0) yield { id, last, checksum, entries };
+  }
+}
+
+function headerIn(pages: SqlitePages): CheckpointHeader | null {
+  for (const kind of ["used", "unmapped"] as const) {
+    for (const { columns } of pages.rows(kind)) {
+      const [content, checksum] = columns;
+      if (!(content instanceof Buffer) || content.length === 0 || crc32(content) !== checksum) continue;
+      return JSON.parse(content.toString()) as CheckpointHeader;
+    }
+  }
+  return null;
 }
 
 /** A scan ends at a corrupt page, so this function scans the table and its index from both ends. */
@@ -100,12 +176,21 @@ function withBlocks(pointers: Buffer, folder: string): Buffer {
   return blocks.bytes;
 }
 
-function countCorrupt(entries: Buffer): number {
-  let count = 0;
+/**
+ * Leaves out the corrupt entries, except messages, whose readers report the loss.
+ * @param corrupt counts all corrupt entries, by key space
+ */
+export function intactOf(entries: Buffer, corrupt: Map<number, number>): Buffer {
+  const intact = new EntryList(entries.length);
   for (let at = 0; at < entries.length; at = entryEnd(entries, at)) {
-    if (!hasValidChecksum(keyAt(entries, at), valueAt(entries, at))) count++;
+    const [key, value] = [keyAt(entries, at), valueAt(entries, at)];
+    const space = key[0] as number;
+    const isValid = hasValidChecksum(key, value);
+    if (!isValid) corrupt.set(space, (corrupt.get(space) ?? 0) + 1);
+    if (isValid) intact.put(key, value);
+    else if (isMessageSpace(space)) intact.put(key, corruptValue(value.length));
   }
-  return count;
+  return intact.bytes;
 }
 
 function orNull<Result>(read: () => Result): Result | null {

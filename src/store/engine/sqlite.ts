@@ -28,6 +28,11 @@ export function isBusy(error: unknown): boolean {
   return (resultCodeOf(error) & 0xff) === ResultCode.busy;
 }
 
+/** Returns true if a file does not begin like a database. */
+export function isNotADatabase(error: unknown): boolean {
+  return resultCodeOf(error) === ResultCode.notADatabase;
+}
+
 /** Returns corruption as an AkasaError `store_damaged`, and a full disk with the code `ENOSPC`. */
 export function translated(error: unknown): unknown {
   const code = resultCodeOf(error);

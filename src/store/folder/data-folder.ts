@@ -60,7 +60,7 @@ export async function prepareDataFolder(path: string): Promise<number | null> {
       throw new AkasaError(
         "store_damaged",
         `${path}: the folder is not empty and has no FORMAT file, so it is damaged or not an Akasa data folder; ` +
-          "use another data_dir, or restore the folder from a backup",
+          "use another data_dir, restore the folder from a backup, or run akasa repair",
       );
     }
   } catch (error) {
@@ -153,7 +153,7 @@ async function readVersion(path: string): Promise<number | null> {
   }
   const version = Number(formatLine.exec(text)?.[1] ?? 0);
   if (version === 0) {
-    throw new AkasaError("store_damaged", `${file}: invalid content; restore it from a backup`);
+    throw new AkasaError("store_damaged", `${file}: invalid content; restore it from a backup, or run akasa repair`);
   }
   return version;
 }

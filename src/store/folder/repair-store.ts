@@ -1,15 +1,16 @@
 // Builds a new store from the readable parts of a damaged store, and keeps the damaged files.
-import { existsSync } from "node:fs";
+import { existsSync, type Stats } from "node:fs";
 import { chown, mkdir, mkdtemp, readdir, rename, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError, silentLogger, syncDirectory, systemClock } from "../../base/mod.ts";
 import { EntryList } from "../engine/entries.ts";
 import { salvage, type StoreLoss } from "../engine/salvage.ts";
+import { isDamage } from "../events/damaged.ts";
 import { formatVersion } from "../events/event-type.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
 import { repairCatalog } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
-import { corruptFolder, formatFile, prepareDataFolder, storeFolder } from "./data-folder.ts";
+import { corruptFolder, formatFile, levelFolder, prepareDataFolder, storeFolder, writeFormat } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
 import { lockStore } from "./store-lock.ts";
 
@@ -34,22 +35,28 @@ export interface RepairResult {
  * @throws AkasaError `usage`, `store_locked`, `file_unwritable`; `store_damaged` if the result does not open either
  */
 export async function repairStore(path: string, { force }: { readonly force: boolean }): Promise<RepairResult> {
-  const version = await prepareDataFolder(path);
-  if (version !== formatVersion) {
-    throw new AkasaError("usage", `${path}: only data of storage format ${formatVersion} can be repaired`);
-  }
   const [folder, staging] = [join(path, storeFolder), join(path, stagingFolder)];
   const staged = join(staging, storeFolder);
+  const isOld = await isOldFormat(path);
+  const damaged = isOld ? levelFolder : storeFolder;
   try {
+    if (isOld) await mkdir(folder, { recursive: true, mode: 0o700 });
     // The last repair was interrupted between its two renames.
     if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
-    const result = await rebuild(path, { force });
+    if (!existsSync(join(path, damaged))) throw new AkasaError("usage", `${path}: has no store, so nothing can be saved`);
+    const result = await rebuild(path, isOld ? salvageOld : salvageCurrent, { force });
     const corrupt = join(path, corruptFolder);
     await mkdir(corrupt, { recursive: true, mode: 0o700 });
     const originals = await mkdtemp(join(corrupt, "repair-"));
-    await keepOwner(path, [corrupt, staged, ...(await readdir(staged)).map((name) => join(staged, name))]);
-    await rename(folder, join(originals, storeFolder));
+    const owner = await stat(join(path, damaged));
+    await keepOwner(owner, [corrupt, staged, ...(await readdir(staged)).map((name) => join(staged, name))]);
+    if (isOld) await rm(folder, { recursive: true });
+    else await rename(folder, join(originals, storeFolder));
     await rename(staged, folder);
+    // This is the commit point for an older format, as in a migration.
+    await writeFormat(path);
+    await keepOwner(owner, [join(path, formatFile)]);
+    if (isOld) await rename(join(path, levelFolder), join(originals, levelFolder));
     for (const each of [originals, path]) await syncDirectory(each);
     return { ...result, originals };
   } catch (error) {
@@ -59,7 +66,32 @@ export async function repairStore(path: string, { force }: { readonly force: boo
   }
 }
 
-async function rebuild(path: string, { force }: { readonly force: boolean }): Promise<Omit<RepairResult, "originals">> {
+/** Without a valid FORMAT file, the files of the store decide. */
+async function isOldFormat(path: string): Promise<boolean> {
+  const version = await prepareDataFolder(path).catch((error: unknown) => {
+    if (!isDamage(error)) throw error;
+    return null;
+  });
+  return version === null ? existsSync(join(path, levelFolder, "CURRENT")) : version < formatVersion;
+}
+
+/** Yields the readable entries of a data directory as batches, oldest first. */
+type Salvage = (path: string, losses: StoreLoss[]) => AsyncGenerator<Buffer>;
+
+function salvageCurrent(path: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
+  return salvage(join(path, storeFolder), losses);
+}
+
+async function* salvageOld(path: string, losses: StoreLoss[]): AsyncGenerator<Buffer> {
+  const { salvageDatabase } = await import("../leveldb/salvage-database.ts");
+  yield* salvageDatabase(path, join(path, stagingFolder, "original"), losses);
+}
+
+async function rebuild(
+  path: string,
+  read: Salvage,
+  { force }: { readonly force: boolean },
+): Promise<Omit<RepairResult, "originals">> {
   using _ = lockStore(join(path, storeFolder), "exclusive");
   await rm(join(path, stagingFolder), { recursive: true, force: true });
   const store = await DiskStore.open(join(path, stagingFolder));
@@ -67,7 +99,7 @@ async function rebuild(path: string, { force }: { readonly force: boolean }): Pr
   try {
     const losses: StoreLoss[] = [];
     const batch = new EntryList();
-    for await (const entries of salvage(join(path, storeFolder), losses)) {
+    for await (const entries of read(path, losses)) {
       batch.copy(entries, 0, entries.length);
       await store.database.write(batch, "later");
       batch.clear();
@@ -91,8 +123,7 @@ async function rebuild(path: string, { force }: { readonly force: boolean }): Pr
 }
 
 /** The broker's user could not open files that root has created. */
-async function keepOwner(path: string, files: readonly string[]): Promise<void> {
+async function keepOwner({ uid, gid }: Stats, files: readonly string[]): Promise<void> {
   if (process.getuid?.() !== 0) return;
-  const { uid, gid } = await stat(join(path, formatFile));
   for (const file of files) await chown(file, uid, gid);
 }

@@ -1,9 +1,9 @@
 // Node.js has no file locks, so an empty SQLite database provides the lock of a store. The operating system releases
 // the lock when the process ends.
-import { existsSync } from "node:fs";
+import { existsSync, statSync, truncateSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { AkasaError, isError } from "../../base/mod.ts";
-import { isBusy, openSqlite } from "../engine/sqlite.ts";
+import { isBusy, isNotADatabase, openSqlite } from "../engine/sqlite.ts";
 
 /** The name of the lock in the store's directory. */
 export const lockFile = "LOCK";
@@ -27,6 +27,13 @@ export function lockStore(folder: string, mode: "exclusive" | "shared"): Disposa
     if (isBusy(error)) {
       const advice = "another process uses this data folder; stop it, or use another data_dir";
       throw new AkasaError("store_locked", `${dirname(folder)}: ${advice}`, { cause: error });
+    }
+    // SQLite has read the file, so no broker holds the lock. Its content has no meaning.
+    if (isNotADatabase(error) && statSync(path).size > 0) {
+      cleanup.dispose();
+      if (mode === "shared") return { [Symbol.dispose]: () => {} };
+      truncateSync(path);
+      return lockStore(folder, mode);
     }
     throw new AkasaError(
       "file_unwritable",

@@ -1,7 +1,7 @@
 import { readdir } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { KeySpace } from "../events/store-keys.ts";
-import { damagedStore } from "./damaged-store.ts";
+import { damagedStore } from "../events/damaged-store.ts";
 import {
   checkFile,
   type DatabaseFiles,

@@ -1,7 +1,7 @@
 import { constants, copyFile, link, mkdir, readdir, rm, stat, writeFile } from "node:fs/promises";
 import { basename, join } from "node:path";
 import { systemReason, AkasaError } from "../../base/mod.ts";
-import { damagedStore } from "./damaged-store.ts";
+import { damagedStore } from "../events/damaged-store.ts";
 import { checkFreeSpace, codeOf, formatFile, levelFolder } from "../folder/data-folder.ts";
 import { type DatabaseFiles, findManifest, hasItsLog, logsOf, tableNumber } from "./live-files.ts";
 

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isError, systemReason, AkasaError } from "../../base/mod.ts";
-import { damagedStore } from "./damaged-store.ts";
+import { damagedStore } from "../events/damaged-store.ts";
 import { type Manifest, readManifest } from "./manifest.ts";
 
 /** A database's current manifest, which lists its live files. */

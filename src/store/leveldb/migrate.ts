@@ -11,7 +11,7 @@ import { marginBytes } from "../engine/disk-space.ts";
 import { entryEnd, entryHead, EntryList, keyAt, valueAt } from "../engine/entries.ts";
 import { freeBytes, FolderVolume } from "../engine/folder-disk.ts";
 import type { InterruptedWrite } from "../engine/log-records.ts";
-import { damagedStore } from "./damaged-store.ts";
+import { damagedStore } from "../events/damaged-store.ts";
 import { formatVersion } from "../events/event-type.ts";
 import { KeySpace, spaceStart } from "../events/store-keys.ts";
 import { hasChecksum, isCorrupt, openIfIntact, sealValue } from "../events/value-checksum.ts";
@@ -85,7 +85,7 @@ async function openOld(
   }
   // The repair needs the lock, and an open database may keep the old contents of a table in memory.
   const database = await openDatabase(folder);
-  const repaired = await repairTables(folder);
+  const repaired = await repairTables(folder, "streams");
   for (const file of repaired) logger.error("store table has corrupt stream data; discarded that data", { file });
   if (repaired.length === 0) return { database, hasLosses: false };
   await database.close();
@@ -164,7 +164,7 @@ async function checkSpace(path: string, needed: number): Promise<void> {
 }
 
 /** Yields all entries in key order. */
-async function* slicesOf(database: LevelDatabase, path: string): AsyncGenerator<Buffer<ArrayBuffer>> {
+export async function* slicesOf(database: LevelDatabase, path: string): AsyncGenerator<Buffer<ArrayBuffer>> {
   await using iterator = database.iterator({ fillCache: false, highWaterMarkBytes: 1 << 20 });
   let previous: Buffer = allKeys.gte;
   for (;;) {

@@ -1,6 +1,6 @@
 import { ClassicLevel } from "classic-level";
 import { isError, AkasaError } from "../../base/mod.ts";
-import { damagedStore } from "./damaged-store.ts";
+import { damagedStore } from "../events/damaged-store.ts";
 
 /** The database of formats 1 to 3. */
 export type LevelDatabase = ClassicLevel<Buffer, Buffer>;

@@ -1,6 +1,7 @@
 // LevelDB cannot skip a table block that it fails to parse, so such a block would prevent the migration. Streams
-// tolerate missing messages, so the block is replaced with an empty block. All other data is left as it is, and the
-// original file is saved first. A table may have hard links, so it is never written to: a repaired file takes its name.
+// tolerate missing messages, so the block is replaced with an empty block. Only `akasa repair` does the same to other
+// data. The original file is saved first. A table may have hard links, so it is never written to: a repaired file takes
+// its name.
 import { mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
@@ -16,25 +17,29 @@ const emptyBlockBytes = 4;
 /** Bytes to write at a position of a file. */
 type Patch = readonly [position: number, bytes: Buffer];
 
-/** Discards the corrupt stream data in a database, and returns the paths of the changed tables. Never rejects. */
-export async function repairTables(folder: string): Promise<readonly string[]> {
+/** The corrupt data that may be discarded. */
+type Scope = "streams" | "all";
+
+/** Discards corrupt data in a database, and returns the paths of the changed tables. Never rejects. */
+export async function repairTables(folder: string, scope: Scope): Promise<readonly string[]> {
   const manifest = (await findManifest(folder).catch(() => null))?.manifest;
   const repaired: string[] = [];
   for (const name of await readdir(folder).catch(() => [])) {
     const table = tableNumber(name);
     const firstSpace = manifest?.firstSpaces.get(table) ?? 0;
     if (manifest?.tables.has(table) !== true) continue;
-    const result = await repairTable(join(folder, name), firstSpace, manifest.sizes.get(table) ?? 0).catch(() => null);
+    const size = manifest.sizes.get(table) ?? 0;
+    const result = await repairTable(join(folder, name), firstSpace, size, scope).catch(() => null);
     if (result !== null) repaired.push(result);
   }
   return repaired;
 }
 
-async function repairTable(file: string, firstSpace: number, size: number): Promise<string | null> {
+async function repairTable(file: string, firstSpace: number, size: number, scope: Scope): Promise<string | null> {
   const bytes = (await readIfThere(file))?.subarray(0, size);
   if (bytes === undefined) return null;
-  const corrupt = corruptBlocksOf(bytes, firstSpace);
-  if (corrupt === null ? firstSpace < KeySpace.piece : corrupt.length === 0) return null;
+  const corrupt = corruptBlocksOf(bytes, firstSpace, scope);
+  if (corrupt === null ? scope === "streams" && firstSpace < KeySpace.piece : corrupt.length === 0) return null;
   await saveOriginal(file, bytes);
   const patches = corrupt?.map(emptyBlock) ?? emptyTable(size);
   await replaceTable(file, bytes, patches);
@@ -66,11 +71,12 @@ async function saveOriginal(file: string, bytes: Buffer): Promise<void> {
   await writeFile(join(folder, `${crc32(bytes).toString(16)}-${basename(file)}`), bytes, { flush: true });
 }
 
-/** Returns the corrupt blocks that have only stream data; null if no block can be found, for lack of an index. */
-function corruptBlocksOf(bytes: Buffer, firstSpace: number): Block[] | null {
+/** Returns the corrupt blocks in the scope; null if no block can be found, for lack of an index. */
+function corruptBlocksOf(bytes: Buffer, firstSpace: number, scope: Scope): Block[] | null {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   try {
-    return [...blocksOf(bytes, firstSpace)].filter((block) => block.isOfStreams && !isIntact(view, block));
+    const blocks = [...blocksOf(bytes, firstSpace)];
+    return blocks.filter((block) => (scope === "all" || block.isOfStreams) && !isIntact(view, block));
   } catch (error) {
     if (error instanceof AkasaError) return null;
     throw error;
