@@ -87,7 +87,7 @@ export class DelayedMessages implements WheelEntry {
     const { log } = journal;
     const order = ++this.#lastOrder;
     const stored = publication.durable && log !== null ? { shardIndex: log.shardIndex ?? 0, number: order } : null;
-    if (stored !== null && journal.refuses) {
+    if (stored !== null && (journal.refuses || journal.lacksRoomFor(publication, 1))) {
       dropMessage(this.#dependencies, DropReason.storeRefused, null, publication);
       return DelayOutcome.storeRefused;
     }

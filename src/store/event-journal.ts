@@ -5,10 +5,12 @@ import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
 import type { FlushPolicy } from "./flush-policy.ts";
 import type { Journal, JournalStatistics } from "./journal.ts";
+import type { Publication } from "./publication.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
 import type { StoreTime } from "./store-time.ts";
 import type { ReadStreams, StreamRequest } from "./streams/stream-request.ts";
+import { roomBytesMax } from "./writer/store-health.ts";
 
 /** The clocks of an {@link EventJournal}. */
 export interface JournalClocks {
@@ -49,6 +51,8 @@ export class EventJournal implements Journal {
   #flushTimer: Timer | null = null;
   /** True if the next write must be fsynced, and must happen even without events. */
   #isFlushDue = false;
+  /** True if the message of the current packet does not fit. */
+  #lacksRoom = false;
   #handlesEnd = 0;
   #writing: EventSegment | null = null;
   #closing = false;
@@ -125,11 +129,19 @@ export class EventJournal implements Journal {
   }
 
   get refusal(): ReasonCode {
-    return this.#sink.outOfRoom ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
+    return this.#sink.outOfRoom || this.#lacksRoom ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
   }
 
   begin(): void {
+    this.#lacksRoom = false;
     this.log.begin();
+  }
+
+  lacksRoomFor(publication: Publication, copies: number): boolean {
+    const room = this.#sink.roomBytes ?? roomBytesMax;
+    if (room === roomBytesMax || (publication.retain && publication.isEmpty)) return false;
+    this.#lacksRoom = this.log.bytes + (this.#writing?.bytes.length ?? 0) + publication.keptBytes * copies > room;
+    return this.#lacksRoom;
   }
 
   isSafe(handle: number): boolean {
@@ -175,7 +187,7 @@ export class EventJournal implements Journal {
   commit(): void {
     if (this.#writing !== null || this.#closing) return;
     const { log } = this;
-    const isFull = log.bytes > (this.#policy?.bufferedBytesMax ?? 0);
+    const isFull = log.bytes > Math.min(this.#policy?.bufferedBytesMax ?? 0, (this.#sink.roomBytes ?? roomBytesMax) >> 2);
     const isAwaited = this.#buffers ? isFull || log.isUrgent || log.isPrompt : log.awaited > 0;
     if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
       this.#write();

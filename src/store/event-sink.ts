@@ -22,6 +22,8 @@ export interface EventSink {
   readonly outOfRoom: boolean;
   /** See `Journal.isAlmostFull`. */
   readonly isAlmostFull?: boolean;
+  /** The size of the unwritten events for which the disk has space. Default: unlimited. */
+  readonly roomBytes?: number;
   /** Set by the journal. */
   listener: SinkListener;
   /**

@@ -1,5 +1,6 @@
 import { ReasonCode } from "../protocol/mod.ts";
 import type { EventLog } from "./events/event-log.ts";
+import type { Publication } from "./publication.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
 import type { ReadStreams } from "./streams/stream-request.ts";
@@ -62,6 +63,11 @@ export interface Journal {
   onCommitted: () => void;
   /** Call before handling a packet. */
   begin(): void;
+  /**
+   * Returns true if the disk lacks the space to commit a message together with the unwritten events. The message must
+   * then be rejected as if {@link refuses} were true.
+   */
+  lacksRoomFor(publication: Publication, copies: number): boolean;
   /** Returns true if the entry with this handle from {@link EventLog.queued} is durable. */
   isSafe(handle: number): boolean;
   /** Reads committed entries of a session's queue. Waits while the store is failing; rejects only after close. */
@@ -100,6 +106,10 @@ export class MemoryJournal implements Journal {
   }
 
   begin(): void {}
+
+  lacksRoomFor(): boolean {
+    return false;
+  }
 
   isSafe(): boolean {
     return true;

@@ -61,7 +61,7 @@ export class DestinationAppender implements Appender {
   }
 
   refusalOf(publication: Publication, { destinations }: Topic): PublishOutcome | null {
-    if (this.#journal.refuses || destinations[0] === pendingId) return PublishOutcome.storeRefused;
+    if (this.#isRefused(publication, destinations) || destinations[0] === pendingId) return PublishOutcome.storeRefused;
     for (let index = 0; index < destinations.length; index++) {
       if (this.#whenFull(destinations[index] as number, publication) === "refuse") return PublishOutcome.queueRefused;
     }
@@ -69,9 +69,9 @@ export class DestinationAppender implements Appender {
   }
 
   append(publication: Publication, { destinations }: Topic, mustTake: boolean): void {
-    const journal = this.#journal;
     // The publisher of a QoS 0 message cannot be rejected, and other subscribers still get the message.
-    const isLost = mustTake ? journal.isBacklogFull : journal.refuses;
+    const isRefused = publication.qos === 0 ? this.#isRefused(publication, destinations) : this.#journal.refuses;
+    const isLost = mustTake ? this.#journal.isBacklogFull : isRefused;
     if (isLost || destinations[0] === pendingId) {
       return dropMessage(this.#reports, DropReason.storeRefused, null, publication);
     }
@@ -85,6 +85,10 @@ export class DestinationAppender implements Appender {
       usage.bytes += bytes;
     }
     return undefined;
+  }
+
+  #isRefused(publication: Publication, destinations: readonly number[]): boolean {
+    return this.#journal.refuses || this.#journal.lacksRoomFor(publication, destinations.length);
   }
 
   #match(topic: Topic): void {

@@ -112,6 +112,28 @@ scenario(
   { within: 100_000 },
 );
 
+for (const shards of [1, 2]) {
+  scenario(`messages that are larger than the free space do not block the store (shards: ${shards})`, async () => {
+    using disk = new SmallDisk(12);
+    const settings = { durability: "local", data_dir: join(disk.path, "data"), shards } as const;
+    await using running = await startRunningBroker({ ...settings, streams: { history: { filter: "history" } } });
+    await goOffline(running, "away");
+    const publisher = await RawClient.connected(running, 5);
+    const large = Buffer.alloc(12 * 2 ** 20);
+    for (const topic of ["away", "history", "retained"]) {
+      const { reasonCode } = await publisher.publishAcked(topic, large, { qos: 1, retain: topic === "retained" });
+      assert.equal(reasonCode, 0x97, topic);
+    }
+    const publishers = await Promise.all(Array.from({ length: 40 }, () => RawClient.connected(running, 5)));
+    const burst = publishers.map((each) => each.publishAcked("away", large.subarray(0, 500_000), { qos: 1 }));
+    const accepted = (await Promise.all(burst)).filter(({ reasonCode }) => reasonCode === 0).length;
+    assert.ok(accepted > 0);
+    const back = await RawClient.connected(running, 5, persistent(5, "away"));
+    for (let number = 0; number < accepted; number++) await back.receive();
+    await recovers(running);
+  });
+}
+
 scenario("a message that exceeds the retained limit is delivered only if its publisher sees no refusal", async () => {
   await using running = await startRunningBroker({ max_retained_messages: 0 });
   const watcher = await RawClient.connected(running, 5);

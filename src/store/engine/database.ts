@@ -56,6 +56,8 @@ export interface Database extends DatabaseReader {
   readonly problem: DatabaseProblem | null;
   /** True if the disk will soon be full. Default: false. */
   readonly isDiskAlmostFull?: boolean;
+  /** The size of the messages for which the disk has space in the next commit. Default: unlimited. */
+  readonly roomBytes?: number;
   /**
    * Applies a batch atomically, after all earlier batches. `now` also makes the earlier batches durable. After a
    * rejection the batch is not visible, but may appear after a crash; the database accepts further writes.

@@ -39,8 +39,10 @@ export class DiskSpace {
   #reserveBytes = 0;
   /** The size of the reserve's file; null until it has been read. */
   #reserved: number | null = null;
-  /** Bytes that may be written before the next measurement. */
+  /** Bytes that may be written between two measurements. */
   #budget = 0;
+  /** Bytes written since the last measurement. */
+  #spent = 0;
   /** The size of the store and the reserve at which a write has failed although the file system had space. */
   #quotaBytes = Infinity;
   #measurementsAtQuota = 0;
@@ -49,10 +51,19 @@ export class DiskSpace {
     this.#volume = volume;
   }
 
+  /**
+   * The size of the messages that fit into the next commit. A commit that does not fit would block all later commits,
+   * including deletions. A message can be written twice, for example as a retained and as a queued message.
+   */
+  get roomBytes(): number {
+    const expected = Math.max(this.headroomBytes, this.freeBytes - this.#spent * growthFactor);
+    return (expected - this.headroomBytes / 4) / 2;
+  }
+
   /** Counts written bytes. Returns true if {@link measure} is due. */
   spend(bytes: number): boolean {
-    this.#budget -= bytes;
-    return this.#budget < 0;
+    this.#spent += bytes;
+    return this.#spent > this.#budget;
   }
 
   /** Updates the state, and restores the reserve if there is space for it. @param storeBytes the size of the store */
@@ -61,6 +72,7 @@ export class DiskSpace {
     if (this.isFull && this.#quotaBytes < Infinity) await this.#testQuota(storeBytes + reserved);
     const free = Math.min(await this.#volume.free(), Math.max(0, this.#quotaBytes - storeBytes - reserved));
     this.freeBytes = free;
+    this.#spent = 0;
     const available = free + reserved + storeBytes;
     this.headroomBytes = partOf(available, headroom);
     this.#reserveBytes = Math.max(this.#reserveBytes, reserved, partOf(available, reserve));

@@ -117,6 +117,10 @@ export class Engine implements Database {
     return this.#space.isAlmostFull;
   }
 
+  get roomBytes(): number {
+    return this.#space.roomBytes;
+  }
+
   get #table(): RecentChanges {
     return this.#layers.tables[0] as RecentChanges;
   }

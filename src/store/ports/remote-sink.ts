@@ -3,6 +3,7 @@ import { PendingCalls } from "../../runtime/mod.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { EventSink, SinkListener } from "../event-sink.ts";
 import type { JournalStatistics } from "../journal.ts";
+import { roomBytesMax } from "../writer/store-health.ts";
 import { noListener } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
@@ -17,6 +18,7 @@ export class RemoteSink implements EventSink {
   refuses = false;
   outOfRoom = false;
   isAlmostFull = false;
+  roomBytes: number = roomBytesMax;
   listener: SinkListener = noListener;
   readonly #port: StorePort<ToStore, FromStore>;
   readonly #reads = new PendingCalls<PackedValues | StreamResponse | NumberRange>();
@@ -75,6 +77,7 @@ export class RemoteSink implements EventSink {
         this.refuses = message.refuses;
         this.outOfRoom = message.outOfRoom;
         this.isAlmostFull = message.isAlmostFull === true;
+        this.roomBytes = message.roomBytes ?? roomBytesMax;
         this.statistics.storeBytes = message.storeBytes;
         if (message.failing) this.listener.failing();
         return undefined;

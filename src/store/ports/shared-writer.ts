@@ -24,6 +24,8 @@ export interface SharedWriter extends Pick<
   | "swept"
   | "close"
 > {
+  /** See `StoreWriter.roomBytes`. Absent in a cluster. */
+  readonly roomBytes?: number;
   restore(visitor: EntryVisitor, onPage?: PageRead): Promise<LastNumbers>;
   write(segments: readonly TurnEvents[]): void;
 }

@@ -84,6 +84,8 @@ export type FromStore =
       readonly outOfRoom: boolean;
       /** Absent in the messages of older nodes. */
       readonly isAlmostFull?: boolean;
+      /** This shard's part of the room. Absent in a cluster, whose commits have to fit a quorum and not this node. */
+      readonly roomBytes?: number;
       readonly storeBytes: number;
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }

@@ -4,6 +4,7 @@ import type { ClockSteps } from "../clock-steps.ts";
 import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import { type EntryVisitor, type LastNumbers, noEntries } from "../writer/restore.ts";
 import type { SessionConflict } from "../writer/session-directory.ts";
+import { roomBytesMax } from "../writer/store-health.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { Owners } from "./owners.ts";
@@ -134,7 +135,9 @@ export class StoreServer implements SharedStore {
     const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false, recent };
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
-    this.#sendState(client);
+    // The other shards now have a smaller part of the room.
+    if ((this.#writer.roomBytes ?? roomBytesMax) < roomBytesMax) this.#broadcastState();
+    else this.#sendState(client);
   }
 
   /**
@@ -268,8 +271,9 @@ export class StoreServer implements SharedStore {
   }
 
   #sendState({ port }: Client): void {
-    const { failing, refuses, outOfRoom, isAlmostFull, statistics } = this.#writer;
-    port.send({ kind: "state", failing, refuses, outOfRoom, isAlmostFull, storeBytes: statistics.storeBytes });
+    const { failing, refuses, outOfRoom, isAlmostFull, statistics, roomBytes = roomBytesMax } = this.#writer;
+    const room = roomBytes < roomBytesMax ? { roomBytes: Math.floor(roomBytes / Math.max(1, this.#clients.size)) } : {};
+    port.send({ kind: "state", failing, refuses, outOfRoom, isAlmostFull, storeBytes: statistics.storeBytes, ...room });
   }
 
   async #ownerOf({ clientId, isCurrent }: Extract<ToStore, { kind: "owner" }>): Promise<SessionOwner> {

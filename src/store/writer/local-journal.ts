@@ -110,6 +110,10 @@ class WriterSink implements EventSink {
     return this.#writer.isAlmostFull;
   }
 
+  get roomBytes(): number {
+    return this.#writer.roomBytes;
+  }
+
   set listener(listener: EventSink["listener"]) {
     this.#writer.listener = { ...noListener, ...listener };
   }

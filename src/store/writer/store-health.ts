@@ -28,6 +28,16 @@ export interface HealthInputs {
 /** The part of `max_store_bytes` from which a store is almost full. */
 const almostFullPart = 0.8;
 
+/** More room than any commit needs. It is a small integer to V8, so comparing with it allocates nothing. */
+export const roomBytesMax: number = 2 ** 30 - 1;
+
+/** Rounds the room down to four significant bits, so that shards rarely have to be told of a change. */
+export function roundedRoom(bytes: number = Infinity): number {
+  if (bytes >= roomBytesMax) return roomBytesMax;
+  const shift = Math.max(0, 28 - Math.clz32(bytes));
+  return (bytes >> shift) << shift;
+}
+
 /** Returns true if requests that add data are rejected. */
 export function refusesData({ state }: StoreHealth): boolean {
   return state !== "open" && state !== "almost_full";

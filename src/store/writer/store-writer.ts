@@ -35,7 +35,7 @@ import {
 } from "./restore.ts";
 import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
-import { healthOf, logHealth, messageOf, refusesData, type StoreHealth } from "./store-health.ts";
+import { healthOf, logHealth, messageOf, refusesData, roomBytesMax, roundedRoom, type StoreHealth } from "./store-health.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { readTimeMark, writeTimeMark } from "./time-record.ts";
 
@@ -71,7 +71,7 @@ export interface StoreListener {
   readonly forwardedPage: (forwardedMessages: readonly ForwardedEntry[]) => void;
   /** A write or a retry has failed. */
   readonly failing: () => void;
-  /** `refuses`, `failing` or the store's size may have changed. */
+  /** `refuses`, `failing`, `roomBytes` or the store's size may have changed. */
   readonly state: () => void;
 }
 
@@ -129,6 +129,8 @@ export class StoreWriter {
   directory: SessionDirectory | null = null;
   /** Time base of stored timestamps. Valid after {@link restore}. */
   readonly time: StoreTime;
+  /** See `EventSink.roomBytes`. All shards share this room. */
+  roomBytes: number = roomBytesMax;
   /** The stored time record; null until it has been read or written. */
   #timeMark: TimeMark | null = null;
   readonly #store: JournalDatabase;
@@ -494,9 +496,11 @@ export class StoreWriter {
     }
   }
 
-  /** Returns true if the state has changed. */
+  /** Returns true if the state or the room has changed. */
   #updateHealth(): boolean {
     const before = this.#health;
+    const roomBefore = this.roomBytes;
+    this.roomBytes = roundedRoom(this.#database.roomBytes);
     this.#health = healthOf({
       commitFailure: this.#commit.phase === "idle" ? null : this.#commit.failure,
       problem: this.#database.problem,
@@ -504,7 +508,7 @@ export class StoreWriter {
       bytes: this.statistics.storeBytes,
       limit: this.#limits.storeBytesMax,
     });
-    if (this.#health.state === before.state) return false;
+    if (this.#health.state === before.state) return this.roomBytes !== roomBefore;
     logHealth(this.#logger, before, this.#health);
     if (before.state === "failing") this.#wakeReaders();
     return true;
