@@ -1,4 +1,5 @@
 // The rate limit usage of single clients. It outlives their connections, so that reconnecting gains nothing.
+import { tenantOf } from "../protocol/mod.ts";
 import { Share } from "./fair-bucket.ts";
 import { noRates, packRates, Rate, RateBuckets, rateNames, type Rates, unpackRates } from "./rates.ts";
 
@@ -127,6 +128,11 @@ export class ClientMeters {
     const meter = this.#connected.get(clientId) ?? this.#departed.get(clientId) ?? new ClientMeter(clientId, now);
     meter.adopt(packed, now);
     if (meter.connections === 0) this.#remember(meter);
+  }
+
+  /** Forgets the debts of a deleted tenant's clients. */
+  forgetTenant(tenant: string): void {
+    for (const clientId of this.#departed.keys()) if (tenantOf(clientId) === tenant) this.#departed.delete(clientId);
   }
 
   /** Forgets the disconnected clients whose debts are repaid. Called on every tick. */

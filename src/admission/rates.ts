@@ -1,3 +1,4 @@
+import { tenantOf } from "../protocol/mod.ts";
 import { FairBucket, Share } from "./fair-bucket.ts";
 
 /** Inbound and outbound limits per second; 0 means unlimited. */
@@ -260,6 +261,17 @@ export class RateLimitRegistry {
       this.inUseBy(key)?.set(noRates, this.#now());
     } else this.#overrides.set(key, rates);
     this.onChanged();
+  }
+
+  /** Removes the overrides and the debts of a deleted tenant, and of its clients, users and groups. */
+  forgetTenant(tenant: string): void {
+    const isOwn = (key: string): boolean =>
+      key === keyOf("tenant", tenant) || tenantOf(key.slice(key.indexOf(" ") + 1)) === tenant;
+    for (const key of this.#overrides.keys()) if (isOwn(key)) this.adopt(key, null);
+    // The next client applies the configured limits again.
+    for (const shared of [this.#users, this.#others]) {
+      for (const [key, buckets] of shared) if (isOwn(key)) buckets.deref()?.set(noRates, this.#now());
+    }
   }
 
   /** Accounts for traffic on another shard. */

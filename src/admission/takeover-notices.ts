@@ -1,12 +1,17 @@
 /** What a client had on the shard that its new connection has claimed the session from. */
-export type Replaced = "connection" | "session" | "nothing";
+export interface Replaced {
+  readonly kind: "connection" | "session" | "nothing";
+  readonly willBytes: number;
+}
+
+const nothing: Replaced = { kind: "nothing", willBytes: 0 };
 
 /** How long a notice is kept. A claim times out earlier. */
 const keptMilliseconds = 30_000;
 
 /**
- * Remembers which clients other shards have given up in a takeover. Such a client adds no connection or session to the
- * broker, so a quota must not refuse it: its old connection is already closed.
+ * Remembers which clients other shards have given up in a takeover. Such a client adds no connection, session or will
+ * to the broker, so a quota must not refuse it: its old connection is already closed.
  */
 export class TakeoverNotices {
   /** In the order of arrival. */
@@ -21,7 +26,7 @@ export class TakeoverNotices {
   take(clientId: string, since: number): Replaced {
     const notice = this.#notices.get(clientId);
     this.#notices.delete(clientId);
-    return notice !== undefined && notice.at >= since ? notice.replaced : "nothing";
+    return notice !== undefined && notice.at >= since ? notice.replaced : nothing;
   }
 
   /** Forgets old notices, which concern claims of other shards. */

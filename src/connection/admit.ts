@@ -149,7 +149,7 @@ export function checkStore({ context }: Connection, { clientId, cleanStart, expi
 
 /** @throws ConnectRefused if the client needs a new session and the session limit is reached */
 export function checkSessionCount({ context }: Connection, clientId: string, replaced: Replaced): void {
-  if (replaced !== "nothing") return;
+  if (replaced.kind !== "nothing") return;
   const { dependencies, settings, statistics } = context;
   const sessions = dependencies.sessions.size + statistics.otherShards.sessions;
   if (sessions < settings.sessionsMax || dependencies.sessions.get(clientId) !== null) return;

@@ -2,7 +2,7 @@ import { allowed, type AuthenticationRequest, type Permissions, type Verdict } f
 import type { Peer } from "../base/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
 import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
-import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims } from "../session/mod.ts";
+import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
 import { encodeLastConnection } from "../store/mod.ts";
 import {
   checkBan,
@@ -109,8 +109,9 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const keyed = qualifiedTerms(connection, { ...terms, will });
   checkUserBan(connection);
   checkFlapping(connection, keyed.clientId);
-  checkWillSize(connection, keyed.clientId, keyed.will);
-  checkTenantWill(connection, keyed.clientId, keyed.will);
+  // The will that this client replaces may be on another shard.
+  const checksWillFirst = claims === null || connection.context.dependencies.sessions.get(keyed.clientId) !== null;
+  if (checksWillFirst) checkWill(connection, keyed);
   applyLimits(connection, identity);
   // A full store can still hand a session off, so the check then waits until the session is here.
   const { onlyDeletes = false } = connection.context.dependencies.journal;
@@ -127,6 +128,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const replaced = connection.context.dependencies.admission.takeovers.take(keyed.clientId, claimStart);
   checkSessionCount(connection, keyed.clientId, replaced);
   checkTenantQuotas(connection, keyed.clientId, replaced);
+  if (!checksWillFirst && willBytesOf(keyed.will) > replaced.willBytes) checkWill(connection, keyed);
   applyRates(connection, identity);
 
   // 7. Open the session and send CONNACK.
@@ -134,6 +136,11 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const sessionPresent = isOnOtherShard && !keyed.cleanStart;
   openSession(connection, packet, { ...keyed, claimedAt }, { ...connack, sessionPresent });
   if (isOnOtherShard) closeSuperseded(connection);
+}
+
+function checkWill(connection: Connection, { clientId, will }: ConnectParameters): void {
+  checkWillSize(connection, clientId, will);
+  checkTenantWill(connection, clientId, will);
 }
 
 /** Authenticates by AUTH packets if a method is set; otherwise by hooks, then by the listener's authenticators. */

@@ -83,16 +83,12 @@ class ShardDeletion {
     if (context.streams !== null) await (await this.#shard.streams())?.declareAgain();
     return this.#change(() => {
       const { recentDrops, recentRefusals } = statistics;
-      for (const history of [refusedClients, endedConnections, conflicts, recentDrops, recentRefusals]) {
+      const { rates, meters } = dependencies.admission;
+      for (const history of [refusedClients, endedConnections, conflicts, recentDrops, recentRefusals, rates, meters]) {
         history.forgetTenant(tenant);
       }
       flows?.forgetTenant(tenant);
       dependencies.router.topics.evict((name) => tenantOf(name) === tenant);
-      const { rates } = dependencies.admission;
-      for (const key of rates.all.keys()) {
-        const [scope, name] = [key.slice(0, key.indexOf(" ")), key.slice(key.indexOf(" ") + 1)];
-        if ((scope === "tenant" ? name : tenantOf(name)) === tenant) rates.adopt(key, null);
-      }
       statistics.tenants.named(tenant).markDeleted();
       return nothingDeleted;
     });

@@ -72,6 +72,7 @@ export class Outbox {
   #inflight = 0;
   #waiting = 0;
   #queuedBytes = 0;
+  #sentBytes = 0;
   /** Positions by identifier; null while identifiers have no gaps. */
   #byId: Map<number, number> | null = null;
   /** Null if the session is not stored. */
@@ -99,6 +100,11 @@ export class Outbox {
   /** Total `Publication.queuedBytes` of the messages that have never been sent. */
   get queuedBytes(): number {
     return this.#queuedBytes;
+  }
+
+  /** Total `Publication.keptBytes` of the sent messages that are kept until they are acknowledged. */
+  get sentBytes(): number {
+    return this.#sentBytes;
   }
 
   /** Memory of the messages still to be sent. */
@@ -134,6 +140,7 @@ export class Outbox {
     this.#setState(slot, publication === null ? OutState.awaitsPubcomp : sent);
     this.#idEnd = this.#tail;
     this.#waiting++;
+    this.#sentBytes += this.#keptBytesAt(slot);
   }
 
   /** The client has reconnected: everything in flight has to be sent again, in order and before queued messages. */
@@ -285,6 +292,7 @@ export class Outbox {
   received(position: number): void {
     const slot = position & this.#mask;
     this.#setState(slot, OutState.awaitsPubcomp);
+    this.#sentBytes -= this.#keptBytesAt(slot);
     this.#publications[slot] = null;
     if (this.#stored !== null) this.#stored.bodies[slot] = 0;
   }
@@ -292,6 +300,7 @@ export class Outbox {
   /** Completes the exchange of a message, and releases its packet identifier. */
   finish(position: number): void {
     this.#byId?.delete(this.packetId(position));
+    this.#sentBytes -= this.#keptBytesAt(position & this.#mask);
     this.#free(position & this.#mask);
     // After a reconnect, a client may acknowledge a message that it had received before, before it is sent again.
     if (position < this.#sentEnd) this.#inflight--;
@@ -313,6 +322,7 @@ export class Outbox {
       }
       taken.push({ publication: message.keep(), subscription: this.subscription(position) });
       if (state === OutState.queued) this.#queuedBytes -= this.#bytesAt(position & this.#mask);
+      else this.#sentBytes -= message.keptBytes;
       if (position < this.#sentEnd) this.#inflight--;
       else this.#waiting--;
     }
@@ -336,6 +346,7 @@ export class Outbox {
         count++;
         const size = this.#bytesAt(slot);
         if (this.state(slot) === OutState.queued) this.#queuedBytes -= size;
+        else this.#sentBytes -= this.#keptBytesAt(slot);
         bytes += size;
         this.#byId?.delete(this.packetId(position));
         this.#free(slot);
@@ -365,8 +376,12 @@ export class Outbox {
     const slot = this.#push(publication, options, qos, retain);
     this.#words[slot] = wordOf(packetId, state, qos, retain);
     this.#waiting++;
-    if (state === OutState.queued) this.#queuedBytes += this.#bytesAt(slot);
-    else this.#idEnd = this.#tail;
+    if (state === OutState.queued) {
+      this.#queuedBytes += this.#bytesAt(slot);
+      return;
+    }
+    this.#sentBytes += this.#keptBytesAt(slot);
+    this.#idEnd = this.#tail;
   }
 
   /** Has to be called after the last {@link restore}. */
@@ -397,6 +412,7 @@ export class Outbox {
     this.#setState(slot, qos === 1 ? OutState.awaitsPuback : OutState.awaitsPubrec);
     this.#idEnd = this.#sentEnd;
     this.#inflight++;
+    this.#sentBytes += this.#keptBytesAt(slot);
     return packetId;
   }
 
@@ -429,6 +445,10 @@ export class Outbox {
 
   #bytesAt(slot: number): number {
     return this.publication(slot)?.queuedBytes((this.#options[slot] as DeliveryOptions).identifiers) ?? 0;
+  }
+
+  #keptBytesAt(slot: number): number {
+    return this.#publications[slot]?.keptBytes ?? 0;
   }
 
   #has(position: number, packetId: number): boolean {

@@ -2,7 +2,9 @@
 import { Readiness } from "../router/mod.ts";
 import { messageMemoryBytes } from "../store/mod.ts";
 import type { SessionContext } from "./session-context.ts";
+import type { QueueLimits } from "./settings.ts";
 import { quotasOf, type Tenant } from "./tenants.ts";
+import { freeSentBytes } from "./window-sizes.ts";
 
 /** The queues that count towards a shared limit, on some of the shards. */
 export interface QueueCounts {
@@ -19,6 +21,7 @@ interface AccountedSession {
   readonly online: boolean;
   readonly queuedBytes: number;
   readonly readiness: Readiness;
+  readonly queueLimits: QueueLimits;
 }
 
 type QueueState = "empty" | "offline" | "online";
@@ -29,6 +32,9 @@ type QueueState = "empty" | "offline" | "online";
  */
 const ceilings = { offline: 1.25, online: 1.5 } as const;
 
+/** Beyond a limit, a queue holds at most this multiple of the headroom that it leaves, so that some always remains. */
+const headroomMultiple = 3;
+
 /**
  * One session's part of the shared totals. When a total is reached, a session may still fill its share: the limit
  * divided by the number of queues. For a connected client, only the queues of connected clients count.
@@ -36,6 +42,11 @@ const ceilings = { offline: 1.25, online: 1.5 } as const;
 export class QueueAccount {
   /** This session's current contribution to `Statistics.queuedBytes`. */
   memoryBytes = 0;
+  /**
+   * The bytes of unacknowledged messages beyond {@link freeSentBytes}. They have their own totals: a large message to
+   * many subscribers must not use up the room for queues.
+   */
+  excessSentBytes = 0;
   /** This session's current contribution to `Tenant.queuedBytes`. */
   #tenantBytes = 0;
   #counted: QueueState = "empty";
@@ -62,6 +73,27 @@ export class QueueAccount {
     if (tenant === null) return;
     tenant.queuedBytes += queuedBytes - this.#tenantBytes;
     this.#tenantBytes = queuedBytes;
+  }
+
+  /** Updates the totals with the bytes of the session's unacknowledged messages. */
+  updateSent(sentBytes: number): void {
+    const change = Math.max(0, sentBytes - freeSentBytes) - this.excessSentBytes;
+    const { tenant } = this.#session;
+    this.excessSentBytes += change;
+    this.#context.totals.excessSentBytes += change;
+    if (tenant !== null) tenant.excessSentBytes += change;
+  }
+
+  /**
+   * Returns true if further messages must wait for acknowledgements. A client chooses its Receive Maximum, so without
+   * this check it could make the broker keep 65,535 messages of any size.
+   */
+  isWindowFull(sentBytes: number): boolean {
+    this.updateSent(sentBytes);
+    const { settings, totals } = this.#context;
+    const { tenant, queueLimits } = this.#session;
+    if (sentBytes >= queueLimits.queuedBytesMax || totals.excessSentBytes >= settings.queuedBytesOfAllMax) return true;
+    return tenant !== null && tenant.excessSentBytes >= quotasOf(settings, tenant.name).queuedBytesMax;
   }
 
   /** Returns true if the tenant's quota lets the queue grow by this many bytes. */
@@ -91,7 +123,8 @@ export class QueueAccount {
     const { online } = this.#session;
     const { otherShards } = usage;
     const ceiling = bytesMax * (online ? ceilings.online : ceilings.offline);
-    if (usage.queuedBytes + otherShards.queuedBytes + moreBytes > ceiling) return false;
+    const headroom = ceiling - (usage.queuedBytes + otherShards.queuedBytes + moreBytes);
+    if (heldBytes + moreBytes > headroomMultiple * headroom) return false;
     const queues = online
       ? usage.onlineQueues + otherShards.onlineQueues + Number(this.#counted !== "online")
       : usage.queues + otherShards.queues + Number(this.#counted === "empty");

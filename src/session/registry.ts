@@ -91,6 +91,7 @@ export class SessionRegistry {
         statistics: dependencies.statistics,
         now: dependencies.loop.now,
       }),
+      totals: { excessSentBytes: 0 },
       pumpWhenCommitted: (session) => void this.#held.add(session),
       onUnreadable: dependencies.onUnreadable,
       noteFull: (isFull) => dependencies.dispatcher.fullQueues.noteOwn(isFull),
@@ -450,7 +451,11 @@ export class SessionRegistry {
     }
     if (!many) return;
     const rest = subscriptions[Symbol.iterator]();
-    this.#dependencies.loop.workLater(() => this.#unsubscribeSome(rest));
+    this.#dependencies.loop.workLater(() => {
+      // The client may be subscribing again on another shard, within the same quota.
+      if (session.tenant !== null) this.#dependencies.statistics.tenants.changed?.add(session.tenant);
+      return this.#unsubscribeSome(rest);
+    });
   }
 
   /** Returns true when no subscriptions are left. */

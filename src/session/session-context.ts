@@ -13,6 +13,8 @@ export interface SessionContext {
   /** Monotonic milliseconds of this turn. */
   readonly now: () => number;
   readonly readAhead: ReadAhead;
+  /** The sum of `QueueAccount.excessSentBytes` over the shard's sessions. */
+  readonly totals: { excessSentBytes: number };
   /** Pumps the session after the next commit. */
   readonly pumpWhenCommitted: (session: Session) => void;
   /** Called when queued messages cannot be read from the store. */

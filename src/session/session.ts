@@ -20,7 +20,7 @@ import { hasQueueRoom, queueMemoryFilled, type SessionContext } from "./session-
 import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
-import { offlineMessagesMax, pumpedMax, windowOf } from "./window-sizes.ts";
+import { freeSentBytes, offlineMessagesMax, pumpedMax, windowOf } from "./window-sizes.ts";
 import type { Tenant } from "./tenants.ts";
 
 /**
@@ -158,7 +158,8 @@ export class Session implements Receiver {
 
   get readiness(): Readiness {
     const { writer } = this;
-    if (writer === null || (!writer.congested && this.load < writer.sendQuota)) return Readiness.ready;
+    if (writer === null) return Readiness.ready;
+    if (!writer.congested && this.load < writer.sendQuota && !this.#isWindowFull(this.#outbox)) return Readiness.ready;
     return this.stalledAt === this.progress ? Readiness.stalled : Readiness.busy;
   }
 
@@ -343,7 +344,8 @@ export class Session implements Receiver {
     // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
     const held = durable !== null && qos === 2;
     // [MQTT-4.6.0-5] A message must not overtake queued messages.
-    if (writer === null || this.queued > 0 || held || outbox.inflight >= writer.sendQuota || writer.congested) {
+    const waits = this.queued > 0 || held || this.#isWindowFull(outbox);
+    if (writer === null || waits || outbox.inflight >= writer.sendQuota || writer.congested) {
       if (durable === null && writer?.holdLive(publication, subscription, retain) === true) return;
       this.#enqueue(outbox, publication, subscription, retain);
       if (writer?.congested) writer.pumpLater();
@@ -361,6 +363,12 @@ export class Session implements Receiver {
       durable.loadedTo = durable.lastSequence;
     }
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
+  }
+
+  /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
+  #isWindowFull(outbox: Outbox | null): boolean {
+    if (outbox === null || outbox.sentBytes <= freeSentBytes || this.qosMin > 0) return false;
+    return (this.#account ??= new QueueAccount(this, this.#context)).isWindowFull(outbox.sentBytes);
   }
 
   /** The number of QoS 1 messages that {@link sendDirectly} can send now. Queued messages have priority. */
@@ -484,6 +492,7 @@ export class Session implements Receiver {
 
   /** Sends or drops a queued message. Returns false if the message must wait. */
   #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): boolean {
+    if (outbox.qos(position) > 0 && this.#isWindowFull(outbox)) return false;
     const publication = outbox.publication(position) as Publication;
     const subscription = outbox.subscription(position);
     // [MQTT-3.3.2-5]
@@ -687,6 +696,7 @@ export class Session implements Receiver {
   #finish(outbox: Outbox, position: number): void {
     this.removing(outbox, position);
     outbox.finish(position);
+    if (this.#account !== null && this.#account.excessSentBytes > 0) this.#account.updateSent(outbox.sentBytes);
   }
 
   #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {
@@ -775,6 +785,7 @@ export class Session implements Receiver {
     const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#newest?.bytes ?? 0);
     if (memoryBytes > 0 || this.queuedBytes > 0) this.#account ??= new QueueAccount(this, this.#context);
     this.#account?.update(memoryBytes);
+    if (this.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
   }
 
   /** Reports a message as dropped for this client. */

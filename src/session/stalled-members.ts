@@ -9,6 +9,12 @@ import { handOverStored } from "./stored-handover.ts";
 /** A connected member counts as stalled if messages wait for it, and it has taken none for this long. */
 const stallMilliseconds = 1000;
 
+/**
+ * The readiness of other shards' members is unknown, so they are tried again and again. The interval is the time for
+ * which the member has been stalled, up to this maximum, so that two stalled members rarely swap their queues.
+ */
+const offerMillisecondsMax = 30_000;
+
 /** Dependencies of {@link StalledMembers}. */
 export interface StalledMembersDependencies {
   readonly journal: Journal;
@@ -21,6 +27,8 @@ export class StalledMembers {
   readonly #dependencies: StalledMembersDependencies;
   /** For each member, its last seen `Session.progress`, and since when in monotonic milliseconds. */
   readonly #watched = new Map<Session, { progress: number; since: number }>();
+  /** When a stalled member's messages were first offered to other shards, and when the next offer is due. */
+  readonly #offers = new WeakMap<Session, { readonly firstAt: number; readonly nextAt: number }>();
   #isStopped = false;
 
   constructor(dependencies: StalledMembersDependencies) {
@@ -41,18 +49,20 @@ export class StalledMembers {
     for (const [session, seen] of this.#watched) {
       if (!session.online || session.queued === 0) this.#watched.delete(session);
       else if (seen.progress !== session.progress) Object.assign(seen, { progress: session.progress, since: now });
-      else if (now >= seen.since + stallMilliseconds) this.#relieve(session);
+      else if (now >= seen.since + stallMilliseconds) this.#relieve(session, now);
     }
   }
 
-  #relieve(session: Session): void {
-    const isNew = session.stalledAt !== session.progress;
+  #relieve(session: Session, now: number): void {
+    if (session.stalledAt !== session.progress) this.#offers.delete(session);
     session.stalledAt = session.progress;
+    const { firstAt, nextAt } = this.#offers.get(session) ?? { firstAt: now, nextAt: now };
+    const interval = Math.min(now - firstAt + stallMilliseconds, offerMillisecondsMax);
     const groups = new Set<SharedGroup>();
     for (const { group } of session.subscriptions.shared) {
-      // The state of other shards' members is unknown. Trying them only once keeps two stalled members from swapping.
-      const triesOtherShards = isNew && group?.crossShard?.hasOnlineOnOtherShards === true;
-      if (group !== null && (triesOtherShards || group.members.some(isIdle))) groups.add(group);
+      const isOffered = now >= nextAt && group?.crossShard?.hasOnlineOnOtherShards === true;
+      if (group !== null && (isOffered || group.members.some(isIdle))) groups.add(group);
+      if (isOffered) this.#offers.set(session, { firstAt, nextAt: now + interval });
     }
     if (groups.size === 0) return;
     this.#watched.delete(session);

@@ -73,6 +73,8 @@ export class Tenant {
   /** See `QueueCounts`. */
   queues = 0;
   onlineQueues = 0;
+  /** See `QueueAccount.excessSentBytes`. */
+  excessSentBytes = 0;
   willBytes = 0;
   delayedMessages = 0;
   /** The part of `queuedBytes` that is in delayed messages. */

@@ -6,6 +6,9 @@ export const pumpedMax: number = 256;
 /** Stored messages kept in memory for an offline client. The rest are loaded when it reconnects. */
 export const offlineMessagesMax: number = 8;
 
+/** Bytes of unacknowledged messages that a session may always keep, whatever the limits and the other sessions. */
+export const freeSentBytes: number = 1024 * 1024;
+
 /** Stored messages kept in memory for a slow online client. */
 const onlineMessagesMax: number = 1024;
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { accept } from "../hooks/mod.ts";
 import { type ConnectPacket, ReasonCode } from "../protocol/mod.ts";
 import { DropReason } from "../session/mod.ts";
 import { MemoryBroker } from "./fuzz/memory-broker.ts";
@@ -182,3 +183,51 @@ test("a client at its tenant's quotas can take over its connection on another sh
   await broker.settled();
   assert.deepEqual(other.words(), [`refused ${ReasonCode.quotaExceeded}`]);
 });
+
+for (const settings of [{ max_queued_bytes: 4000 }, { tenant_defaults: { max_will_bytes: 4000 } }]) {
+  test(`a client can take over its own will on another shard at ${JSON.stringify(settings)}`, async () => {
+    await using broker = new MemoryCluster({ shards: 2, seed: 5, settings, hooks: tenantLogin });
+    const will = { topic: "will", payload: Buffer.alloc(2000), qos: 0, retain: false, properties: {} } as const;
+    for (let shard = 0; shard < 6; shard++) {
+      await connect(broker, "c", { shard, will, cleanStart: shard < 3, properties: { sessionExpiryInterval: 60 } });
+      await ticks(broker, 2);
+    }
+    const other = broker.stream(0);
+    other.connect("other", { userName: "acme", will });
+    await broker.settled();
+    assert.deepEqual(other.words(), [`refused ${ReasonCode.quotaExceeded}`]);
+  });
+}
+
+test("a client at its tenant's max_subscriptions can start again on another shard", async () => {
+  const settings = { tenant_defaults: { max_subscriptions: 600 } };
+  await using broker = new MemoryCluster({ shards: 2, seed: 5, settings, hooks: tenantLogin });
+  for (const shard of [0, 1]) {
+    const client = await connect(broker, "c", { shard });
+    for (let index = 0; index < 600; index++) client.subscribe(`t/${index}`);
+    await broker.settled();
+    assert.equal(broker.shards[shard]?.statistics.tenants.named("acme").subscriptions, 600);
+  }
+});
+
+for (const settings of [
+  { max_bytes_out_per_second: 100 },
+  { max_user_bytes_out_per_second: 100 },
+  { tenant_defaults: { bytes_out_per_second: 100 } },
+]) {
+  test(`a new customer does not inherit a deleted tenant's debt at ${JSON.stringify(settings)}`, async () => {
+    const hooks = { authenticate: () => accept({ tenant: "acme", userName: "ann" }) };
+    await using broker = new MemoryCluster({ shards: 2, seed: 1, settings, hooks });
+    for (const payload of ["x".repeat(50_000), "y"]) {
+      const client = await connect(broker, "c", { shard: payload.length });
+      client.subscribe("t");
+      publish(client, 2, payload, 0);
+      await ticks(broker, 2);
+      assert.equal(client.take().filter(({ type }) => type === "publish").length, payload === "y" ? 2 : 1);
+      const deletion = { isDone: false };
+      const deleting = broker.actions[0]?.call("deleteTenant", { tenant: "acme" }).finally(() => (deletion.isDone = true));
+      while (!deletion.isDone) await ticks(broker, 1);
+      assert.equal((await deleting)?.ok, true);
+    }
+  });
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { SeededRandom } from "../base/mod.ts";
-import type { ConnectPacket, PublishPacket, Qos } from "../protocol/mod.ts";
+import { type ConnectPacket, type PublishPacket, type Qos, qualified } from "../protocol/mod.ts";
 import { DropReason } from "../session/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { DurableBroker } from "./fuzz/durable-broker.ts";
@@ -60,10 +60,11 @@ function textOf({ payload }: PublishPacket): string {
 async function drain(broker: AnyBroker, client: MemoryClient, clientId: string): Promise<string[]> {
   const shards = broker instanceof MemoryCluster ? broker.shards : [broker.shard];
   const received: string[] = [];
+  const keys = [clientId, qualified("acme", clientId)];
   do {
     received.push(...acknowledge(client));
     await settled(broker);
-  } while (client.inbox.length > 0 || shards.some(({ sessions }) => (sessions.get(clientId)?.load ?? 0) > 0));
+  } while (client.inbox.length > 0 || shards.some(({ sessions }) => keys.some((key) => (sessions.get(key)?.load ?? 0) > 0)));
   return received;
 }
 
@@ -213,6 +214,38 @@ describe("a shared queue limit", () => {
     assert.equal(dropped(broker), ofHog);
   });
 
+  it("leaves room after several sessions have filled their shares, one after the other", async () => {
+    await using broker = new MemoryBroker({ tenant_defaults: { max_queued_bytes: 100_000 } }, { hooks: tenantLogin });
+    for (const id of ["a", "b", "c"]) await leave(broker, await connect(broker, id, { ...kept, ...acme, filter: `s/${id}` }));
+    await publish(broker, [...numbered("a", 400), ...numbered("b", 400), ...numbered("c", 10)], 1, acme);
+    assert.deepEqual(await drain(broker, await connect(broker, "c", { ...kept, ...acme }), "c"), numbered("c", 10));
+  });
+
+  it("limits the unacknowledged messages of a tenant's clients together, and frees them again", async () => {
+    using folder = testFolder();
+    const settings = { tenant_defaults: { max_queued_bytes: 2_000_000 } };
+    await using broker = await DurableBroker.start(folder.path, 0, settings, { hooks: tenantLogin });
+    const greedy = { ...kept, ...acme, properties: { ...kept.properties, receiveMaximum: 0xffff } };
+    const clients: MemoryClient[] = [];
+    for (const id of ["a", "b"]) {
+      clients.push(await connect(broker, id, { ...greedy, filter: `s/${id}` }));
+      for (let count = 0; count < 9; count++) await publish(broker, [id.repeat(400_000)], 1, acme);
+    }
+    // The second client has only the megabyte that each session may keep.
+    assert.deepEqual(
+      clients.map(({ inbox }) => inbox.length - 2),
+      [8, 3],
+    );
+    await leave(broker, clients[1] as MemoryClient);
+    const received = [
+      ...(await drain(broker, clients[0] as MemoryClient, "a")),
+      ...(await drain(broker, await connect(broker, "b", greedy), "b")),
+    ];
+    const { excessSentBytes, queuedBytes } = broker.shard.statistics.tenants.named("acme");
+    assert.deepEqual([received.length + dropped(broker), excessSentBytes, queuedBytes], [18, 0, 0]);
+    for (const id of ["a", "b"]) assert.equal(broker.shard.sessions.get(qualified("acme", id))?.outbox?.sentBytes, 0);
+  });
+
   it("is not exceeded by sessions that all get the same messages", async () => {
     await using broker = new MemoryBroker({ tenant_defaults: { max_queued_bytes: 20_000 } }, { hooks: tenantLogin });
     for (const id of numbered("c", 5))
@@ -256,6 +289,23 @@ describe("a member of a shared subscription that hangs", () => {
         assert.equal(dropped(broker, DropReason.queueFull), 1);
       });
     }
+  }
+
+  for (const other of ["joins later", "recovers"]) {
+    it(`gives its queue to a member on another shard that ${other}`, async () => {
+      await using broker = new MemoryCluster({ shards: 2, seed: 1 });
+      await connect(broker, "hung", { ...narrow, shard: 1 });
+      const early = other === "recovers" ? await connect(broker, "worker", narrow) : null;
+      await publish(broker, numbered("a", 40));
+      for (let tick = 0; tick < 10; tick++) await broker.advance(0.5);
+      const worker = early ?? (await connect(broker, "worker", narrow));
+      const received: string[] = [];
+      for (let second = 0; second < 10; second++) {
+        received.push(...(await drain(broker, worker, "worker")));
+        await broker.advance(1);
+      }
+      assert.deepEqual([new Set(received).size, received.length, dropped(broker)], [38, 38, 0]);
+    });
   }
 
   it("gives its stored queue to a member that joins later", async () => {

@@ -21,6 +21,7 @@ import {
   type Tenant,
   type TenantGauge,
   tenantGauges,
+  willBytesOf,
 } from "../session/mod.ts";
 import type { Journal } from "../store/mod.ts";
 
@@ -123,7 +124,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     // The client's old connection may have closed in this turn.
     this.#sendCounts();
     if (session === null) return;
-    const replaced: Replaced = session.online ? "connection" : "session";
+    const replaced = `${session.online ? "connection" : "session"},${willBytesOf(session.will)}`;
     this.#dependencies.limitUpdates.broadcast(Kind.takenOver, `${replaced}${separator}${clientId}`, 0);
   }
 
@@ -276,7 +277,8 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       }
       case Kind.takenOver: {
         const [replaced, clientId] = halves(name);
-        return admission.takeovers.note(clientId, replaced as Replaced, now());
+        const [had, willBytes = "0"] = replaced.split(",");
+        return admission.takeovers.note(clientId, { kind: had as Replaced["kind"], willBytes: Number(willBytes) }, now());
       }
       case Kind.ratesSet: {
         const [rates, key] = halves(name);

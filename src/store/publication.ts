@@ -207,6 +207,8 @@ export class PackedPublication {
   readonly durable: boolean;
   readonly publishedTopic: TopicName | null;
   readonly author: string | null;
+  /** See {@link Publication.keptBytes}. */
+  readonly keptBytes: number;
   #kept: Publication | null = null;
 
   constructor(source: Publication, properties: string) {
@@ -222,6 +224,7 @@ export class PackedPublication {
     this.durable = source.durable;
     this.publishedTopic = source.publishedTopic;
     this.author = source.author;
+    this.keptBytes = source.keptBytes;
   }
 
   /** Unpacks the message, once for all callers. */

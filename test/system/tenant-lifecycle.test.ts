@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { RawClient } from "../kit/mod.ts";
 import { sparkplugPayload } from "../kit/sparkplug.ts";
+import { tenantFiles } from "../kit/tenants-under-test.ts";
 import { akasa } from "./akasa-process.ts";
 import { until } from "./bridge-site.ts";
 import { persistent } from "./persistent.ts";
@@ -141,4 +143,19 @@ scenario("a misspelled tenant parameter is refused instead of addressing all ten
     }
   }
   assert.equal((await site.request("GET /node?_=1")).status, 200);
+});
+
+scenario("suspending a tenant ends the event streams of its accounts", async () => {
+  const { auth, http, keys } = await tenantFiles();
+  await using admin = await startTestAdmin({ auth, listeners: { http } }, { manualClock: true });
+  const open = (key: string): Promise<Response> =>
+    fetch(`${admin.url}/api/v1/events?kinds=clients`, { headers: { authorization: `Bearer ${key}` } });
+  const stream = { isOver: false };
+  const reading = (await open(keys.acme)).text().finally(() => (stream.isOver = true));
+  await admin.broker.call("suspendTenant", { tenant: "acme", suspended: true });
+  await until("the stream ends", async () => {
+    await admin.advance(5000);
+    return stream.isOver;
+  });
+  await reading;
 });

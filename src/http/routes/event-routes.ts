@@ -77,10 +77,11 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
         trace === null ? null : { kind: "trace", source: await watchedFromNow(dependencies, { ...trace, tenant }) };
       // The account's own tenant counts, not the selected tenant: a viewer could select any number of tenants.
       const group = `${owner?.role} ${owner?.tenant ?? ""}`;
+      const isActive = tenantActivity(dependencies, owner?.tenant);
       streamsOf(tenant).open(
         reply.raw,
         new Set(kinds),
-        { limit, group, isAuthorized: () => access.stillKnows(request) },
+        { limit, group, isAuthorized: () => access.stillKnows(request) && isActive() },
         own,
       );
       reply.hijack();
@@ -88,6 +89,20 @@ export function addEventRoutes(api: FastifyInstance, access: ApiAccess, dependen
   );
   return () => {
     for (const each of [streams, ...byTenant.values()]) each.endUnauthorized();
+  };
+}
+
+/** Returns a check that fails once an earlier call has found the tenant suspended, which any node may have done. */
+function tenantActivity({ broker }: EventDependencies, tenant: string | undefined): () => boolean {
+  if (tenant === undefined) return () => true;
+  let isActive = true;
+  return () => {
+    broker.call("tenantState", { tenant }).then(
+      (state) => (isActive &&= state === "active"),
+      // The next check tries again.
+      () => {},
+    );
+    return isActive;
   };
 }
 

@@ -15,6 +15,7 @@ export interface ThreadsOnOwnPorts {
   /** Advances the clocks of all shards and waits for them to settle. Requires `manualClock`. */
   advance(milliseconds: number): Promise<void>;
   readonly stats: ThreadedBroker["stats"];
+  readonly applyConfig: ThreadedBroker["applyConfig"];
   stop(): Promise<void>;
 }
 
@@ -45,6 +46,7 @@ export async function startThreadsOnOwnPorts(
     ports: broker.listeners.filter(({ name }) => name === first?.name).map(({ port }) => port),
     transport: broker.transport,
     stats: () => broker.stats(),
+    applyConfig: (changed) => broker.applyConfig(changed),
     async advance(milliseconds) {
       await settle();
       await advanceAll(milliseconds);
