@@ -34,6 +34,14 @@ export function exact(value: number): string {
   return formatNumber(value, 3, "standard");
 }
 
+/** A value from a payload, which may be far below 1: 0.00012 must not appear as 0. */
+export function measured(value: number): string {
+  const size = Math.abs(value);
+  if (size === 0 || size >= 1) return exact(value);
+  if (size < 1e-6) return Number(value.toPrecision(4)).toExponential();
+  return formatNumber(value, 3 - Math.floor(Math.log10(size)), "standard");
+}
+
 /** A rate, such as 12/s. */
 export function perSecond(value: number): string {
   return `${short(value)}${commonTexts().perSecond}`;

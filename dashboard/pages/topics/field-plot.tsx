@@ -3,7 +3,7 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import Plot from "uplot";
 import "uplot/dist/uPlot.min.css";
 import { Button } from "../../ui/button.tsx";
-import { clock, exact } from "../../ui/format.ts";
+import { clock, measured } from "../../ui/format.ts";
 import { language } from "../../ui/i18n.ts";
 import { pointsOf } from "./message-content.ts";
 import { booleanOf, fieldName, wholePayload } from "./payload.ts";
@@ -58,7 +58,7 @@ export function FieldPlot({ topic, path, history, onClose }: FieldPlotProps) {
   const last = values.at(-1) ?? 0;
   const changes = values.filter((value, at) => at > 0 && value !== values[at - 1]).length;
   const numbers = (): string =>
-    labels.plotSummary(exact(last), exact(Math.min(...values)), exact(Math.max(...values)), values.length);
+    labels.plotSummary(measured(last), measured(Math.min(...values)), measured(Math.max(...values)), values.length);
   const summary =
     values.length === 0
       ? labels.noValues
@@ -101,7 +101,13 @@ function optionsOf(target: HTMLElement, label: string, words: readonly string[] 
     },
     axes: [
       { ...axis, size: 28, space: 90, values: (_plot, marks) => marks.map((mark) => clock(mark * 1000)) },
-      { ...axis, size: 60, ...(words === null ? {} : { splits: [0, 1], values: () => [...words] }) },
+      {
+        ...axis,
+        size: 60,
+        ...(words === null
+          ? { values: (_plot, marks) => marks.map(measured) }
+          : { splits: [0, 1], values: () => [...words] }),
+      },
     ],
     series: [
       { label: texts().time, value: (_plot, time: number | null) => (time === null ? "–" : clock(time * 1000)) },

@@ -6,7 +6,7 @@ import { hrefWith, queryParameter, setQuery } from "../../app/router.ts";
 import { Chart } from "../../charts/chart.tsx";
 import { Button } from "../../ui/button.tsx";
 import { Loading } from "../../ui/empty-state.tsx";
-import { dateTime, duration, exact } from "../../ui/format.ts";
+import { dateTime, duration, exact, measured } from "../../ui/format.ts";
 import { Notice, Problem } from "../../ui/problem.tsx";
 import { Tabs } from "../../ui/tabs.tsx";
 import { matchesTopic } from "../messages/topic-filter.ts";
@@ -142,12 +142,12 @@ function Values({ history: { phase, points, field, isBoolean, messages } }: { hi
         times={points.map(({ time }) => time)}
         lines={[{ label: nameOf(field), values }]}
         seconds={Math.max(10, last.time - first.time)}
-        format={exact}
+        format={measured}
         isZeroBased={isBoolean}
         isStepped={isBoolean}
       />
       <p class="quiet">
-        {labels.plotSummary(exact(last.value), exact(Math.min(...values)), exact(Math.max(...values)), count)}
+        {labels.plotSummary(measured(last.value), measured(Math.min(...values)), measured(Math.max(...values)), count)}
         <br />
         {notes.filter((note) => note !== false).join(" · ")}
       </p>

@@ -153,6 +153,13 @@ withExplorer("Sparkplug metrics that alternate have a plot each, beside a boolea
   assert.deepEqual(await dashboard?.faults(), []);
 });
 
+withExplorer("a plot does not round small values to zero", async ({ page, publish, open }) => {
+  await open("leak");
+  for (const amperes of ["2.5e-9", "0.00034", "0.00012"]) await publish("leak", amperes);
+  await page.getByRole("button", { name: "Plot value: 0.00012" }).click();
+  await page.getByRole("img", { name: "last 0.00012 · min 2.5e-9 · max 0.00034 · 3 values" }).waitFor();
+});
+
 withExplorer("a retained payload of 5.9 MB is downloaded whole, and another as truncated", async (given) => {
   const { page, publish, open } = given;
   const payload = randomBytes(5_900_000);
