@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { createServer, type Server } from "node:http";
+import { createServer, get, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
 import { it, type TestContext } from "node:test";
 import mqtt, { type MqttClient } from "mqtt";
 import { WebSocket, WebSocketServer } from "ws";
@@ -68,6 +69,16 @@ it("each attached listener has its own settings, and an upgrade for no listener 
   assert.equal(await topic.promise, "site/echo");
   assert.equal(await refusalOf(`ws://${host}/mqtt`, "https://other.example"), "403");
   assert.equal(await refusalOf(`ws://${host}/other`), "404");
+});
+
+it("a request that offers an upgrade to HTTP/2 still gets the application's page", async (t) => {
+  const { broker, server, host, connect } = await application(t);
+  if (!("shouldUpgradeCallback" in server)) return t.skip("needs Node.js 24.9");
+  await broker.attachWebSocket(server);
+  const request = get(`http://${host}/page`, { headers: { connection: "Upgrade", upgrade: "h2c" } });
+  const [response] = (await once(request, "response")) as [IncomingMessage];
+  assert.equal(await text(response), "page");
+  assert.equal(await echo(await connect()), "hello");
 });
 
 it("an application can route upgrades itself, and a detached listener keeps only its clients", async (t) => {

@@ -23,6 +23,7 @@ export class AttachedWebSocket {
   readonly #path: string;
   readonly #handshakes: PendingHandshakes;
   readonly #upgrade: ReturnType<typeof webSocketUpgrader>;
+  readonly #restoreServer: () => void;
   #isClosed = false;
 
   /**
@@ -38,6 +39,7 @@ export class AttachedWebSocket {
     this.#handshakes = new PendingHandshakes(options);
     this.#upgrade = webSocketUpgrader({ ...options, path: null });
     server?.on("upgrade", Object.assign(this.#onUpgrade, { [mqttPath]: options.path }));
+    this.#restoreServer = server === null ? () => {} : ignoreOtherUpgrades(server);
   }
 
   /** Completes an upgrade, whatever its path. */
@@ -58,6 +60,7 @@ export class AttachedWebSocket {
   close(): void {
     this.#isClosed = true;
     this.#server?.off("upgrade", this.#onUpgrade);
+    this.#restoreServer();
     this.#handshakes.clear();
   }
 
@@ -79,6 +82,25 @@ export class AttachedWebSocket {
 /** Returns the path of each `upgrade` listener; null for a listener of the application. */
 function upgradePaths(server: NodeJS.EventEmitter): (string | null)[] {
   return server.listeners("upgrade").map((listener) => (mqttPath in listener ? String(listener[mqttPath]) : null));
+}
+
+/**
+ * With an `upgrade` listener, a server no longer serves ordinary requests that merely offer an upgrade, as Java's HTTP
+ * client does with `h2c`. Passes them to the application again, where Node.js allows that (since 24.9).
+ * @returns a function that undoes the change
+ */
+function ignoreOtherUpgrades(
+  server: NodeJS.EventEmitter & { shouldUpgradeCallback?: (request: IncomingMessage) => boolean },
+): () => void {
+  const { shouldUpgradeCallback: before } = server;
+  if (before === undefined) return () => {};
+  const shouldUpgrade = (request: IncomingMessage): boolean =>
+    before.call(server, request) &&
+    (request.headers.upgrade?.toLowerCase() === "websocket" || upgradePaths(server).includes(null));
+  server.shouldUpgradeCallback = shouldUpgrade;
+  return () => {
+    if (server.shouldUpgradeCallback === shouldUpgrade) server.shouldUpgradeCallback = before;
+  };
 }
 
 function refuse(stream: Duplex, status: number, message: string): void {
