@@ -1,7 +1,7 @@
 // The authorizer for access rules, including the reload of the access file.
 
 import type { AccessAnswer, AccessQuestion, Authorizer, Permissions, Principal } from "../auth/mod.ts";
-import { type Clock, finishInSlices, type Logger, WatchedFile } from "../base/mod.ts";
+import { type Clock, finishInSlices, type Logger, TruncationGuard, WatchedFile } from "../base/mod.ts";
 import type { RulesConfig } from "../config/mod.ts";
 import { ClientPermissions, type RuleSource } from "./client-permissions.ts";
 import { ClientRules, type Fallback } from "./client-rules.ts";
@@ -109,9 +109,10 @@ export class RuleAuthorizer implements Authorizer {
     const { file, format, fallback, overriddenBy } = wanted;
     const { logger } = services;
     if (file === null) return new RuleAuthorizer(null, wanted, services);
+    const guard = new TruncationGuard(file);
     let current: RuleSet | null = null;
     const read = async (path: string): Promise<RuleSet> => {
-      const next = await loadRuleFile(path, { format, fallback, logger, overriddenBy });
+      const next = await loadRuleFile(path, { format, fallback, logger, overriddenBy }, guard);
       if (current !== null) await finishInSlices(logDifference(current, next, { logger, file: path }));
       current = next;
       return next;

@@ -9,6 +9,7 @@ import {
   malformedLine,
   notUtf8,
   type TextLine,
+  type TruncationGuard,
   utf8BytesOf,
   warnOfInvalidLines,
   loadTextBytes,
@@ -69,10 +70,13 @@ export function parseRules(text: string, path: string, options: RuleFileOptions)
 /**
  * Reads an access file incrementally, without blocking the event loop.
  *
+ * @param guard compares the file with its previous version
  * @throws AkasaError as {@link readRuleFile}
  */
-export async function loadRuleFile(path: string, options: RuleFileOptions): Promise<RuleSet> {
-  return finishInSlices(rulesOfFile(await loadTextBytes(path, { missing, bytesMax }), path, options));
+export async function loadRuleFile(path: string, options: RuleFileOptions, guard?: TruncationGuard): Promise<RuleSet> {
+  const bytes = await loadTextBytes(path, { missing, bytesMax });
+  guard?.check(bytes);
+  return finishInSlices(rulesOfFile(bytes, path, options));
 }
 
 function* rulesOfFile(bytes: Buffer, path: string, options: RuleFileOptions): Steps<RuleSet> {

@@ -32,6 +32,8 @@ export interface Refused {
   readonly reason: string;
   /** Reason String for the client. Default: a generic "not authorized" text. */
   readonly told?: string;
+  /** True if the credentials may be valid, so that the refusal is not a failed login. */
+  readonly isUncertain?: boolean;
 }
 
 /**

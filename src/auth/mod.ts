@@ -65,6 +65,6 @@ export type { CallOutOptions, CallOutDependencies } from "./call-out/authenticat
 export { askServer, openCallOut, openDatabaseAuthenticator, openGoAuthHttp, openScram } from "./open-on-demand.ts";
 export type { JwtOptions, JwtDependencies } from "./jwt/authenticator.ts";
 export { openJwtAuthenticator, type JwtOpening, type TokenKeySource } from "./jwt/open.ts";
-export { noUsersLine, type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
+export { type PasswordFormat, userKeyOfLine, userOfLine } from "./password-text.ts";
 export { userKey } from "./password-users.ts";
 export { readAnonymousFile, watchAnonymousFile, whileAllowed } from "./anonymous-file.ts";

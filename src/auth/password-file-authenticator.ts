@@ -6,6 +6,8 @@ import {
   finishInSlices,
   loadTextBytes,
   type Logger,
+  noUsersLine,
+  TruncationGuard,
   warnOfInvalidLines,
   WatchedFile,
 } from "../base/mod.ts";
@@ -19,7 +21,7 @@ import type { ReconnectEstimate } from "./checks/reconnect-estimate.ts";
 import { Credential, markOfHash, type Recheck, rechecks, revoked } from "./credential.ts";
 import { passwordFileOptions } from "./password-file.ts";
 import { PasswordSet } from "./password-set.ts";
-import { noUsersLine, parsePasswords, type PasswordFormat } from "./password-text.ts";
+import { parsePasswords, type PasswordFormat } from "./password-text.ts";
 import { splitUserKey, userKey } from "./password-users.ts";
 
 /** Dependencies of a {@link PasswordFileAuthenticator}. */
@@ -91,11 +93,12 @@ export class PasswordFileAuthenticator implements Authenticator {
     const { PasswordChecks } = await import("./checks/password-checks.ts");
     const { clock, limits, counters = new AuthenticationCounters() } = services;
     const checks = new PasswordChecks({ clock, limits, counters, verifiedMax: Infinity });
+    const guard = new TruncationGuard(path);
     const options = {
       path,
       name: "password file",
       read: async () => {
-        const text = await loadTextBytes(path, passwordFileOptions);
+        const text = guard.check(await loadTextBytes(path, passwordFileOptions));
         const users = await finishInSlices(parsePasswords(text, path, services.format, services));
         warnOfInvalidLines(services.logger, skippedWarning, path, users.skippedLines);
         await finishInSlices(checks.keepUsers((key) => users.get(...splitUserKey(key)) !== null));

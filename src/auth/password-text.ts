@@ -1,4 +1,4 @@
-import { type LinedText, lenientLinesOf, malformedLine, type Steps, type AkasaError } from "../base/mod.ts";
+import { type LinedText, lenientLinesOf, malformedLine, noUsersLine, type Steps, type AkasaError } from "../base/mod.ts";
 import type { PasswordEntry } from "./password-entry.ts";
 import { isMosquittoLine, parseMosquittoLine } from "./mosquitto-line.ts";
 import { formatLine, parseLine, type PasswordLine } from "./password-line.ts";
@@ -6,12 +6,6 @@ import { type PasswordUser, PasswordUsers, userKey } from "./password-users.ts";
 
 /** The format of a password file. `auto` detects it per line, so users can be added to a file from mosquitto. */
 export type PasswordFormat = "auto" | "akasa" | "mosquitto";
-
-/**
- * The line that a command leaves when it removes the last user. Without it, a file that has no users may have been
- * truncated, and disconnects no client.
- */
-export const noUsersLine = "# All users have been removed.";
 
 /**
  * Parses a password file. A user whose name is not UTF-8 is skipped: MQTT user names are always UTF-8.

@@ -27,13 +27,15 @@ export interface WatchedFileDependencies {
 
 /**
  * The parsed content of a file, which is polled once a second and reloaded when it changes. A failed reload is logged
- * once, and the previous content stays in use.
+ * once, and the previous content stays in use. An unreadable file is retried at each poll.
  */
 export class WatchedFile<Content> {
   readonly #options: WatchedFileOptions<Content>;
   readonly #services: WatchedFileDependencies;
   #content: Content;
   #signature: string;
+  /** True if the last read failed for a reason that can pass without a change of the file, such as EMFILE. */
+  #needsRetry = false;
   /** Reloads the file immediately if it has changed, without waiting for the next poll. */
   readonly reload: () => Promise<void> = coalesced(() => this.#reload());
   readonly #timer: Timer;
@@ -71,7 +73,9 @@ export class WatchedFile<Content> {
   async #reload(): Promise<void> {
     const { path, name, fields, stays } = this.#options;
     const signature = await fileSignature(path);
-    if (signature === this.#signature || this.#closed) return;
+    const isChanged = signature !== this.#signature;
+    if (!(isChanged || this.#needsRetry) || this.#closed) return;
+    this.#needsRetry = false;
     // Record the signature even if the reload fails, so that the error is logged only once per change.
     this.#signature = signature;
     try {
@@ -82,6 +86,8 @@ export class WatchedFile<Content> {
       this.#services.logger.info(`${name} reloaded`, { file: path, ...fields(loaded.content) });
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
+      this.#needsRetry = error.code === "file_unreadable";
+      if (!isChanged && this.#needsRetry) return;
       this.#services.logger.error(`${name} reload failed; keeping ${stays}`, { problem: error.message });
     }
   }

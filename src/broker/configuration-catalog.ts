@@ -1,7 +1,7 @@
 // Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
 import { basename, join, resolve } from "node:path";
-import { noUsersLine, scramUserOfLine, userKeyOfLine, userOfLine } from "../auth/mod.ts";
-import { AkasaError } from "../base/mod.ts";
+import { scramUserOfLine, userKeyOfLine, userOfLine } from "../auth/mod.ts";
+import { AkasaError, noUsersLine } from "../base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
 import { clientListeners, type Config, type HookReference, namedAuthenticators, ruleFilesIn } from "../config/mod.ts";
 import {

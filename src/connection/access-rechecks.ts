@@ -3,6 +3,7 @@
 import { type AuthenticationResult, Credential, nobody, type Recheck } from "../auth/mod.ts";
 import { type Clock, coalesced, pause, type Timer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
+import { type ArmedWill, DeniedAction } from "../session/mod.ts";
 import { closeConnection, ConnectRefused, guarded } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
@@ -30,8 +31,22 @@ const lookupsMax = 2;
 /** Delay after a failed lookup, so that a round does not flood a server that is failing. */
 const failurePauseMilliseconds = 100;
 
+/** A changed file may be half written. If so, the next poll, a second later, reports another change. */
+const settleMilliseconds = 1500;
+/** Files that change all the time delay a disconnect by at most this long. */
+const settleMillisecondsMax = 10_000;
+
+/** Why a client is disconnected. */
+interface Problem {
+  readonly reason: string;
+  /** False if the user still has access, and only has to log in again. */
+  readonly isRevoked: boolean;
+}
+
+const passwordChanged: Problem = { reason: "the password or key has changed", isRevoked: false };
+
 /** A queued disconnect. `local` is checked again when it is due, so that correcting a file stops the disconnects. */
-type Disconnect = { readonly kind: "local" } | { readonly kind: "external"; readonly reason: string };
+type Disconnect = { readonly kind: "local" } | { readonly kind: "external"; readonly problem: Problem };
 
 /** Checks the connected clients of a shard again, and disconnects those that have lost their access. */
 export class AccessRechecks {
@@ -46,6 +61,8 @@ export class AccessRechecks {
   #disconnectsInBatch = 0;
   #batchTimer: Timer | null = null;
   #lookUpTimer: Timer | null = null;
+  /** Not null while local disconnects wait for the files to settle. `since` is the time of the first change. */
+  #settling: { readonly timer: Timer; readonly since: number } | null = null;
   #isClosed = false;
 
   readonly #recheckAll = coalesced(() => this.#visitAll((connection) => this.recheck(connection)));
@@ -59,7 +76,27 @@ export class AccessRechecks {
 
   /** Call after a file, a key set or a listener has changed. */
   sourceChanged(): void {
+    if (this.#isClosed) return;
+    const now = this.#clock.now();
+    const since = this.#settling?.since ?? now;
+    this.#settling?.timer.cancel();
+    const wait = Math.max(0, Math.min(settleMilliseconds, since + settleMillisecondsMax - now));
+    this.#settling = { since, timer: this.#clock.after(wait, () => this.sourcesSettled()) };
     void this.#recheckAll();
+  }
+
+  /** Starts the pending disconnects. Call after a reload on request, whose sender has finished writing the files. */
+  sourcesSettled(): void {
+    this.#settling?.timer.cancel();
+    this.#settling = null;
+    this.#disconnectLater();
+  }
+
+  /** Call when a client leaves a will behind. The will is discarded if the client loses its access before it is due. */
+  guardWill(connection: Connection, will: ArmedWill): void {
+    const queued = this.#queue.get(connection);
+    if (queued === undefined && will.delaySeconds === 0) return;
+    will.isRevoked = () => this.#problemFor(connection, queued)?.isRevoked === true;
   }
 
   /** Starts a round of lookups in each database and service that has connected clients. */
@@ -89,15 +126,16 @@ export class AccessRechecks {
    * @throws ConnectRefused if the credentials that were just accepted are no longer valid
    */
   checkLogin(connection: Connection): void {
-    const reason = this.#credentialProblem(connection);
-    if (reason === null) return;
-    throw new ConnectRefused(ReasonCode.notAuthorized, "the client is not authorised to connect", reason);
+    const problem = this.#credentialProblem(connection);
+    if (problem === null) return;
+    throw new ConnectRefused(ReasonCode.notAuthorized, "the client is not authorised to connect", problem.reason);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#batchTimer?.cancel();
     this.#lookUpTimer?.cancel();
+    this.#settling?.timer.cancel();
     this.#queue.clear();
   }
 
@@ -134,37 +172,41 @@ export class AccessRechecks {
     }
     if (this.#queue.has(connection) || this.#problemOf(connection) === null) return;
     this.#queue.set(connection, { kind: "local" });
-    this.#disconnectSome();
+    if (this.#settling === null) this.#disconnectSome();
+  }
+
+  #problemFor(connection: Connection, queued: Disconnect | undefined): Problem | null {
+    return queued?.kind === "external" ? queued.problem : this.#problemOf(connection);
   }
 
   /** Returns why the client could not log in now, as far as data in memory shows; otherwise null. */
-  #problemOf(connection: Connection): string | null {
+  #problemOf(connection: Connection): Problem | null {
     const problem = this.#credentialProblem(connection);
     if (problem !== null) return problem;
     // Only the access file decides on a connection, and it needs no lookup.
     const decision = connection.permissions?.mayConnect();
-    return decision === undefined || decision instanceof Promise || decision.allowed ? null : decision.reason;
+    return decision === undefined || decision instanceof Promise || decision.allowed ? null : lost(decision.reason);
   }
 
-  #credentialProblem(connection: Connection): string | null {
+  #credentialProblem(connection: Connection): Problem | null {
     const credential = credentialOf(connection);
     const successor = successorOf(connection);
     if (successor !== null) {
       if (credential !== null && successor.authenticator.includes?.(credential.source) === false) {
-        return "the listener no longer accepts this kind of login";
+        return lost("the listener no longer accepts this kind of login");
       }
       const joined = resolveTenant({ listener: successor, channel: connection.channel }, connection.identity);
-      if (!joined.ok || joined.tenant !== connection.namespace?.tenant) return "the listener's tenant has changed";
+      if (!joined.ok || joined.tenant !== connection.namespace?.tenant) return lost("the listener's tenant has changed");
     }
-    const ofTls = (successor ?? connection.listener).recheckTls?.(connection.channel);
-    const problem = ofTls === undefined ? null : this.#reasonIn(ofTls);
-    return problem ?? (credential === null ? null : this.#reasonIn(credential.recheck(principalOf(connection))));
+    const ofTls = (successor ?? connection.listener).recheckTls?.(connection.channel, connection.namespace?.tenant);
+    const problem = ofTls === undefined ? null : this.#problemIn(ofTls);
+    return problem ?? (credential === null ? null : this.#problemIn(credential.recheck(principalOf(connection))));
   }
 
-  #reasonIn(result: Recheck): string | null {
-    if (result.kind === "revoked") return result.reason;
+  #problemIn(result: Recheck): Problem | null {
+    if (result.kind === "revoked") return lost(result.reason);
     const isChanged = result.kind === "passwordChanged" && this.#settings.disconnectsOnPasswordChange;
-    return isChanged ? "the password or key has changed" : null;
+    return isChanged ? passwordChanged : null;
   }
 
   async #lookUpClientsOf(source: object): Promise<void> {
@@ -197,9 +239,9 @@ export class AccessRechecks {
   }
 
   #apply(connection: Connection, result: Recheck): void {
-    const reason = this.#reasonIn(result);
-    if (reason !== null) {
-      this.#queue.set(connection, { kind: "external", reason });
+    const problem = this.#problemIn(result);
+    if (problem !== null) {
+      this.#queue.set(connection, { kind: "external", problem });
       this.#disconnectSome();
       return;
     }
@@ -216,25 +258,45 @@ export class AccessRechecks {
     const batchSize = Math.ceil((disconnectsPerSecond * batchMilliseconds) / 1000);
     for (const [connection, disconnect] of this.#queue) {
       if (this.#disconnectsInBatch >= batchSize || this.#isClosed) return;
+      if (disconnect.kind === "local" && this.#settling !== null) continue;
       this.#queue.delete(connection);
-      if (connection.isOver) continue;
-      const reason = disconnect.kind === "external" ? disconnect.reason : this.#problemOf(connection);
-      if (reason === null) continue;
+      const problem = connection.isOver ? null : this.#problemFor(connection, disconnect);
+      if (problem === null) continue;
       this.#disconnectsInBatch++;
       this.#batchTimer ??= this.#clock.after((batchSize * 1000) / disconnectsPerSecond, () => this.#beginBatch());
       this.#context.statistics.connectionsRevoked++;
-      guarded(connection, () => closeConnection(connection, ReasonCode.notAuthorized, reason));
+      guarded(connection, () => closeFor(connection, problem));
     }
   }
 
   #beginBatch(): void {
     this.#batchTimer = null;
     this.#disconnectsInBatch = 0;
+    this.#disconnectLater();
+  }
+
+  #disconnectLater(): void {
+    if (this.#queue.size === 0) return;
     this.#context.dependencies.loop.workLater(() => {
       this.#disconnectSome();
       return true;
     });
   }
+}
+
+function lost(reason: string): Problem {
+  return { reason, isRevoked: true };
+}
+
+function closeFor(connection: Connection, { reason, isRevoked }: Problem): void {
+  const { session } = connection;
+  // Otherwise the revocation itself would publish a message of the client's choice, and could retain it.
+  if (isRevoked && session !== null && session.will !== null) {
+    const { denied } = connection.context.statistics;
+    denied[DeniedAction.will] = (denied[DeniedAction.will] as number) + 1;
+    session.will = null;
+  }
+  closeConnection(connection, ReasonCode.notAuthorized, reason);
 }
 
 /** A hook written in JavaScript can return any value in this field. */

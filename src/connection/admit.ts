@@ -1,5 +1,5 @@
 import { noRates, rateNames, type Replaced } from "../admission/mod.ts";
-import type { Accepted, AuthenticationResult, Verdict } from "../auth/mod.ts";
+import type { Accepted, AuthenticationResult, Refused, Verdict } from "../auth/mod.ts";
 import { ProtocolError, qualified, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, Limit } from "../session/mod.ts";
 import { keepAnnounced, withLimits } from "./client-limits.ts";
@@ -106,14 +106,14 @@ export function checkLogin(connection: Connection, verdict: Verdict): Accepted {
     verdict.kind === "unknown"
       ? new ConnectRefused(badUserNameOrPassword, reasonString, "no authenticator recognizes the client")
       : new ConnectRefused(verdict.reasonCode, verdict.told ?? reasonString, verdict.reason);
-  noteFailedLogin(connection, refusal.reasonCode);
+  noteFailedLogin(connection, verdict.kind === "refused" ? verdict : refusal);
   throw refusal;
 }
 
 /** Counts a failed login towards an address ban. Refusals that are not the client's fault do not count. */
-export function noteFailedLogin(connection: Connection, reasonCode: ReasonCode): void {
+export function noteFailedLogin(connection: Connection, { reasonCode, isUncertain }: Pick<Refused, "reasonCode" | "isUncertain">): void {
   const { dependencies, turn } = connection.context;
-  if (!dependencies.admission.countsLogins) return;
+  if (!dependencies.admission.countsLogins || isUncertain === true) return;
   if (reasonCode !== ReasonCode.badUserNameOrPassword && reasonCode !== ReasonCode.notAuthorized) return;
   const { address } = connection.channel.peer;
   if (!dependencies.admission.failedLogin(address, turn.now)) return;

@@ -565,6 +565,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     // Clear this first: an error below closes the connection, which must not detach the session again.
     this.session = null;
     recordEnd(this, session, end);
+    if (session.will !== null) this.context.rechecks?.guardWill(this, session.will);
     notifyDisconnected(this, session, end);
     this.consumers?.leave(end);
     // Flush before leaving the session, so that shared subscription messages can be redelivered to other members.

@@ -75,7 +75,7 @@ function* reauthenticate(
   const { verdict, data } = yield* authentication.prove(request, first);
   const refusal = verdict.kind === "accepted" ? identityProblem(connection, verdict) : verdict;
   if (refusal !== null) {
-    noteFailedLogin(connection, refusal.reasonCode);
+    noteFailedLogin(connection, refusal);
     // [MQTT-4.12.1-2] DISCONNECT cannot carry 0x86 or 0x88.
     const isOutage =
       refusal.reasonCode === ReasonCode.serverUnavailable || refusal.reasonCode === ReasonCode.serverBusy;

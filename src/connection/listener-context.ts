@@ -27,7 +27,7 @@ export interface ListenerContext {
   /** Returns the listener's current context, which is a new object after a reload has reopened the listener. */
   readonly latest?: () => ListenerContext | undefined;
   /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */
-  readonly recheckTls?: (channel: { readonly peer: Peer }) => Recheck | undefined;
+  readonly recheckTls?: (channel: { readonly peer: Peer }, tenant: string | undefined) => Recheck | undefined;
   /** Default limits for the listener's clients. */
   readonly limits: ClientLimits;
   /** Enforces the listener's connection limits. */

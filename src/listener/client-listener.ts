@@ -85,7 +85,7 @@ export interface ClientListener extends ListeningSocket {
   /** Reloads the TLS files. If they are invalid, the old ones stay in use. */
   reload(): Promise<void>;
   /** Checks a client's certificate or pre-shared key against the current files. Absent without TLS. */
-  recheckTls?(peer: Peer): TlsRecheck | undefined;
+  recheckTls?(peer: Peer, tenant: string | undefined): TlsRecheck | undefined;
 }
 
 /**
@@ -128,9 +128,9 @@ export async function openClientListener(options: ClientListenerOptions): Promis
     port,
     certificates: () => reload.material.certificates.map(({ file, expiresAt }) => ({ file, expiresAt })),
     reload: () => reload.reload(),
-    recheckTls(peer) {
+    recheckTls(peer, tenant) {
       const credential = tlsCredentialOf(peer);
-      return credential === null ? undefined : reload.material.recheck(credential, clock.wallTime());
+      return credential === null ? undefined : reload.material.recheck(credential, clock.wallTime(), tenant);
     },
     close() {
       reload.close();

@@ -1,6 +1,5 @@
 // Reads the pre-shared keys of a TLS-PSK listener (RFC 4279), in the format of mosquitto's `psk_file`.
 
-import { createHash, type Hash } from "node:crypto";
 import { finishNow, linesOf, malformedLine, readTextFile, type Steps } from "../base/mod.ts";
 
 /** Keys by identity. */
@@ -12,14 +11,16 @@ const identityBytesMax = 256;
 const keyBytesMax = 512;
 const linesPerStep = 256;
 
+/** @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed` if it is too large */
+export function readPskText(file: string): string {
+  return readTextFile(file, { bytesMax: fileBytesMax });
+}
+
 /**
  * Parses lines of the form `IDENTITY:HEXADECIMAL-KEY`. If an identity is repeated, its first key counts.
- * @param digest receives the content of the file
- * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`; the message never quotes the file
+ * @throws AkasaError `file_malformed`; the message never quotes the file
  */
-export function* readPskFile(file: string, digest: Hash): Steps<PreSharedKeys> {
-  const text = readTextFile(file, { bytesMax: fileBytesMax });
-  digest.update(`${file}\0${text}\0`);
+export function* parsePskText(text: string, file: string): Steps<PreSharedKeys> {
   const keys = new Map<string, Buffer>();
   for (const line of linesOf(text, file)) {
     if (line.number % linesPerStep === 0) yield;
@@ -41,7 +42,7 @@ export function* readPskFile(file: string, digest: Hash): Steps<PreSharedKeys> {
   return keys;
 }
 
-/** @throws AkasaError as {@link readPskFile} */
+/** @throws AkasaError as {@link readPskText} and {@link parsePskText} */
 export function checkPskFile(file: string): void {
-  finishNow(readPskFile(file, createHash("sha256")));
+  finishNow(parsePskText(readPskText(file), file));
 }

@@ -2,7 +2,7 @@ import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "n
 import { readPemFile, type Steps, AkasaError } from "../base/mod.ts";
 import { ClientAuthorities } from "./client-authorities.ts";
 import { LeafRevocations } from "./leaf-revocations.ts";
-import { type PreSharedKeys, readPskFile } from "./psk-file.ts";
+import { type PreSharedKeys, parsePskText, readPskText } from "./psk-file.ts";
 import { type ListedAuthority, listedAuthorities } from "./revocation-lists.ts";
 
 /** The files of a TLS listener. */
@@ -49,6 +49,8 @@ export interface LoadedTlsFiles {
   readonly preSharedKeys: PreSharedKeys | null;
   /** The CAs of {@link TlsFiles.tenantIssuers}. */
   readonly tenantIssuers: readonly (readonly [tenant: string, issuer: X509Certificate])[];
+  /** The content of each file, by path. */
+  readonly texts: ReadonlyMap<string, string>;
   /** A hash of all files, to detect changes. */
   readonly digest: string;
 }
@@ -61,8 +63,10 @@ export interface LoadedTlsFiles {
 export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   const { certificates, caFile, crlFile, crlCheck = "chain", pskFile = null } = files;
   const digest = createHash("sha256");
-  const read = (file: string): string => {
-    const text = readPemFile(file);
+  const texts = new Map<string, string>();
+  const read = (file: string, readText = readPemFile): string => {
+    const text = readText(file);
+    texts.set(file, text);
     digest.update(`${file}\0${text}\0`);
     return text;
   };
@@ -94,7 +98,7 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
     for (const pem of blocksOf(read(file), "CERTIFICATE", file))
       tenantIssuers.push([tenant, parseCertificate(pem, file)]);
   }
-  const preSharedKeys = pskFile === null ? null : yield* readPskFile(pskFile, digest);
+  const preSharedKeys = pskFile === null ? null : yield* parsePskText(read(pskFile, readPskText), pskFile);
   return {
     certificates: loaded,
     authorities,
@@ -105,6 +109,7 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
     listedAuthorities: isLeafOnly ? listed.filter(({ listedUntil }) => listedUntil !== null) : listed,
     preSharedKeys,
     tenantIssuers,
+    texts,
     digest: digest.digest("hex"),
   };
 }

@@ -1,10 +1,10 @@
 import { constants, hkdfSync, type X509Certificate } from "node:crypto";
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
-import { finishInSlices, finishNow, type Steps, AkasaError } from "../base/mod.ts";
+import { finishInSlices, finishNow, noUsersLine, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
 import { issuerNameOf } from "./client-authorities.ts";
 import { issuerOf } from "./revocation-lists.ts";
-import { digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
+import { type CertificateCredential, digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
 import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFiles } from "./tls-files.ts";
 
 /** A listener's TLS configuration. */
@@ -27,6 +27,10 @@ export class TlsMaterial {
   /** See {@link LoadedTlsFiles.preSharedKeys}. */
   readonly preSharedKeys: LoadedTlsFiles["preSharedKeys"];
   readonly digest: string;
+  /** See {@link LoadedTlsFiles.texts}. */
+  readonly texts: LoadedTlsFiles["texts"];
+  /** True if `psk_file` has no keys, and does not confirm that. */
+  readonly mayBeTruncated: boolean;
   /** See {@link LoadedTlsFiles.listedAuthorities}. */
   readonly listedAuthorities: LoadedTlsFiles["listedAuthorities"];
   readonly #contexts: readonly SecureContext[];
@@ -40,6 +44,9 @@ export class TlsMaterial {
     this.certificates = loaded.certificates;
     this.preSharedKeys = loaded.preSharedKeys;
     this.digest = loaded.digest;
+    this.texts = loaded.texts;
+    const pskText = loaded.texts.get(settings.files.pskFile ?? "") ?? "";
+    this.mayBeTruncated = loaded.preSharedKeys?.size === 0 && !pskText.includes(noUsersLine);
     this.listedAuthorities = loaded.listedAuthorities;
     this.#contexts = contexts.all;
   }
@@ -123,18 +130,30 @@ export class TlsMaterial {
   /**
    * Checks the credential of a connected client. A file without keys revokes nothing: it may have been truncated.
    * @param now milliseconds since 1970
+   * @param tenant the client's tenant
    */
-  recheck(credential: TlsCredential, now: number): TlsRecheck {
+  recheck(credential: TlsCredential, now: number, tenant?: string): TlsRecheck {
     if (credential.kind === "certificate") {
+      if (this.#isUnbound(credential, tenant)) {
+        return { kind: "revoked", reason: "the certificate's CA is no longer an issuer of its tenant" };
+      }
       const { authorities, clientAuthorities } = this.#loaded;
       if (credential.acceptedBy === this.digest || authorities.length === 0) return valid;
       const reason = clientAuthorities.problemOf(credential, now);
       return reason === null ? valid : { kind: "revoked", reason };
     }
-    if (this.preSharedKeys === null || this.preSharedKeys.size === 0) return valid;
+    if (this.preSharedKeys === null || this.mayBeTruncated) return valid;
     const key = this.preSharedKeys.get(credential.identity);
     if (key === undefined) return { kind: "revoked", reason: "the pre-shared key has been removed" };
     return digestOfKey(key) === credential.keyDigest ? valid : { kind: "passwordChanged" };
+  }
+
+  #isUnbound({ authorities: [signer] }: CertificateCredential, tenant: string | undefined): boolean {
+    const { tenantIssuers } = this.#loaded;
+    if (tenantIssuers.length === 0 || signer === undefined || tenant === undefined) return false;
+    return !tenantIssuers.some(
+      ([bound, issuer]) => (bound === tenant || bound === "*") && issuer.publicKey.equals(signer.publicKey),
+    );
   }
 
   /**

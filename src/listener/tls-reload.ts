@@ -1,4 +1,4 @@
-import { type Clock, coalesced, fileSignature, type Logger, pollFiles, type Timer } from "../base/mod.ts";
+import { AkasaError, type Clock, coalesced, fileSignature, type Logger, pollFiles, type Timer, TruncationGuard } from "../base/mod.ts";
 import type { ListedAuthority } from "./revocation-lists.ts";
 import { pathsOf } from "./tls-files.ts";
 import { TlsMaterial, type TlsSettings } from "./tls-material.ts";
@@ -22,12 +22,15 @@ export interface TlsReloadOptions {
 
 /**
  * Polls a listener's TLS files once a second and reloads them when they change. Invalid files are reported once, and
- * the previous files stay in use.
+ * the previous files stay in use. Unreadable files are retried at each poll.
  */
 export class TlsReload {
   #material: TlsMaterial;
   readonly #options: TlsReloadOptions;
   #signature: string | null = null;
+  readonly #guards = new Map<string, TruncationGuard>();
+  /** `retrying`: a poll reads the files only because the last read failed, which has been logged. */
+  #access: "readable" | "unreadable" | "retrying" = "readable";
   readonly #timer: Timer;
   #closed = false;
   /** Reads the files now, changed or not. */
@@ -37,6 +40,7 @@ export class TlsReload {
   constructor(material: TlsMaterial, options: TlsReloadOptions) {
     this.#material = material;
     this.#options = options;
+    this.#checkTruncation(material);
     void this.#poll();
     this.#timer = pollFiles(options.clock, () => this.#poll());
   }
@@ -48,9 +52,14 @@ export class TlsReload {
   async #reload(): Promise<void> {
     const { name, settings, clock, logger, onChange } = this.#options;
     let material: TlsMaterial;
+    const isRetry = this.#access === "retrying";
     try {
       material = await TlsMaterial.loadInSlices(settings);
+      this.#checkTruncation(material);
+      this.#access = "readable";
     } catch (error) {
+      this.#access = error instanceof AkasaError && error.code === "file_unreadable" ? "unreadable" : "readable";
+      if (isRetry && this.#access === "unreadable") return;
       const reason = error instanceof Error ? error.message : String(error);
       logger.error("TLS reload failed; keeping the previous files", { listener: name, reason });
       return;
@@ -66,6 +75,15 @@ export class TlsReload {
     warnAboutTlsFiles(material, this.#options);
   }
 
+  /** @throws AkasaError `file_malformed` */
+  #checkTruncation({ texts }: TlsMaterial): void {
+    for (const [path, text] of texts) {
+      const guard = this.#guards.get(path) ?? new TruncationGuard(path);
+      this.#guards.set(path, guard);
+      guard.check(text);
+    }
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer.cancel();
@@ -78,7 +96,8 @@ export class TlsReload {
     const isAutomatic = typeof this.#options.settings.files.automaticFile === "string";
     const changed = (isAutomatic || this.#signature !== null) && signature !== this.#signature;
     this.#signature = signature;
-    if (changed) await this.reload();
+    if (!changed && this.#access === "unreadable") this.#access = "retrying";
+    if (changed || this.#access === "retrying") await this.reload();
   }
 }
 
@@ -108,7 +127,7 @@ export function warnAboutTlsFiles(
     "CRLs in crl_file have expired",
     all.filter(({ listedUntil }) => listedUntil !== null && listedUntil < now),
   );
-  if (material.preSharedKeys?.size === 0) {
+  if (material.mayBeTruncated) {
     logger.warn("psk_file has no keys; refusing new clients and keeping connected clients", { listener: name });
   }
   const days = daysLeft(material, clock);

@@ -36,6 +36,8 @@ type WillState = "announced" | "authorizing" | "held" | "ended";
 interface PendingWill extends DueWill {
   state: WillState;
   readonly permissions: Permissions | null;
+  /** See `ArmedWill.isRevoked`. */
+  readonly isRevoked: (() => boolean) | null;
   /** Null unless the will was announced to other shards. */
   peers: WillPeers | null;
   /** True if the will was stored as part of its session. */
@@ -43,6 +45,8 @@ interface PendingWill extends DueWill {
   /** Deletes the will's own record from the store; null if it has none. */
   forget: (() => void) | null;
 }
+
+const revoked: Decision = { allowed: false, reason: "the client has lost its access" };
 
 /** Takes each due will through the states of {@link WillState}. */
 export class WillPublisher {
@@ -86,9 +90,9 @@ export class WillPublisher {
     const armed = session.takeWill();
     if (armed === null) return null;
     recordNoWill(session);
-    const { publication, forget = null } = armed;
+    const { publication, forget = null, isRevoked = null } = armed;
     const state = "announced";
-    const will: PendingWill = { clientId, claimedAt, publication, state, permissions, peers: null, wasStored, forget };
+    const will: PendingWill = { clientId, claimedAt, publication, state, permissions, isRevoked, peers: null, wasStored, forget };
     this.#pending.set(clientId, [...this.#pendingOf(clientId), will]);
     this.gate.close(clientId);
     // Announced wills use memory until the next commit.
@@ -154,6 +158,7 @@ export class WillPublisher {
   #authorize(will: PendingWill): void {
     if (will.state !== "announced") return;
     will.state = "authorizing";
+    if (will.isRevoked?.() === true) return this.#authorized(will, revoked);
     const decision = will.permissions === null ? allowed : will.permissions.mayPublish(will.publication.topic.name);
     if (decision instanceof Promise) {
       this.#keepStored(will);

@@ -7,6 +7,8 @@ export interface ArmedWill {
   readonly delaySeconds: number;
   /** Deletes the stored will of a session that is not itself stored; see `LastWill`. */
   forget?: () => void;
+  /** Returns true if the will's client, which is offline, has lost its access. */
+  isRevoked?: () => boolean;
 }
 
 /** Returns the memory that a pending will uses, in bytes. */

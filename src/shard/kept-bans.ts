@@ -5,6 +5,7 @@ import {
   finishInSlices,
   loadTextBytes,
   type Logger,
+  TruncationGuard,
   WatchedFile,
   AkasaError,
 } from "../base/mod.ts";
@@ -15,9 +16,11 @@ import type { Shard } from "./shard.ts";
  * Reads a ban file. A missing file means no bans; the first ban creates it.
  * @throws AkasaError `file_unreadable`, or `file_malformed` with the line number
  */
-export async function readBans(path: string): Promise<readonly OperatorBan[]> {
+export async function readBans(path: string, guard?: TruncationGuard): Promise<readonly OperatorBan[]> {
   try {
-    return await finishInSlices(parseBans(await loadTextBytes(path, { bytesMax: banFileBytesMax }), path));
+    const bytes = await loadTextBytes(path, { bytesMax: banFileBytesMax });
+    guard?.check(bytes);
+    return await finishInSlices(parseBans(bytes, path));
   } catch (error) {
     if (error instanceof AkasaError && error.code === "file_missing") return [];
     throw error;
@@ -53,7 +56,8 @@ export class OperatorBans {
    */
   async watch(path: string, services: { readonly clock: Clock; readonly logger: Logger }): Promise<void> {
     const fields = (bans: readonly OperatorBan[]): { readonly bans: number } => ({ bans: bans.length });
-    const options = { path, name: "ban file", read: () => this.read(path), fields, stays: "the previous bans" };
+    const guard = new TruncationGuard(path);
+    const options = { path, name: "ban file", read: () => this.read(path, guard), fields, stays: "the previous bans" };
     this.#file = await WatchedFile.open(options, services);
   }
 
@@ -61,8 +65,8 @@ export class OperatorBans {
    * Replaces the file's previous bans with its current bans.
    * @throws AkasaError as {@link readBans}
    */
-  async read(path: string): Promise<readonly OperatorBan[]> {
-    this.#ofFile = await readBans(path);
+  async read(path: string, guard?: TruncationGuard): Promise<readonly OperatorBan[]> {
+    this.#ofFile = await readBans(path, guard);
     await this.#apply();
     return this.#ofFile;
   }

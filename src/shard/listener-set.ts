@@ -86,6 +86,7 @@ export class ListenerSet {
     renewClientLimits(shard.context);
     for (const client of configured) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
     shard.context.rechecks?.sourceChanged();
+    shard.context.rechecks?.sourcesSettled();
   }
 
   /** See `Broker.attachWebSocket`. */
@@ -163,7 +164,7 @@ export class ListenerSet {
       latest: () => this.#latest.get(lineage),
       // The peer is created lazily, and only TLS needs it.
       ...(client.kind === "mqtts" || client.kind === "wss"
-        ? { recheckTls: ({ peer }) => opened?.recheckTls?.(peer) }
+        ? { recheckTls: ({ peer }, tenant) => opened?.recheckTls?.(peer, tenant) }
         : {}),
       authenticator: authenticators.chain(client),
       get limits() {

@@ -1,6 +1,7 @@
 // Evaluates the requests of one client without a running broker, with the broker's authenticators and authorizer.
 
 import { RuleAuthorizer } from "../access/mod.ts";
+import { BanList } from "../admission/mod.ts";
 import {
   type AccessAnswer,
   type AccessQuestion,
@@ -8,10 +9,11 @@ import {
   type Principal,
   type Verdict,
 } from "../auth/mod.ts";
-import { AkasaError, type Peer, silentLogger, systemClock } from "../base/mod.ts";
+import { AkasaError, finishNow, type Peer, silentLogger, systemClock } from "../base/mod.ts";
 import type { ClientListener, Config } from "../config/mod.ts";
-import { ReasonCode } from "../protocol/mod.ts";
+import { qualified, ReasonCode } from "../protocol/mod.ts";
 import { Authenticators } from "./authenticators.ts";
+import { readBans } from "./kept-bans.ts";
 import { brokerRuleOptions, listenerRuleOptions, ruleSuppliersOf } from "./rule-options.ts";
 
 /** The client to evaluate. */
@@ -25,6 +27,8 @@ export interface AssumedClient {
   readonly groups: readonly string[];
   readonly address: string;
   readonly tenant: string | undefined;
+  /** True: the question is whether the client may connect. Otherwise it is assumed to be connected. */
+  readonly isConnecting: boolean;
 }
 
 /** A client as the broker would see it. */
@@ -32,6 +36,8 @@ export interface OfflineAccess extends Disposable {
   readonly principal: Principal;
   /** Why authentication refuses the client; null if it does not. */
   readonly refusal: string | null;
+  /** The ban in `bans_file` that refuses a connecting client; null if there is none. */
+  readonly ban: string | null;
   /** Why the client may have access rights that are not known here; null if all are known. */
   readonly doubt: string | null;
   explain(question: AccessQuestion): Promise<AccessAnswer>;
@@ -51,10 +57,12 @@ export async function openOfflineAccess(config: Config, client: AssumedClient): 
   const identity = groups.length === 0 ? known : { ...known, groups };
   const tenant = client.tenant ?? (verdict.kind === "accepted" ? verdict.tenant : undefined);
   const principal: Principal = { clientId, identity, peer, listener: listener.name, tenant };
+  const ban = client.isConnecting && config.bans_file !== null ? await banOf(principal, config.bans_file) : null;
   const owned = stack.move();
   return {
     principal,
     refusal: verdict.kind === "refused" && (password !== null || doubt === null) ? verdict.reason : null,
+    ban,
     doubt,
     async explain(question) {
       await principal.identity.externalAccess?.prepare(question);
@@ -64,14 +72,26 @@ export async function openOfflineAccess(config: Config, client: AssumedClient): 
   };
 }
 
+async function banOf({ clientId, identity: { userName }, peer, tenant }: Principal, path: string): Promise<string | null> {
+  const bans = new BanList(() => systemClock.wallTime());
+  finishNow(bans.replace(await readBans(path)));
+  if (bans.has("address", peer.address)) return `${peer.address} is banned`;
+  if (bans.hasInTenant("client", qualified(tenant, clientId))) return "the client is banned";
+  const isUserBanned = userName !== null && bans.hasInTenant("user", qualified(tenant, userName));
+  return isUserBanned ? `the user ${userName} is banned` : null;
+}
+
 async function identify(
   config: Config,
-  { listener, clientId, userName, password, tenant }: AssumedClient,
+  { listener, clientId, userName, password, tenant, isConnecting }: AssumedClient,
   peer: Peer,
   stack: DisposableStack,
 ): Promise<{ readonly verdict: Verdict; readonly doubt: string | null }> {
   const unknown: Verdict = { kind: "unknown" };
-  if (password === null && (userName === null || !config.auth.enable)) return { verdict: unknown, doubt: null };
+  // A hook may accept a client that no authenticator knows.
+  const checksLogin = isConnecting && config.hooks.length === 0;
+  const needsLookup = config.auth.enable && (userName !== null || checksLogin);
+  if (password === null && !needsLookup) return { verdict: unknown, doubt: null };
   let authenticators: Authenticators;
   try {
     authenticators = await Authenticators.open(config, { ...services, counters: new AuthenticationCounters() });
@@ -90,10 +110,14 @@ async function identify(
     listener: listener.name,
     tenant,
   };
-  if (password !== null) return { verdict: await chain.authenticate(request), doubt: null };
+  if (password !== null || userName === null) return { verdict: await chain.authenticate(request), doubt: null };
   const verdict = (await chain.assume?.(request)) ?? unknown;
   if (verdict.kind === "refused" && verdict.reasonCode === ReasonCode.serverUnavailable) {
     return { verdict, doubt: "the user's own rights cannot be looked up now" };
+  }
+  if (verdict.kind === "unknown" && checksLogin && chain.mayKnowUser?.(userName) === false) {
+    const reasonCode = ReasonCode.badUserNameOrPassword;
+    return { verdict: { kind: "refused", reasonCode, reason: "there is no such user" }, doubt: null };
   }
   const needsLogin = verdict.kind === "unknown" && chain.rulesFrom === "login";
   const doubt =

@@ -53,7 +53,7 @@ export interface OpenListener {
   /** Reloads the TLS files. */
   reload(): Promise<void>;
   /** Checks a client's certificate or pre-shared key against the current files. */
-  recheckTls?(peer: Peer): TlsRecheck | undefined;
+  recheckTls?(peer: Peer, tenant: string | undefined): TlsRecheck | undefined;
 }
 
 const loopback = ["127.0.0.0/8", "::1"];
@@ -149,7 +149,7 @@ async function openAt(
     listener: listener,
     certificates: () => listener.certificates(),
     reload: () => listener.reload(),
-    recheckTls: (peer) => listener.recheckTls?.(peer),
+    recheckTls: (peer, tenant) => listener.recheckTls?.(peer, tenant),
   };
 }
 

@@ -115,8 +115,9 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly reloadHooks: Broker["reloadHooks"] = (modules) => this.#dependencies.hookSet.reload(modules);
 
   readonly reload: Broker["reload"] = async () => {
-    const { listeners, reloadFiles } = this.#dependencies;
+    const { listeners, reloadFiles, sources } = this.#dependencies;
     await Promise.all([...listeners.map((listener) => listener.reload()), reloadFiles()]);
+    sources.shard.context.rechecks?.sourcesSettled();
   };
 
   readonly stop: Broker["stop"] = () => this.#dependencies.lifetime.end();

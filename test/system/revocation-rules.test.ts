@@ -5,11 +5,12 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { pause, systemClock } from "../../src/base/mod.ts";
+import { insertScramUser, newCredential } from "../../src/auth/mod.ts";
+import { noUsersLine, pause, systemClock } from "../../src/base/mod.ts";
 import { type ConfigSettings, createConfig } from "../../src/config/mod.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
-import { type ConnectOptions, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { type ConnectOptions, connectByScram, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { passwordLine } from "./password-file.ts";
 import { replace } from "./revocation-sources.ts";
@@ -190,4 +191,109 @@ scenario("a JWKS server that is down at start causes 0x88 and a health warning, 
   status = 200;
   while ((await warnings()) !== undefined) await pause(systemClock, 100);
   assert.equal(await codeFor(admin, { password }), 0);
+});
+
+const linesOf = (...names: readonly string[]): string =>
+  names.map((name) => `${passwordLine(name, "pw", "sha256")}\n`).join("");
+
+scenario("a file that is written in two parts disconnects only the users who are missing at the end", async () => {
+  const password_file = file(linesOf("bob", "ann", "cy"));
+  await using admin = await startTestAdmin({ auth: { enable: true, password_file } }, { manualClock: true });
+  const kept = await RawClient.connected(admin, 5, ann);
+  const removed = await RawClient.connected(admin, 5, { ...ann, userName: "cy" });
+  // The next poll is scheduled only after a poll has read the file.
+  const pollUntilAnnGets = async (code: number): Promise<void> => {
+    await admin.advance(1000);
+    while ((await codeFor(admin, ann)) !== code);
+  };
+  writeFileSync(password_file, linesOf("bob"));
+  await pollUntilAnnGets(0x86);
+  writeFileSync(password_file, linesOf("bob", "ann"));
+  await pollUntilAnnGets(0);
+  await admin.advance(1500);
+  await removed.expectDisconnect(0x87);
+  await kept.ping();
+});
+
+scenario("a removed user's will is discarded, even a delayed one, but not after a mere password change", async () => {
+  const password_file = file(linesOf("ann", "bob", "cy"));
+  const auth = { enable: true, password_file, disconnect_on_password_change: true };
+  await using admin = await startTestAdmin({ auth }, { manualClock: true });
+  const connect = (userName: string, topic: string, willDelayInterval = 0): Promise<RawClient> =>
+    RawClient.connected(admin, 5, {
+      ...ann,
+      userName,
+      will: { topic, payload: "x", retain: true, properties: { willDelayInterval } },
+      properties: { sessionExpiryInterval: 100 },
+    });
+  const watcher = await connect("bob", "unused");
+  await watcher.subscribe("will/#");
+  const online = [await connect("ann", "will/removed"), await connect("cy", "will/changed")];
+  for (const client of [await connect("ann", "will/offline", 5), await connect("bob", "will/bystander", 6)]) {
+    await client.disconnect({ reasonCode: 0x04 });
+  }
+  replace(password_file, `${linesOf("bob")}${passwordLine("cy", "new", "sha256")}\n`);
+  await admin.broker.reload();
+  for (const client of online) await client.expectDisconnect(0x87);
+  for (let second = 0; second < 7; second++) await admin.advance(1000);
+  assert.deepEqual([(await watcher.receive()).topic, (await watcher.receive()).topic], ["will/changed", "will/bystander"]);
+  await watcher.expectNothing();
+});
+
+scenario("the last SCRAM user and the last pre-shared key are revoked if the file confirms it", async () => {
+  const [scram, psk_file] = [file(""), file(`ann:${secret}\n`)];
+  const credential = await newCredential("SCRAM-SHA-256", Buffer.from("pw"), 4096);
+  insertScramUser(scram, { userName: "ann", credential, mode: "create" });
+  const addr = "127.0.0.1:0";
+  await using running = await startRunningBroker({
+    auth: { enable: true, allow_anonymous: true },
+    authenticators: [{ scram: { file: scram } }],
+    listeners: { mqtt: { addr }, mqtts: { addr, psk_file } },
+  });
+  const byScram = await RawClient.open(running, 5);
+  await connectByScram(byScram, { mechanism: "SCRAM-SHA-256", ...ann });
+  const secure = {
+    ciphers: "PSK",
+    checkServerIdentity: () => undefined,
+    pskCallback: () => ({ identity: "ann", psk: Buffer.from(secret, "hex") }),
+  };
+  const port = running.broker.listeners[1]?.port ?? 0;
+  const byKey = await RawClient.connected({ ...running, port, kind: "tls", secure }, 5);
+  for (const path of [scram, psk_file]) replace(path, `${noUsersLine}\n`);
+  await running.broker.reload();
+  for (const client of [byScram, byKey]) await client.expectDisconnect(0x87);
+});
+
+scenario("tokens of a key that the issuer has just added are not failed logins", async () => {
+  const [old, added] = [await generateKeyPair("ES256"), await generateKeyPair("ES256")];
+  const keys = [{ ...(await exportJWK(old.publicKey)), kid: "old" }];
+  await using server = await startHttpServer(() => ({ body: JSON.stringify({ keys }) }));
+  const settings = { auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] };
+  await using admin = await startTestAdmin({ ...settings, max_failed_logins_per_address: 2 }, { manualClock: true });
+  keys.push({ ...(await exportJWK(added.publicKey)), kid: "added" });
+  const token = new SignJWT({ sub: "ann" }).setProtectedHeader({ alg: "ES256", kid: "added" });
+  const password = await token.setExpirationTime("100y").sign(added.privateKey);
+  for (let attempt = 0; attempt < 4; attempt++) assert.equal(await codeFor(admin, { password }), 0x86);
+  await admin.advance(30_000);
+  assert.equal(await codeFor(admin, { password }), 0);
+});
+
+scenario("explain connect --config agrees with the broker on bans, unknown users and anonymous clients", async () => {
+  const auth = { enable: true, password_file: file(linesOf("ann", "bob")) };
+  const settings = { listeners: { mqtt: { addr: "127.0.0.1:0" } }, auth, bans_file: file("user bob\n") };
+  await using running = await startRunningBroker(settings);
+  const config = file(JSON.stringify(settings));
+  const cases = [
+    ["ann", /^allowed/],
+    ["bob", /^denied: the user bob is banned/],
+    ["cy", /^denied: authentication: there is no such user/],
+    [null, /^denied: authentication/],
+  ] as const;
+  for (const [userName, expected] of cases) {
+    const who = userName === null ? [] : ["--user", userName];
+    const { output } = await akasa("explain", "connect", "--config", config, ...who).finished;
+    assert.match(output, expected);
+    const code = await codeFor(running, userName === null ? {} : { ...ann, userName });
+    assert.equal(code === 0, output.startsWith("allowed"));
+  }
 });

@@ -25,8 +25,8 @@ import { passwordLine } from "./password-file.ts";
 export type User = "ann" | "bob";
 type Entry = NonNullable<ConfigSettings["authenticators"]>[number];
 
-/** How a source fails. A server is down in both cases. */
-export type Fault = "empty" | "unreadable";
+/** How a source fails. A server is down unless the fault is `cut off`, which only files have. */
+export type Fault = "cut off" | "empty" | "unreadable";
 
 /** One row of the table. */
 export interface Source {
@@ -52,17 +52,25 @@ export function replace(file: string, content: string | Buffer): void {
   renameSync(`${file}.new`, file);
 }
 
-/** A file that has `before` at first, and `after` once `ann` is revoked. */
+/**
+ * A file that has `before` at first, and `after` once `ann` is revoked.
+ * @param cut the length at which the file can be cut off and still be valid
+ */
 function watched(
   before: string | Buffer,
   after: string | Buffer,
+  cut: number | null = null,
 ): Pick<Source, "seconds" | "fail" | "revoke"> & { readonly file: string } {
   const file = join(temporaryFolder("revocation"), "file");
   writeFileSync(file, before);
   return {
     file,
-    seconds: 2,
-    fail: (fault) => (fault === "empty" ? replace(file, "") : rmSync(file)),
+    seconds: 3,
+    fail(fault) {
+      if (fault === "unreadable") rmSync(file);
+      else if (fault === "empty") replace(file, "");
+      else if (cut !== null) replace(file, Buffer.from(before).subarray(0, cut));
+    },
     revoke: () => replace(file, after),
   };
 }
@@ -74,6 +82,13 @@ const passwords = (...names: readonly string[]): string =>
 
 const passwordFile: OpenSource = () => {
   const file = watched(passwords("ann", "bob"), passwords("bob"));
+  return { ...file, authenticators: [{ password_file: { file: file.file } }], connect: byPassword };
+};
+
+/** A line of mosquitto that has no hash is ignored. */
+const mosquittoFile: OpenSource = () => {
+  const [ann, bob] = [`ann:${hash}\r\n`, `bob:${hash}\r\n`];
+  const file = watched(`\ufeff${ann}${bob}`, `\ufeff${bob}`, 3 + ann.length + 2);
   return { ...file, authenticators: [{ password_file: { file: file.file } }], connect: byPassword };
 };
 
@@ -180,7 +195,7 @@ async function service(
       return reply(request, state === "revoked");
     }),
   );
-  return { url, fail: (fault) => void (state = fault), revoke: () => void (state = "revoked") };
+  return { url, fail: (fault) => void (state = fault === "cut off" ? state : fault), revoke: () => void (state = "revoked") };
 }
 
 const callOut: OpenSource = async (stack) => {
@@ -255,7 +270,7 @@ function overTls(target: Target, secure: ConnectionOptions): Promise<RawClient> 
 
 const psk: OpenSource = () => {
   const keys = { ann: "00a1b2c3d4e5f60718293a4b5c6d7e8f", bob: "fedcba9876543210fedcba9876543210" };
-  const file = watched(`ann:${keys.ann}\nbob:${keys.bob}\n`, `bob:${keys.bob}\n`);
+  const file = watched(`ann:${keys.ann}\nbob:${keys.bob}\n`, `bob:${keys.bob}\n`, 6);
   return {
     ...file,
     isTls: true,
@@ -313,18 +328,30 @@ const revokedIntermediate: OpenSource = (stack) => {
 
 const removedAuthority: OpenSource = (stack) => {
   const [one, two] = [stack.use(new TestAuthority("One")), stack.use(new TestAuthority("Two"))];
-  const file = watched(one.caPem + two.caPem, two.caPem);
+  const file = watched(one.caPem + two.caPem, two.caPem, one.caPem.length + 100);
   return { ...file, ...certified(two, { ca_file: file.file }, { ann: [issue(one, "ann")], bob: [issue(two, "bob")] }) };
 };
 
+/** The CA stays trusted, because the root has signed it. */
+const unboundIssuer: OpenSource = (stack) => {
+  const root = stack.use(new TestAuthority());
+  const [one, two] = [stack.use(new TestAuthority("One", root)), stack.use(new TestAuthority("Two", root))];
+  const file = watched(one.caPem + two.caPem, two.caPem, one.caPem.length + 100);
+  const inTenant = (authority: TestAuthority, user: User) =>
+    [authority.issue(user, { subject: `/O=acme/CN=${user}` }), authority] as const;
+  const listener = { tenant_from_certificate: "o", tenant_issuers: { acme: file.file } };
+  return { ...file, ...certified(root, listener, { ann: inTenant(one, "ann"), bob: inTenant(two, "bob") }) };
+};
+
 const accessRule: OpenSource = () => {
-  const file = watched("allow all #\n", "deny connect user=ann\nallow all #\n");
+  const file = watched("deny connect user=eve\nallow all #\n", "deny connect user=ann\nallow all #\n", 12);
   return { ...file, listener: { trust_user_name: true, acl: { file: file.file } }, connect: byPassword };
 };
 
 /** The sources of MQTT credentials, by what revokes `ann`. */
 export const sources: Readonly<Record<string, OpenSource>> = {
   "a user removed from a password file": passwordFile,
+  "a user removed from a file of mosquitto with a BOM and CRLF": mosquittoFile,
   "the last user removed by a command or the API": lastUser,
   "a user removed from a SCRAM file": scram,
   "an account deleted from PostgreSQL": postgresql,
@@ -340,5 +367,6 @@ export const sources: Readonly<Record<string, OpenSource>> = {
   "a certificate on a CRL with crl_check leaf": revokedCertificate({ crl_check: "leaf" }),
   "an intermediate CA on a CRL": revokedIntermediate,
   "a CA removed from ca_file": removedAuthority,
+  "a CA removed from tenant_issuers": unboundIssuer,
   "a new deny connect rule": accessRule,
 };

@@ -84,14 +84,19 @@ scenario(
       brokers.push(broker);
       for (const [row, source] of all.entries()) rows.push(await connectRow(broker, names[row] ?? "", source, row));
     }
+    const pingAll = async (): Promise<void> => {
+      for (const { name, revoked, bystander } of rows) {
+        await assert.doesNotReject(Promise.all([...revoked, bystander].map((client) => client.ping())), name);
+      }
+    };
+    // The next phase takes long enough for any disconnect to show.
+    for (const source of all) await source.fail("cut off");
+    await Promise.all(brokers.map(({ broker }) => broker.reload()));
+    await context.test("no client is disconnected while files are cut off", pingAll);
     for (const fault of ["empty", "unreadable"] as const) {
       for (const source of all) await source.fail(fault);
       await Promise.all(brokers.map(awaitFailedRechecks));
-      await context.test(`no client is disconnected while files are ${fault} and servers are down`, async () => {
-        for (const { name, revoked, bystander } of rows) {
-          await assert.doesNotReject(Promise.all([...revoked, bystander].map((client) => client.ping())), name);
-        }
-      });
+      await context.test(`no client is disconnected while files are ${fault} and servers are down`, pingAll);
     }
     await Promise.all(all.map(async (source) => source.revoke()));
     // All rows wait at the same time, so that each row's time counts from the revocation.

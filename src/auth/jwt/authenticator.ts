@@ -21,7 +21,7 @@ import type { TokenAlgorithm } from "./algorithms.ts";
 import { BearerExchange, bearerMethod } from "./bearer-exchange.ts";
 import { claimAt } from "./claims.ts";
 import { issuerOf } from "./peek.ts";
-import { KeysUnavailableError, type TokenKeys, type VerifiedToken } from "./token-keys.ts";
+import { KeyNotFetchedError, KeysUnavailableError, type TokenKeys, type VerifiedToken } from "./token-keys.ts";
 
 /** Validation options of a {@link JwtAuthenticator}. */
 export interface JwtOptions {
@@ -135,6 +135,7 @@ export class JwtAuthenticator implements Authenticator {
     try {
       return this.#accept(await this.#keys.verify(token, options), clientId);
     } catch (error) {
+      if (error instanceof KeyNotFetchedError) return { ...refusal(problemOf(error)), isUncertain: true };
       return error instanceof KeysUnavailableError ? unavailable : refusal(problemOf(error));
     }
   }

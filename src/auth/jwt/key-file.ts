@@ -1,6 +1,6 @@
 import type { JWTVerifyOptions } from "jose";
 
-import { readTextFile, WatchedFile, withLineFeeds, AkasaError } from "../../base/mod.ts";
+import { readTextFile, TruncationGuard, WatchedFile, withLineFeeds, AkasaError } from "../../base/mod.ts";
 import { publicKeyAlgorithms } from "./algorithms.ts";
 import { readKeys, type ReadKeys } from "./key-text.ts";
 import { type TokenKeyDependencies, type TokenKeys, type VerifiedToken, verifyWithSet } from "./token-keys.ts";
@@ -21,11 +21,12 @@ export class KeyFile implements TokenKeys {
 
   /** @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed` */
   static async open(path: string, services: TokenKeyDependencies): Promise<KeyFile> {
+    const guard = new TruncationGuard(path);
     const options = {
       path,
       name: "keys for tokens",
       read: () => {
-        const keys = readKeys(withLineFeeds(readTextFile(path, fileOptions)));
+        const keys = readKeys(withLineFeeds(guard.check(readTextFile(path, fileOptions))));
         if ("wrong" in keys) throw new AkasaError("file_malformed", `${path}: ${keys.wrong}`);
         return keys;
       },

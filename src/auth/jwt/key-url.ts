@@ -10,6 +10,7 @@ import { Outage } from "../outage.ts";
 import { publicKeyAlgorithms } from "./algorithms.ts";
 import { readKeys, type ReadKeys } from "./key-text.ts";
 import {
+  KeyNotFetchedError,
   KeysUnavailableError,
   type TokenKeyDependencies,
   type TokenKeys,
@@ -81,7 +82,9 @@ export class KeyUrl implements TokenKeys {
       return await this.#verify(token, options);
     } catch (error) {
       if (!mayNeedNewKey(error)) throw error;
-      if (!this.#mayRefetch()) throw this.#blame(error, token);
+      if (!this.#mayRefetch()) {
+        throw this.#blame(error instanceof errors.JWKSNoMatchingKey ? new KeyNotFetchedError() : error, token);
+      }
     }
     await this.reload();
     try {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 
 import { errors, jwtVerify, type JWTVerifyOptions } from "jose";
 
-import { decodeText, readFileBytes, undecodable, WatchedFile, AkasaError } from "../../base/mod.ts";
+import { decodeText, readFileBytes, TruncationGuard, undecodable, WatchedFile, AkasaError } from "../../base/mod.ts";
 import { secretAlgorithms } from "./algorithms.ts";
 import type { TokenKeyDependencies, TokenKeys, VerifiedToken } from "./token-keys.ts";
 
@@ -34,11 +34,12 @@ export class SecretFile implements TokenKeys {
 
   /** @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed` if it is too short */
   static async open(path: string, services: TokenKeyDependencies): Promise<SecretFile> {
+    const guard = new TruncationGuard(path);
     const options = {
       path,
       name: "secret for tokens",
       read: (): readonly Secret[] =>
-        readSecrets(path).map((bytes) => ({ bytes, fingerprint: createHash("sha256").update(bytes).digest("base64") })),
+        secretsIn(guard.check(readFileBytes(path, fileOptions)), path).map((bytes) => ({ bytes, fingerprint: createHash("sha256").update(bytes).digest("base64") })),
       fields: () => ({}),
       stays: "the previous contents",
       onChange: () => services.onChange?.(),
@@ -72,8 +73,7 @@ export class SecretFile implements TokenKeys {
 }
 
 /** Returns the raw secret, and its normalized text if that differs. */
-function readSecrets(path: string): readonly Buffer[] {
-  const bytes = readFileBytes(path, fileOptions);
+function secretsIn(bytes: Buffer, path: string): readonly Buffer[] {
   const end = bytes.at(-1) === 0x0a ? (bytes.at(-2) === 0x0d ? -2 : -1) : bytes.length;
   const exact = bytes.subarray(0, end);
   // Normalize only a single line of printable characters, not random bytes.

@@ -89,6 +89,9 @@ export class KeysUnavailableError extends Error {
   override readonly name = "KeysUnavailableError";
 }
 
+/** The token names an unknown key, and the keys were fetched too recently to ask whether the issuer has added it. */
+export class KeyNotFetchedError extends errors.JWKSNoMatchingKey {}
+
 /** Dependencies of the sources of keys. */
 export interface TokenKeyDependencies extends WatchedFileDependencies {
   /** Called after the keys have changed. */

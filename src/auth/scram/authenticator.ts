@@ -5,7 +5,9 @@ import {
   type LinedText,
   loadTextBytes,
   type Logger,
+  noUsersLine,
   type Steps,
+  TruncationGuard,
   warnOfInvalidLines,
   WatchedFile,
   type WatchedFileDependencies,
@@ -31,6 +33,12 @@ const unknown: Verdict = { kind: "unknown" };
 
 type Lists = ReadonlyMap<ScramMechanism, ScramCredentials>;
 
+interface Users {
+  readonly lists: Lists;
+  /** True if there are no users, and the file does not confirm that. */
+  readonly mayBeTruncated: boolean;
+}
+
 interface Login {
   readonly mechanism: ScramMechanism;
   /** See `markOfHash`. */
@@ -45,11 +53,11 @@ interface Login {
 export class ScramAuthenticator implements Authenticator {
   readonly #mechanisms: readonly ScramMechanism[];
   readonly #lists: () => Lists;
-  readonly #file: WatchedFile<Lists> | null;
+  readonly #file: WatchedFile<Users> | null;
 
   private constructor(
     mechanisms: readonly ScramMechanism[],
-    source: { readonly lists: () => Lists; readonly file: WatchedFile<Lists> | null },
+    source: { readonly lists: () => Lists; readonly file: WatchedFile<Users> | null },
   ) {
     this.#mechanisms = mechanisms;
     this.#lists = source.lists;
@@ -70,20 +78,24 @@ export class ScramAuthenticator implements Authenticator {
       const lists = listsOf(mechanisms, source.users);
       return new ScramAuthenticator(mechanisms, { lists: () => lists, file: null });
     }
+    const guard = new TruncationGuard(source.path);
     const options = {
       path: source.path,
       name: "file of SCRAM users",
-      read: async (path: string) =>
-        finishInSlices(listsIn(await loadTextBytes(path, scramFileOptions), path, mechanisms, services.logger)),
-      fields: (lists: Lists) => ({ users: sizeOf(lists) }),
+      read: async (path: string): Promise<Users> => {
+        const text = guard.check(await loadTextBytes(path, scramFileOptions));
+        const lists = await finishInSlices(listsIn(text, path, mechanisms, services.logger));
+        return { lists, mayBeTruncated: sizeOf(lists) === 0 && !text.includes(noUsersLine) };
+      },
+      fields: ({ lists }: Users) => ({ users: sizeOf(lists) }),
       onChange: () => {
-        if (sizeOf(file.content) === 0) services.logger.warn(emptyWarning, { file: source.path });
+        if (file.content.mayBeTruncated) services.logger.warn(emptyWarning, { file: source.path });
         services.onChange?.();
       },
       stays: "the previous users",
     };
-    const file: WatchedFile<Lists> = await WatchedFile.open(options, services);
-    return new ScramAuthenticator(mechanisms, { lists: () => file.content, file });
+    const file: WatchedFile<Users> = await WatchedFile.open(options, services);
+    return new ScramAuthenticator(mechanisms, { lists: () => file.content.lists, file });
   }
 
   authenticate(_request: AuthenticationRequest): Verdict {
@@ -111,10 +123,8 @@ export class ScramAuthenticator implements Authenticator {
   }
 
   recheck({ identity }: Principal, { mechanism, key }: Login): Recheck {
-    const lists = this.#lists();
-    // The file may have been truncated.
-    if (sizeOf(lists) === 0) return rechecks.unavailable;
-    const stored = lists.get(mechanism)?.get(identity.userName ?? "") ?? null;
+    if (this.#file?.content.mayBeTruncated === true) return rechecks.unavailable;
+    const stored = this.#lists().get(mechanism)?.get(identity.userName ?? "") ?? null;
     if (stored === null) return revoked("the user has been removed");
     if (stored.tenant !== identity.tenant) return revoked("the user has moved to another tenant");
     return markOfHash(stored.serverKey) === key ? rechecks.valid : rechecks.passwordChanged;

@@ -44,6 +44,7 @@ const more = `
 
 With --config, checks the rules with the same code as the broker, and looks the user up in the configured files and
 databases. Rules from a token or an HTTP authenticator need --password; without it, the result can be "unknown".
+connect also checks bans_file, and whether the listener accepts the user or anonymous clients.
 
   akasa explain connect --client panel-7 --address 192.0.2.7
   denied: 192.0.2.7 is banned for 4 min after failed logins
@@ -146,10 +147,12 @@ async function explainFromConfig(
     groups: options.group,
     address: options.address ?? "127.0.0.1",
     tenant: options.tenant ?? listener.settings.tenant ?? undefined,
+    isConnecting: action === "connect",
   }).catch((error: unknown) => {
     throw asConfigError(error);
   });
   if (access.refusal !== null) return { allowed: false, explanation: `authentication: ${access.refusal}` };
+  if (access.ban !== null) return { allowed: false, explanation: `${access.ban}; see bans_file` };
   const { identity } = access.principal;
   const hasNoRules =
     acl.file === null && acl.default !== "deny" && identity.acl === undefined && identity.externalAccess === undefined;
