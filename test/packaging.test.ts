@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { parseEnv } from "node:util";
 import { parse } from "yaml";
-import { loadConfig } from "../src/config/mod.ts";
+import { type Config, loadConfig } from "../src/config/mod.ts";
+import { temporaryFolder } from "./kit/temporary-folder.ts";
 
 const packaging = join(import.meta.dirname, "../packaging");
 
@@ -20,6 +23,41 @@ interface Compose {
 function readCompose(name: string): Compose {
   return parse(readFileSync(join(packaging, "container", name), "utf8"), { merge: true }) as Compose;
 }
+
+/** The configuration with which the entry point of the image starts the broker. */
+function configInContainer(given: Readonly<Record<string, string>>): Config {
+  const [folder, file] = [temporaryFolder("container"), join(packaging, "container/akasa.yaml")];
+  writeFileSync(join(folder, "akasa"), "#!/bin/sh\nenv\n", { mode: 0o755 });
+  const script = readFileSync(join(packaging, "container/entry-point.sh"), "utf8");
+  const local = script.replaceAll(/\/etc\/akasa\/akasa\.yaml|\/usr\/share\/akasa\/container\.yaml/g, '"$3"');
+  const env = { ...given, PATH: `${folder}:/usr/bin:/bin` };
+  const printed = execFileSync("/bin/sh", ["-c", local, "sh", "start", "--config", file], { env, encoding: "utf8" });
+  return loadConfig({ file, env: parseEnv(printed) }).config;
+}
+
+describe("the entry point of the container image", () => {
+  it("requires a password, and serves the dashboard", () => {
+    for (const env of [{}, { AKASA_LISTENERS_MQTT_ADDR: "0.0.0.0:2883" }]) {
+      const { auth, anonymous_file, listeners } = configInContainer(env);
+      assert.deepEqual(
+        [auth.enable, auth.password_file, anonymous_file, listeners.http?.addr],
+        [true, "/var/lib/akasa/managed/passwords", null, "0.0.0.0:8881"],
+      );
+    }
+  });
+
+  it("adds nothing to settings that are valid without it", () => {
+    const addresses = ["127.0.0.1:1883", "localhost:1883", "[::1]:1883", "unix:/run/mqtt"];
+    for (const env of [
+      { AKASA_AUTH_ENABLE: "false" },
+      { AKASA_LISTENERS_MQTT: "null", AKASA_LISTENERS_WS_ADDR: "127.0.0.1:8080" },
+      ...addresses.map((address) => ({ AKASA_LISTENERS_MQTT_ADDR: address })),
+    ]) {
+      const { auth, managed_files, listeners } = configInContainer(env);
+      assert.deepEqual([auth.enable, managed_files, listeners.http], [false, false, null], JSON.stringify(env));
+    }
+  });
+});
 
 describe("the configurations that come with containers", () => {
   it("admit no client until an operator has configured authentication", () => {

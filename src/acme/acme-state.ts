@@ -80,16 +80,25 @@ export function newKey(type: AcmeConfig["key_type"]): string {
 
 /**
  * Checks a key with its chain. Renewal is due after two thirds of the lifetime, whatever lifetime the CA has chosen.
- * @throws Error if the certificate is not for the key, or lacks a name
+ * @throws Error if the certificate is not for the key or lacks a name, or if a listener could not load the chain
  */
 export function issuedCertificateOf(pem: string, domains: readonly string[]): IssuedCertificate {
-  const leaf = new X509Certificate(pem);
+  const [leaf] = pem.split(/(?=-----BEGIN CERTIFICATE-----)/).slice(1).map(chainEntryOf);
+  if (leaf === undefined) throw new Error("the response contains no certificate");
   if (!leaf.checkPrivateKey(createPrivateKey(pem))) throw new Error("the certificate is for another key");
   const names = leaf.subjectAltName?.toLowerCase().split(", ") ?? [];
   const missing = domains.find((domain) => !names.includes(`dns:${domain}`));
   if (missing !== undefined) throw new Error(`the certificate is not valid for ${missing}`);
   const [issuedAt, expiresAt] = [leaf.validFromDate.getTime(), leaf.validToDate.getTime()];
   return { pem, issuedAt, expiresAt, renewAt: Math.round(issuedAt + ((expiresAt - issuedAt) * 2) / 3) };
+}
+
+function chainEntryOf(block: string): X509Certificate {
+  try {
+    return new X509Certificate(block);
+  } catch (cause) {
+    throw new Error("a certificate of the chain cannot be read", { cause });
+  }
 }
 
 /**

@@ -15,6 +15,8 @@ const connectionsMax = 512;
 const connectionMilliseconds = 10_000;
 const probeMilliseconds = 250;
 const probesMax = 120;
+const privilegedPortAdvice =
+  "give the broker the capability CAP_NET_BIND_SERVICE, or forward the port to one above 1023 and set acme.addr to it";
 
 /** Options of a {@link ChallengeResponder}. */
 export interface ResponderOptions {
@@ -78,7 +80,8 @@ export class ChallengeResponder {
       return await listenWith(server, address, false);
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
-      throw new AkasaError(error.code, `acme.addr: ${error.message}`, { cause: error });
+      const advice = error.code === "permission_denied" ? `; ${privilegedPortAdvice}` : "";
+      throw new AkasaError(error.code, `acme.addr: ${error.message}${advice}`, { cause: error });
     }
   }
 

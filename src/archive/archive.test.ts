@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { describe, it } from "node:test";
@@ -347,4 +347,14 @@ describe("looking into a data folder", () => {
       await journal.close();
     }
   });
+});
+
+it("an import keeps the managed files of its directory, whether it fails or succeeds", async () => {
+  using folder = testFolder();
+  mkdirSync(folder.path("data/managed"), { recursive: true });
+  writeFileSync(folder.path("data/managed/passwords"), "users");
+  const lines = [head, session("a"), { kind: "end" }].map((line) => JSON.stringify(line));
+  await assert.rejects(importLines(folder.path("data"), Readable.from(lines.slice(0, -1))), { code: "file_malformed" });
+  assert.equal((await importLines(folder.path("data"), Readable.from(lines))).sessions, 1);
+  assert.equal(readFileSync(folder.path("data/managed/passwords"), "utf8"), "users");
 });

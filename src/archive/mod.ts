@@ -1,5 +1,5 @@
 /** Inspects, exports and imports the data directory of a stopped broker. */
-export { isDataFolder } from "../store/mod.ts";
+export { isDataFolder, prepareDataFolder } from "../store/mod.ts";
 export type { ArchiveLine } from "./archive-line.ts";
 export { emptyIfUnused } from "./empty-if-unused.ts";
 export { type ExportReports, exportLines, headLine } from "./export-lines.ts";

@@ -2,6 +2,7 @@ import { readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type Clock, silentLogger, systemClock, AkasaError, withoutSystemEntries } from "../base/mod.ts";
 import {
+  entriesWithoutStore,
   isDataFolder,
   DiskStore,
   type DiskStoreOptions,
@@ -80,14 +81,15 @@ export async function makeFolder(path: string): Promise<LocalJournal> {
   return journal;
 }
 
-/** Deletes a directory's contents but keeps the directory, which may be a mount point. */
+/** Deletes the store. Keeps the managed files, the certificates, and the directory, which may be a mount point. */
 export async function emptyFolder(path: string): Promise<void> {
   for (const name of await entriesOf(path)) await rm(join(path, name), { recursive: true, force: true });
 }
 
-/** Returns no entries for a missing directory. Opening the store reports any other error. */
+/** Lists what belongs to a store, or to no broker. Opening the store reports a directory that cannot be read. */
 async function entriesOf(path: string): Promise<readonly string[]> {
-  return withoutSystemEntries(await readdir(path).catch(() => []));
+  const names = withoutSystemEntries(await readdir(path).catch(() => []));
+  return names.filter((name) => !entriesWithoutStore.includes(name));
 }
 
 /** Returns a journal whose `restore` the caller must call with the visitor. */

@@ -30,6 +30,10 @@ export class BrokerCertificates implements CertificateService {
     const { acme: config } = this.#config;
     const files = acmeFilesOf(this.#config);
     if (config === null || files === null) return;
+    if (tlsListeners(this.#config.listeners, files).every(({ tls }) => tls.files.automaticFile === null)) {
+      const advice = "add an mqtts or wss listener without cert_file and key_file";
+      this.#services.logger.warn("ACME: no listener uses the certificate", { advice });
+    }
     const { AutomaticCertificate: Automatic } = await import("../acme/mod.ts");
     const listenerAddress = (): string | null => listenerOnAcmePort(config, this.#config.listeners)?.addr ?? null;
     const random = unpredictableRandom();

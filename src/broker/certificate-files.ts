@@ -126,9 +126,12 @@ function expiryOfAuthorities(certificates: readonly Dates[]): number {
 }
 
 function filesInConfig(config: Config): CertificateFile[] {
-  const ofListeners = tlsListeners(config.listeners, null).flatMap(({ name, tls }): CertificateFile[] =>
-    tls.files.caFile === null ? [] : [{ use: "listener_ca", name, file: tls.files.caFile }],
-  );
+  const ofListeners = tlsListeners(config.listeners, null).flatMap(({ name, tls: { files } }) => {
+    const authorities = new Set([files.caFile, ...Object.values(files.tenantIssuers ?? {})]);
+    return [...authorities].flatMap((file): CertificateFile[] =>
+      file === null ? [] : [{ use: "listener_ca", name, file }],
+    );
+  });
   const ofAuthenticators = namedAuthenticators(config).flatMap(({ name, from }) =>
     filesOf(connectionFileReferences(from), "authenticator", name, "."),
   );

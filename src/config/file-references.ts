@@ -48,6 +48,7 @@ export function connectionFileReferences(values: unknown): FileReference[] {
     const secrets = Array.from(text.matchAll(/\$\{file:([^}]+)\}/g), ([written, file = ""]): FileReference => {
       return { key, role: "secret", file, written, syntax: "secret" };
     });
+    if (key.at(-2) === "tenant_issuers") return [{ ...referenceAt(key, text), role: "ca_file" }];
     if (name === "url") return [...secrets, ...referencesInUrl(key, text)];
     const isPath = /(?:^|_)file$|^ca_dir$/.test(name) && text !== "" && !text.includes("${");
     return isPath ? [referenceAt(key, text)] : secrets;

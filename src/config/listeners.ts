@@ -72,6 +72,8 @@ export interface TlsConfig {
     readonly caFile: string | null;
     readonly crlFile: string | null;
     readonly crlCheck: TlsListenerConfig["crl_check"];
+    /** By tenant, the file with the CAs that sign its client certificates. */
+    readonly tenantIssuers?: Readonly<Record<string, string>>;
     /** If set, there are no certificates. */
     readonly pskFile: string | null;
     /** The entry of `certificates` that comes from `acme`, and may not exist yet. */

@@ -68,6 +68,11 @@ export function withAnonymousFile(config: Config, given: unknown): Config {
   return { ...config, auth: { ...auth, enable: true }, anonymous_file: pathOf(config, "anonymous") };
 }
 
+/** True if a start or `akasa init` has created the managed files. Their directory alone may be that of `flows_dir`. */
+export function hasManagedFiles(config: Pick<Config, "data_dir">): boolean {
+  return (["access", "anonymous", "passwords"] as const).some((file) => existsSync(pathOf(config, file)));
+}
+
 /**
  * Creates the managed files that do not exist. The access rules and the permission for anonymous clients are created
  * only the first time, so that a lost file never opens the broker.
@@ -82,7 +87,7 @@ export function createManagedFiles(config: Config): void {
   };
   try {
     makeFolder(folder);
-    const isNew = (["access", "anonymous", "passwords"] as const).every((file) => !existsSync(pathOf(config, file)));
+    const isNew = !hasManagedFiles(config);
     if (isNew) create("access");
     const isOpen = isNew && config.anonymous_file === pathOf(config, "anonymous");
     create("anonymous", isOpen ? "allow\n" : "deny\n");

@@ -90,7 +90,7 @@ export {
   streamDefinition,
   streamKeys,
 } from "./stream-keys.ts";
-export { createManagedFiles, managedFolder } from "./managed-files.ts";
+export { createManagedFiles, hasManagedFiles, managedFolder } from "./managed-files.ts";
 export {
   configFileReferences,
   connectionFileReferences,

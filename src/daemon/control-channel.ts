@@ -11,7 +11,7 @@ import { readFileSync, rmSync, statSync } from "node:fs";
 import { connect, createServer, type Socket } from "node:net";
 import { once } from "node:events";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { AkasaError, type Clock, type Logger, replaceFile, systemReason } from "../base/mod.ts";
 
 /** The name of the key file in the data directory. */
@@ -24,10 +24,14 @@ export interface ControlKey {
   readonly brokerSecret: string;
   /** The inode of the data directory. A copy of the directory must not lead to the original's broker. */
   readonly directory: string;
+  /** The absolute path of the broker's configuration file, if it has one. */
+  readonly configFile?: string;
 }
 
 /** Dependencies of {@link openControlChannel}. */
 export interface ControlDependencies {
+  /** Null if the broker has no configuration file. */
+  readonly configFile: string | null;
   readonly clock: Clock;
   readonly logger: Logger;
   /** Takes over the connection of a command that has sent the secret. */
@@ -44,13 +48,14 @@ const pendingMax = 64;
  * @throws AkasaError `file_unwritable`; or the error of the socket
  */
 export async function openControlChannel(dataDirectory: string, services: ControlDependencies): Promise<Disposable> {
-  const { clock, logger, accept } = services;
+  const { configFile, clock, logger, accept } = services;
   const [commandSecret, brokerSecret] = [randomBytes(secretBytes), randomBytes(secretBytes)];
   const key: ControlKey = {
     socket: socketName(),
     commandSecret: commandSecret.toString("hex"),
     brokerSecret: brokerSecret.toString("hex"),
     directory: inodeOf(dataDirectory),
+    ...(configFile === null ? {} : { configFile: resolve(configFile) }),
   };
   const [open, pending] = [new Set<Socket>(), new Set<Socket>()];
   const greet = async (socket: Socket): Promise<void> => {
@@ -133,12 +138,12 @@ export async function connectControlChannel(key: ControlKey, clock: Clock): Prom
 
 /** Waits for the peer's secret. The peer sends nothing else until it has a response. */
 function receives(socket: Socket, secret: Buffer, clock: Clock): Promise<boolean> {
-  const { promise, resolve } = Promise.withResolvers<boolean>();
+  const { promise, resolve: decide } = Promise.withResolvers<boolean>();
   let received = Buffer.alloc(0);
   const finish = (): void => {
     deadline.cancel();
     socket.off("data", onData).off("close", finish);
-    resolve(received.length === secret.length && timingSafeEqual(received, secret));
+    decide(received.length === secret.length && timingSafeEqual(received, secret));
   };
   const onData = (bytes: Buffer): void => {
     received = Buffer.concat([received, bytes]);
@@ -163,7 +168,7 @@ function inodeOf(path: string): string {
 function parseKey(text: string): ControlKey | null {
   try {
     const key = JSON.parse(text) as ControlKey;
-    const values: readonly unknown[] = [key.socket, key.commandSecret, key.brokerSecret, key.directory];
+    const values: readonly unknown[] = [key.socket, key.commandSecret, key.brokerSecret, key.directory, key.configFile ?? ""];
     return values.every((value) => typeof value === "string") ? key : null;
   } catch {
     // The caller reports the invalid file.

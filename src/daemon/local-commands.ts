@@ -35,7 +35,8 @@ export async function serveLocalCommands({
   // The directory of a broker in memory may be in use by another broker.
   if ((durability !== "memory" || managed_files) && existsSync(data_dir)) {
     try {
-      channel = await openControlChannel(data_dir, { clock: systemClock, logger, accept });
+      const { file: configFile } = services.control;
+      channel = await openControlChannel(data_dir, { configFile, clock: systemClock, logger, accept });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       logger.warn("local commands need an API key: the key file could not be created", { reason });

@@ -338,7 +338,11 @@ function isLocalListener({ addr }: HttpListenerConfig): boolean {
 
 /** The host under which a browser most likely reaches a listener, and finds a matching certificate. */
 function hostInLink(address: string, config: Config | undefined): string {
-  if (address !== "0.0.0.0" && address !== "::") return address.includes(":") ? `[${address}]` : address;
+  // An automatic certificate is valid for no address.
   const isAutomatic = config?.listeners.http?.tls?.cert_file === "";
-  return (isAutomatic ? config.acme?.domains.find((name) => !name.startsWith("*")) : undefined) ?? "localhost";
+  const domain = isAutomatic ? config.acme?.domains.find((name) => !name.startsWith("*")) : undefined;
+  if (address === "0.0.0.0" || address === "::") return domain ?? "localhost";
+  // A public name does not lead to a loopback address.
+  if (domain !== undefined && !isLocal({ kind: "tcp", host: address, port: 0 })) return domain;
+  return address.includes(":") ? `[${address}]` : address;
 }

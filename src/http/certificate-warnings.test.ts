@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { temporaryFolder, TestAuthority } from "../../test/kit/mod.ts";
+import { freePort, temporaryFolder, TestAuthority } from "../../test/kit/mod.ts";
 import { ManualClock, silentLogger, systemClock } from "../base/mod.ts";
 import { BrokerCertificates, startBroker } from "../broker/mod.ts";
 import { createConfig } from "../config/mod.ts";
@@ -81,4 +81,27 @@ test("a short-lived automatic certificate warns only when its renewal is overdue
     return certificateWarnings([listener], { acme, files: [] });
   };
   assert.deepEqual([warningsAt(2), warningsAt(0.5)], [[], ["listener wss: its certificate expires in 12 h"]]);
+});
+
+test("the CA of a tenant warns before it expires", async () => {
+  using authority = new TestAuthority();
+  const { certFile: cert_file, keyFile: key_file } = authority.issue("blue", { subject: "/CN=blue", days: 5 });
+  const tenants = { tenant_from_certificate: "o", tenant_issuers: { blue: cert_file } } as const;
+  const mqtts = { addr: "127.0.0.1:0", cert_file, key_file, ca_file: authority.caFile, verify_peer: true, ...tenants };
+  const clock = new ManualClock(systemClock.wallTime() + 1000);
+  const certificates = new BrokerCertificates(createConfig({ listeners: { mqtts } }), { clock, logger: silentLogger });
+  assert.deepEqual(certificateWarnings([], await certificates.read()), [
+    "listener mqtts: a CA certificate for clients expires in 4 days",
+  ]);
+});
+
+test("automatic TLS warns if no listener uses its certificate", async () => {
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (message: string): void => void warnings.push(message) };
+  const acme = { domains: ["a.test"], directory: `https://127.0.0.1:${await freePort()}/dir` };
+  const config = createConfig({ acme, data_dir: temporaryFolder("acme") });
+  const certificates = new BrokerCertificates(config, { clock: systemClock, logger });
+  await certificates.start(null);
+  await certificates.close();
+  assert.deepEqual(warnings, ["ACME: no listener uses the certificate"]);
 });

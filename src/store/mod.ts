@@ -19,7 +19,7 @@ export type { StoreLoss } from "./engine/salvage.ts";
 export { spaceName } from "./events/store-keys.ts";
 export { StoreView } from "./folder/store-view.ts";
 export type { JournalDatabase } from "./writer/journal-database.ts";
-export { formatFile, isDataFolder, storeFolder } from "./folder/data-folder.ts";
+export { entriesWithoutStore, formatFile, isDataFolder, prepareDataFolder, storeFolder } from "./folder/data-folder.ts";
 export { DiskStore, type DiskStoreOptions } from "./folder/disk-store.ts";
 export { holdsStore, markCorrupt, openReplica, StoreReplacement } from "./folder/replica-folder.ts";
 export { loadSalvage } from "./folder/load-salvage.ts";

@@ -18,14 +18,16 @@ scenario(
     provideContainers("localhost/akasa-base");
     const image = /localhost\/akasa:\S+/.exec(podman("load", "--input", file))?.[0] ?? "";
     const safe = ["--read-only", "--cap-drop", "all", "--security-opt", "no-new-privileges", "--network", "none"];
-    const refused = tryPodman("run", "--rm", ...safe, image);
-    assert.equal(refused.status, 78, refused.stderr);
-    const id = podman("run", "--detach", ...safe, "--env", "AKASA_AUTH_ENABLE=false", image);
+    const id = podman("run", "--detach", ...safe, image);
     try {
       let tries = 0;
       while (tryPodman("healthcheck", "run", id).status !== 0) assert.ok(++tries < 100, podman("logs", id));
       assert.equal(podman("exec", id, "id", "--user"), "1883");
-      podman("exec", id, "akasa", "pub", "-t", "kept", "-m", "x", "-r", "-q", "1");
+      const publish = ["exec", id, "akasa", "pub", "-t", "kept", "-m", "x", "-r", "-q", "1"];
+      assert.notEqual(tryPodman(...publish).status, 0, "an anonymous client is refused");
+      const password = podman("exec", id, "akasa", "users", "add", "pump", "--generate");
+      podman(...publish, "-u", "pump", "-P", password);
+      assert.match(podman("exec", id, "akasa", "dashboard"), /^http:\/\/localhost:8881\/#token=/);
       podman("stop", "--time", "10", id);
       // Killed would be 137.
       assert.equal(podman("inspect", "--format", "{{.State.ExitCode}}", id), "0");

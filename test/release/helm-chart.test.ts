@@ -27,6 +27,18 @@ function rendered(values: object): ReadonlyMap<string, Resource> {
   return byKind;
 }
 
+scenario("without values, the Helm chart requires a password, and can store users", () => {
+  for (const replicas of [1, 3]) {
+    const text = rendered({ replicas }).get("ConfigMap")?.data?.["akasa.yaml"] ?? "";
+    const { auth, anonymous_file, listeners } = loadConfig({ text, env: {} }).config;
+    assert.deepEqual(
+      [auth.enable, auth.password_file, anonymous_file, listeners.http?.users_file],
+      [true, "/var/lib/akasa/managed/passwords", null, "/var/lib/akasa/managed/logins"],
+    );
+  }
+  return Promise.resolve();
+});
+
 scenario("the Helm chart gives each Secret a valid and distinct volume name", () => {
   const secrets = ["mqtt.example.com", "mqtt-example-com", "a".repeat(100)];
   const text = manifests(JSON.stringify({ config: { auth: { enable: false } }, secrets }));

@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { RawClient, run, temporaryFolder } from "../kit/mod.ts";
+import { publishAfterAcmeInit } from "../system/acme-init.ts";
 import { scenario } from "../system/scenario.ts";
 import { released } from "./released.ts";
 
@@ -70,6 +71,12 @@ scenario(
     assert.doesNotMatch(await installs("pnpm", tarball, pnpm), asksAboutScripts);
     await installs("yarn", tarball, yarn);
   },
+  { within: 20 * minutes },
+);
+
+scenario(
+  "three commands lead from the installed package to a device that publishes with a certificate from an ACME CA",
+  async () => publishAfterAcmeInit([join(await npmProject(), "node_modules/.bin/akasa")]),
   { within: 20 * minutes },
 );
 

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
 import { freePort, mosquittoPub, mosquittoSub, type RealClient, run, temporaryFolder } from "../kit/mod.ts";
+import { publishAfterAcmeInit } from "../system/acme-init.ts";
 import { scenario } from "../system/scenario.ts";
 import { released } from "./released.ts";
 
@@ -89,5 +90,11 @@ hooks:
       assert.match(problem ?? "", /127\.0\.0\.1|ECONNREFUSED|refused/, `${name}: ${answer.status} ${problem}`);
     }
   },
+  { within: 20 * minutes },
+);
+
+scenario(
+  "three commands lead from the executable to a device that publishes with a certificate from an ACME CA",
+  () => publishAfterAcmeInit(["/usr/bin/env", `HOME=${temporaryFolder("release-home")}`, released(/^akasa-linux-/)]),
   { within: 20 * minutes },
 );

@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { cpSync, existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import { readControlKey } from "../../src/daemon/mod.ts";
+import { freePort } from "../kit/mod.ts";
+import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
 import { UserFolder } from "./user-folder.ts";
@@ -50,12 +52,14 @@ scenario(
     using folder = new UserFolder();
     // Longer than the path of a Unix socket can be.
     const data = join(folder.path, "d".repeat(120));
-    writeFileSync(join(folder.path, "akasa.yaml"), `listeners: { mqtt: { addr: "127.0.0.1:0" } }\ndata_dir: ${data}\n`);
+    const listeners = `listeners: { mqtt: { addr: "127.0.0.1:${await freePort()}" } }`;
+    writeFileSync(join(folder.path, "akasa.yaml"), `${listeners}\ndata_dir: ${data}\n`);
     await using broker = await folder.start(["--config", "akasa.yaml"], []);
     const key = readControlKey(data) ?? assert.fail("there is no key file");
     const intruder = connect(key.socket).end("GET /api/v1/node HTTP/1.1\r\nHost: localhost\r\n\r\n");
     assert.equal((await buffer(intruder)).length, 0);
     assert.match(await folder.akasa("status"), /^clients +0 connected/m);
+    await eventually(async () => assert.equal(await folder.akasa("health"), "ok"));
     assert.ok(!existsSync(join(data, "managed")));
 
     cpSync(data, join(folder.path, "copy"), { recursive: true, filter: (path) => !path.endsWith("RESERVE") });
@@ -69,6 +73,17 @@ scenario(
     await once(successor.listen(key.socket), "listening");
     assert.match((await folder.spawn(["status"]).finished).errors, /did not confirm the key/);
     assert.equal((await received).toString("hex"), key.commandSecret);
+  },
+  within,
+);
+
+scenario(
+  "check-config accepts managed files that the next start creates beside an existing directory of flows",
+  async () => {
+    using folder = new UserFolder();
+    mkdirSync(join(folder.path, "akasa-data/managed/flows"), { recursive: true });
+    writeFileSync(join(folder.path, "akasa.yaml"), "flows_dir: akasa-data/managed/flows\nmanaged_files: true\n");
+    assert.match(await folder.akasa("check-config", "akasa.yaml"), /no errors/);
   },
   within,
 );

@@ -2,15 +2,13 @@ import assert from "node:assert/strict";
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { sendHttpRequest } from "../../src/runtime/mod.ts";
-import { freePorts, mosquittoPub } from "../kit/mod.ts";
-import { Pebble } from "../kit/pebble.ts";
-import { nextCertificate } from "./presented-certificate.ts";
+import { mosquittoPub, TestAuthority } from "../kit/mod.ts";
+import { onLoopback, publishAfterAcmeInit } from "./acme-init.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
 import { UserFolder } from "./user-folder.ts";
 
 const within = { within: 300_000 };
-const onLoopback = ["--bind", "127.0.0.1", "--mqtt-port", "0", "--wss-port", "0", "--dashboard-port", "0"];
 
 interface Created {
   readonly caFile: string;
@@ -20,40 +18,7 @@ interface Created {
 
 scenario(
   "three commands lead to a device that publishes over TLS with a certificate from an ACME CA",
-  async () => {
-    await using pebble = await Pebble.start();
-    using folder = new UserFolder();
-    const [port = 0] = await freePorts(1);
-    const { directory, ca_file, addr } = pebble.settings();
-    const acme = ["--acme-directory", directory, "--acme-ca-file", ca_file, "--acme-addr", addr];
-    const domain = "mqtt.example.test";
-    const printed = await folder.akasa(
-      "init",
-      "--domain",
-      domain,
-      "--user",
-      "pump",
-      ...acme,
-      ...onLoopback,
-      "--mqtts-port",
-      `${port}`,
-    );
-    const [, start = ""] = /^ {2}akasa start (.*)$/m.exec(printed) ?? [];
-    await using broker = await folder.start(start.split(" "), []);
-    await broker.program.line(/certificate obtained/);
-    const [, password = ""] = /-u pump -P (\S+)/.exec(printed) ?? [];
-    const trust = { servername: domain, ca: pebble.rootPem };
-    await nextCertificate({ port, ...trust });
-    await using pump = await MqttJs.connected({ host: broker.host, port }, 5, {
-      protocol: "mqtts",
-      ...trust,
-      username: "pump",
-      password,
-    });
-    await pump.client.subscribeAsync("hello");
-    await pump.client.publishAsync("hello", "world", { qos: 1 });
-    assert.equal((await pump.next()).text, "world");
-  },
+  () => publishAfterAcmeInit(),
   within,
 );
 
@@ -101,12 +66,18 @@ scenario(
       });
       assert.match(body.toString(), /"role":"admin"/);
     }
+
+    // New devices need the CA, whose key does not exist any more.
+    using fresh = new UserFolder();
+    await folder.akasa("backup", "--complete", join(fresh.path, "akasa.backup"));
+    await fresh.akasa("restore", "akasa.backup", "new");
+    assert.deepEqual(readFileSync(join(fresh.path, "new/akasa-data/managed/tls/ca.crt")), readFileSync(caFile));
   },
   within,
 );
 
 scenario(
-  "init leaves no configuration behind if the certificate is invalid",
+  "init leaves nothing behind if the certificate is invalid",
   async () => {
     using folder = new UserFolder();
     writeFileSync(join(folder.path, "bad.pem"), "no certificate");
@@ -114,7 +85,34 @@ scenario(
       .finished;
     assert.equal(exitCode, 78, errors);
     assert.match(errors, /bad\.pem/);
-    assert.ok(!readdirSync(folder.path).includes("akasa.yaml"));
+    assert.deepEqual(readdirSync(folder.path), ["bad.pem"]);
+  },
+  within,
+);
+
+scenario(
+  "init refuses settings with which the broker could not work",
+  async () => {
+    using folder = new UserFolder();
+    writeFileSync(join(folder.path, "notes"), "mine");
+    const refused = async (problem: RegExp, ...argv: readonly string[]): Promise<void> =>
+      assert.match((await folder.spawn(["init", ...argv]).finished).errors, problem);
+    await Promise.all([refused(/is not empty/, "--data-dir", "."), refused(/use --host/, "--domain", "broker.lan")]);
+    assert.deepEqual(readdirSync(folder.path), ["notes"]);
+  },
+  within,
+);
+
+scenario(
+  "the commands that init prints name the certificate's host and an unusual data directory",
+  async () => {
+    using folder = new UserFolder();
+    using authority = new TestAuthority();
+    const { certFile, keyFile } = authority.issue("own", { subject: "/CN=a", names: "DNS:*.a.test,DNS:mqtt.b.test" });
+    const files = ["--cert-file", certFile, "--key-file", keyFile, "--output", "other.yaml", "--data-dir", "data"];
+    const printed = await folder.akasa("init", ...files);
+    assert.match(printed, /mosquitto_pub -h mqtt\.b\.test /);
+    assert.match(printed, /akasa users add NAME --generate --data-dir \S+\/data$/m);
   },
   within,
 );

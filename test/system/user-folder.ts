@@ -28,12 +28,18 @@ export interface FolderBroker extends AsyncDisposable {
 /** An empty folder in which a user runs `akasa`, without the test run's settings and without a saved context. */
 export class UserFolder implements Disposable {
   readonly path: string = temporaryFolder("user");
+  readonly #command: readonly string[];
+
+  /** @param command an installed `akasa`. Default: the sources. */
+  constructor(command: readonly string[] = [process.execPath, main]) {
+    this.#command = command;
+  }
 
   /** Starts a command. */
   spawn(argv: readonly string[], variables: readonly string[] = []): Program {
     const unset = Object.keys(process.env).flatMap((name) => (name.startsWith("AKASA_") ? ["-u", name] : []));
     const words = [...unset, "-C", this.path, `XDG_CONFIG_HOME=${this.path}`, ...variables];
-    return run("/usr/bin/env", [...words, process.execPath, main, ...argv], { within: 600_000 });
+    return run("/usr/bin/env", [...words, ...this.#command, ...argv], { within: 600_000 });
   }
 
   /** Runs a command that must succeed, and returns its output. */

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createWriteStream, existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { createWriteStream, existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { Readable } from "node:stream";
@@ -108,4 +108,32 @@ test("a restore writes no file outside its folder, and none into the store", asy
     const line = { kind: "file", location, data: "", continues: false, edits: [] } as const;
     await assert.rejects(target.addFile(line), /outside the restored folder/, location);
   }
+});
+
+test("a backup has the CAs of tenants, whatever the tenants are called", async () => {
+  const restored = await roundTrip(
+    folderWith((path) => ({
+      "akasa.yaml": `listeners:
+  mqtts:
+    { addr: "127.0.0.1:0", cert_file: ${path}/all.pem, key_file: ${path}/all.pem, ca_file: ${path}/all.pem,
+      verify_peer: true, tenant_from_certificate: o, tenant_issuers: { url: ${path}/url.pem, "*": ${path}/any.pem } }`,
+      "all.pem": "all",
+      "url.pem": "url",
+      "any.pem": "any",
+    })),
+  );
+  assert.deepEqual(readdirSync(restored).toSorted(), ["all.pem", "any.pem", "url.pem"]);
+});
+
+test("a backup succeeds without a password file that the broker does not read", async () => {
+  const folder = folderWith((path) => ({ "akasa.yaml": `auth: { enable: false, password_file: ${path}/unused }` }));
+  await assert.doesNotReject(roundTrip(folder));
+});
+
+test("a failed restore removes the folders that it has created", async () => {
+  const parent = temporaryFolder("restore");
+  const target = await RestoreTarget.create(join(parent, "srv/akasa"));
+  await target.addFolder("files/flows");
+  await target.discard();
+  assert.deepEqual(readdirSync(parent), []);
 });

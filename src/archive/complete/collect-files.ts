@@ -2,7 +2,7 @@
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve, sep } from "node:path";
-import { AkasaError, decodeText, previousOf, readFileBytes, withoutSystemEntries } from "../../base/mod.ts";
+import { AkasaError, decodeText, isSystemEntry, previousOf, readFileBytes, withoutSystemEntries } from "../../base/mod.ts";
 import {
   type Config,
   configFileReferences,
@@ -55,8 +55,7 @@ export class CollectedFiles {
   constructor({ config, values }: BackupSource) {
     for (const reference of configFileReferences(values)) {
       const target = resolve(reference.file);
-      // The broker creates its bans file with the first ban.
-      if (reference.role !== "bans_file" && !existsSync(target)) {
+      if (isRequired(reference, config) && !existsSync(target)) {
         const advice = isAbsolute(reference.file) ? "" : "; run the command in the broker's working directory";
         throw new AkasaError("file_missing", `${reference.key.join(".")}: ${target} does not exist${advice}`);
       }
@@ -69,9 +68,7 @@ export class CollectedFiles {
       for (const path of filesIn(config.rules_dir, yamlName)) this.#addRule(path);
     }
     if (config.flows_dir !== null) this.#addFlows(values, config.flows_dir);
-    for (const name of dataSubfolders) {
-      for (const path of filesIn(resolve(config.data_dir, name), /^[^.]/)) this.#addFile(path);
-    }
+    for (const name of dataSubfolders) this.#addTree(resolve(config.data_dir, name));
     if (!/^(?:stdout$|syslog(?:$|:))/.test(config.log_to)) {
       const target = resolve(config.log_to);
       this.folders.add(dirname(target));
@@ -104,6 +101,15 @@ export class CollectedFiles {
 
   #addFile(path: string): void {
     for (const version of versionsOf(path)) if (!this.files.has(version)) this.files.set(version, { kind: "plain" });
+  }
+
+  /** Leaves out the directory of flows, which also holds their output. */
+  #addTree(folder: string): void {
+    for (const path of filesIn(folder, /^[^.]/)) this.#addFile(path);
+    for (const entry of existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : []) {
+      const isOwn = entry.isDirectory() && /^[^.]/.test(entry.name) && !isSystemEntry(entry.name);
+      if (isOwn && entry.name !== "flows") this.#addTree(join(folder, entry.name));
+    }
   }
 
   #addWithImports(first: string, importsOf: (path: string) => readonly string[]): void {
@@ -199,6 +205,12 @@ export class CollectedFiles {
         this.omissions.add(`the environment variable ${name}`);
     }
   }
+}
+
+/** False for a file without which the broker starts: it creates the file when it needs it, or does not read it. */
+function isRequired({ key }: FileReference, { auth }: Config): boolean {
+  const name = key.join(".");
+  return name !== "bans_file" && (name !== "auth.password_file" || auth.enable);
 }
 
 function referencesMatching(values: unknown, dottedKey: RegExp): FileReference[] {

@@ -1,8 +1,8 @@
 // The folder of a restore. Every write goes through this class, which creates only regular files and directories inside
 // the folder, and never opens a file that it has not created.
 
-import { existsSync } from "node:fs";
-import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
+import { existsSync, statSync } from "node:fs";
+import { mkdir, readdir, rename, rm, rmdir, writeFile } from "node:fs/promises";
 import { dirname, join, posix, resolve } from "node:path";
 import { AkasaError, decodeText, syncDirectory, withoutSystemEntries } from "../../base/mod.ts";
 import { isMapping, patchYaml, readYaml } from "../../config/mod.ts";
@@ -18,12 +18,12 @@ export class RestoreTarget {
   readonly dataFolder: string;
   /** Where the caller creates the store. It does not exist yet. */
   readonly stagedStore: string;
-  /** The folder, if it did not exist before. */
-  readonly #created: string | undefined;
+  /** The folder and its ancestors that did not exist before, innermost first. */
+  readonly #created: readonly string[];
   readonly #directories = new Set<string>();
   #lastFile: string | null = null;
 
-  private constructor(folder: string, created: string | undefined) {
+  private constructor(folder: string, created: readonly string[]) {
     this.folder = folder;
     this.configFile = join(folder, restoredNames.config);
     this.dataFolder = join(folder, restoredNames.data);
@@ -34,14 +34,16 @@ export class RestoreTarget {
   /** @throws AkasaError `usage` unless the folder is missing or empty */
   static async create(path: string): Promise<RestoreTarget> {
     const folder = resolve(path);
-    const isNew = !existsSync(folder);
-    if (isNew) await mkdir(folder, { recursive: true, mode: 0o700 });
+    const missing: string[] = [];
+    for (let inner = folder; !existsSync(inner); inner = dirname(inner)) missing.push(inner);
+    for (const inner of missing.toReversed()) await mkdir(inner, { recursive: true, mode: 0o700 });
+    if (!statSync(folder).isDirectory()) throw new AkasaError("usage", `${path}: is not a folder`);
     if (withoutSystemEntries(await readdir(folder)).length > 0) {
       throw new AkasaError("usage", `${path}: is not empty; a restore never overwrites files, so name a new folder`);
     }
     // Fails if another restore has begun meanwhile.
     await mkdir(join(folder, stagingName), { mode: 0o700 });
-    return new RestoreTarget(folder, isNew ? folder : undefined);
+    return new RestoreTarget(folder, missing);
   }
 
   /** @throws AkasaError `file_malformed` for a location outside the folder */
@@ -110,8 +112,11 @@ export class RestoreTarget {
   /** Removes everything that the restore has created. */
   async discard(): Promise<void> {
     const entries = [stagingName, ...Object.values(restoredNames)].map((name) => join(this.folder, name));
-    for (const path of this.#created === undefined ? entries : [this.#created]) {
-      await rm(path, { recursive: true, force: true });
+    for (const path of entries) await rm(path, { recursive: true, force: true });
+    for (const path of this.#created) {
+      await rmdir(path).catch(() => {
+        // Another program uses the directory now.
+      });
     }
   }
 

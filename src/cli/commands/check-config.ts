@@ -1,10 +1,10 @@
-import { existsSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 
 import { formatDuration } from "../../base/mod.ts";
-import { type Config, createManagedFiles, loadConfig, managedFolder } from "../../config/mod.ts";
+import { type Config, createManagedFiles, hasManagedFiles, loadConfig } from "../../config/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
@@ -24,7 +24,7 @@ export function addCheckConfig(program: Command): void {
 async function checkConfig(file: string): Promise<void> {
   const { config: loaded, warnings } = loadConfigFile(file);
   using scratch = new DisposableStack();
-  const config = needsManagedFiles(loaded) ? withScratchFiles(file, scratch) : loaded;
+  const config = loaded.managed_files && !hasManagedFiles(loaded) ? withScratchFiles(file, scratch) : loaded;
   for (const warning of warnings) process.stdout.write(`warning: ${warningLine(warning)}\n`);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId: config.node_id });
   // Loaded on demand, so that `akasa --help` does not load the broker.
@@ -43,10 +43,6 @@ async function checkConfig(file: string): Promise<void> {
   }
   if (problems.length > 0) throw new CommandError(ExitCode.config, problems.map(({ message }) => message).join("\n"));
   process.stdout.write(`${file}: no errors\n`);
-}
-
-function needsManagedFiles({ managed_files, data_dir }: Config): boolean {
-  return managed_files && !existsSync(join(data_dir, managedFolder));
 }
 
 /** Creates the files of the first start in a temporary directory, because a check must not write to data_dir. */

@@ -2,11 +2,12 @@ import { connect } from "node:net";
 
 import type { Command } from "commander";
 
-import { systemClock } from "../../base/mod.ts";
+import { AkasaError, systemClock } from "../../base/mod.ts";
 import { sendHttpRequest } from "../../runtime/mod.ts";
 import { clientListeners, type Config, type ListenerAddress, parseListenerAddress } from "../../config/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { loadConfigFile } from "../load-config-file.ts";
+import { findLocalBroker } from "../local-broker.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
 
@@ -24,13 +25,24 @@ export function addHealth(program: Command): void {
   program
     .command("health")
     .description("Check the health of a local broker, for container health checks.")
-    .option("-c, --config <file>", "the broker's configuration file")
+    .option("-c, --config <file>", "the broker's configuration file (default: that of the local broker)")
     .addHelpText("after", more)
     .action(async ({ config: file }: { readonly config?: string }) => {
-      const problem = await healthProblem(loadConfigFile(file).config, timeoutMilliseconds);
+      const problem = await healthProblem(loadConfigFile(file ?? fileOfLocalBroker()).config, timeoutMilliseconds);
       if (problem !== null) throw new CommandError(ExitCode.failure, problem);
       process.stdout.write("ok\n");
     });
+}
+
+/** Returns undefined if no broker is found, or if the broker has no configuration file. */
+function fileOfLocalBroker(): string | undefined {
+  try {
+    return findLocalBroker()?.key.configFile;
+  } catch (error) {
+    // A health check may run as another user, who cannot read the key file.
+    if (error instanceof AkasaError) return undefined;
+    throw error;
+  }
 }
 
 /** Returns why the broker is unhealthy, or null if it is healthy. */

@@ -1,8 +1,13 @@
+import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type { Command } from "commander";
+import { controlFile } from "../../daemon/mod.ts";
 import { addInitOptions, checkInitOptions, type InitOptions, withAnswers } from "../init/init-options.ts";
 import type { Initialized, NewAccount } from "../init/initialize.ts";
+import { localDirectories } from "../local-broker.ts";
 import { shellWord } from "../output/shell-word.ts";
 import { safeText } from "../safe-text.ts";
+import { readContext } from "../saved-context.ts";
 
 const more = `
 Examples:
@@ -32,7 +37,7 @@ export function addInit(program: Command): void {
   });
 }
 
-function summary({ configFile, host, caFile, admin, user }: Initialized, options: InitOptions): string {
+function summary({ configFile, dataDirectory, host, caFile, admin, user }: Initialized, options: InitOptions): string {
   const account = ({ name, password }: NewAccount): string =>
     `${safeText(name)}, ${password === null ? "with its existing password" : `password ${password}`}`;
   const trust = caFile === null ? ["--tls-use-os-certs"] : ["--cafile", caFile];
@@ -51,6 +56,8 @@ function summary({ configFile, host, caFile, admin, user }: Initialized, options
     "world",
   ];
   const sudo = options.service === true ? "sudo " : "";
+  const selection = isFoundWithoutFlags(dataDirectory) ? "" : ` --data-dir ${shellWord(dataDirectory)}`;
+  const isInUse = options.service !== true && existsSync(join(dataDirectory, controlFile));
   return [
     `Wrote ${configFile}. The passwords are shown only once.`,
     "",
@@ -62,10 +69,20 @@ function summary({ configFile, host, caFile, admin, user }: Initialized, options
     ...(options.domain === undefined
       ? []
       : ["The CA has to reach port 80 of the domain, now and for each renewal.", ""]),
-    "Start the broker:",
+    isInUse ? `Stop the broker that uses ${dataDirectory}, and start it again:` : "Start the broker:",
     options.service === true ? "  sudo systemctl restart akasa" : `  akasa start --config ${shellWord(configFile)}`,
-    ...(user === null ? ["Add a device:", `  ${sudo}akasa users add NAME --generate`] : []),
+    ...(user === null ? ["Add a device:", `  ${sudo}akasa users add NAME --generate${selection}`] : []),
     "Publish from a device:",
     `  ${safeText(publish.map(shellWord).join(" "))}`,
   ].join("\n");
+}
+
+/** A command without flags prefers a saved context, and looks for a local broker only in the usual directories. */
+function isFoundWithoutFlags(dataDirectory: string): boolean {
+  try {
+    return readContext() === null && localDirectories(undefined).includes(dataDirectory);
+  } catch {
+    // The passwords must be printed, even if the saved context is unreadable.
+    return false;
+  }
 }

@@ -65,6 +65,9 @@ export function checkInitOptions(options: InitOptions): void {
   const { domain, email, acmeDirectory, acmeCaFile, acmeAddr, certFile, keyFile } = options;
   if (domain === undefined && (email ?? acmeDirectory ?? acmeCaFile ?? acmeAddr) !== undefined)
     throw new CommandError(ExitCode.usage, "--email and the --acme options need --domain");
+  const local = acmeDirectory === undefined ? domain?.find((name) => !isPublicDomain(name)) : undefined;
+  if (local !== undefined)
+    throw new CommandError(ExitCode.usage, `--domain ${local}: is no public domain; for a local certificate, use --host`);
   if ((certFile === undefined) !== (keyFile === undefined))
     throw new CommandError(ExitCode.usage, "--cert-file and --key-file need each other");
   const ports = [options.mqttPort, options.mqttsPort, options.wssPort, options.dashboardPort].filter(
@@ -99,7 +102,7 @@ export async function withAnswers(options: InitOptions): Promise<InitOptions> {
     "With a public domain, Akasa obtains a certificate from Let's Encrypt, whose terms you accept.\n",
   );
   const answers = {
-    domain: await ask("Public domain of this machine (empty: create a local certificate)", hostList),
+    domain: await ask("Public domain of this machine (empty: create a local certificate)", publicDomains),
     admin: options.admin ?? (await ask("Name of the dashboard login (empty: admin)", loginName)),
     user: options.user ?? (await ask("User name of the first device (empty: none)", userName)),
   };
@@ -126,6 +129,17 @@ function hostList(text: string, previous: readonly string[] = []): readonly stri
   const name = isIP(text) === 0 && !/[\s/\\?#]/.test(text) ? domainToASCII(text.replace(/\.$/, "")) : text;
   if ((isIP(name) !== 0 && !name.includes("%")) || isHostName(name)) return [...previous, name];
   throw new InvalidArgumentError("Expected a name such as mqtt.example.com, without a scheme or a port.");
+}
+
+/** False for what no public CA certifies: an address, a single word such as "no", or a name of a local network. */
+function isPublicDomain(name: string): boolean {
+  return isIP(name) === 0 && name.includes(".") && !/\.(?:local|localhost|lan|home|internal|arpa)$/.test(name);
+}
+
+function publicDomains(text: string): readonly string[] {
+  const names = hostList(text);
+  if (names.every(isPublicDomain)) return names;
+  throw new InvalidArgumentError("Expected a public domain such as mqtt.example.com, or an empty answer.");
 }
 
 function loginName(text: string): string {

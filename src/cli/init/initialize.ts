@@ -1,9 +1,12 @@
 // Creates the configuration file, the certificate and the first accounts of `akasa init`.
 
+import { X509Certificate } from "node:crypto";
 import { existsSync, linkSync, lstatSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { isIP } from "node:net";
 import { dirname, join, resolve } from "node:path";
+import { prepareDataFolder } from "../../archive/mod.ts";
 import { generateUsers } from "../../auth/mod.ts";
-import { AkasaError, assert, silentLogger, systemClock, systemReason } from "../../base/mod.ts";
+import { AkasaError, assert, readPemFile, silentLogger, systemClock, systemReason } from "../../base/mod.ts";
 import { problemsInFiles } from "../../broker/mod.ts";
 import {
   type Config,
@@ -17,6 +20,7 @@ import {
 import { listAccounts } from "../../http/mod.ts";
 import { asConfigError } from "../config-error.ts";
 import { ExitCode } from "../exit-code.ts";
+import { orNoFolder } from "../or-no-folder.ts";
 import { CommandError } from "../report-error.ts";
 import { configText, type TlsSource } from "./config-text.ts";
 import { type InitOptions, localHosts } from "./init-options.ts";
@@ -31,6 +35,7 @@ export interface NewAccount {
 /** What {@link initialize} has created. */
 export interface Initialized {
   readonly configFile: string;
+  readonly dataDirectory: string;
   /** The name under which clients reach the broker. */
   readonly host: string;
   /** The CA that clients have to trust; null unless the certificate is local. */
@@ -55,7 +60,7 @@ export function freeConfigFile({ service, output }: InitOptions): string {
 }
 
 /**
- * Writes everything. If a step fails, removes the configuration and the certificate again.
+ * Writes everything. If a step fails, removes the configuration, the certificate and a new data directory again.
  * @throws CommandError, AkasaError
  */
 export async function initialize(options: InitOptions, configFile: string): Promise<Initialized> {
@@ -77,8 +82,10 @@ export async function initialize(options: InitOptions, configFile: string): Prom
   createFile(configFile, text, 0o644, undo);
   const caFile = local === null ? null : freePath(join(dirname(configFile), "akasa-ca"), ".crt");
   if (local !== null && caFile !== null) createFile(caFile, local.ca, 0o644, undo);
-  const accounts = await asOwnerOf(dataDirectory, async () => {
+  const fillDataDirectory = async (): Promise<ReturnType<typeof createAccounts>> => {
     using undoCertificate = new DisposableStack();
+    // Refuses what the start would refuse, such as a directory with other files.
+    await prepareDataFolder(dataDirectory);
     createManagedFiles(config);
     if (local !== null) {
       mkdirSync(tlsFolder, { mode: 0o700 });
@@ -86,6 +93,8 @@ export async function initialize(options: InitOptions, configFile: string): Prom
       for (const [path, pem] of [
         [generated.certFile, local.certificate],
         [generated.keyFile, local.key],
+        // For a complete backup. A lost CA cannot be created again, and new devices need it.
+        [join(tlsFolder, "ca.crt"), local.ca],
       ] as const)
         createFile(path, pem, 0o600, undoCertificate);
     }
@@ -94,9 +103,20 @@ export async function initialize(options: InitOptions, configFile: string): Prom
     const created = createAccounts(config, options);
     undoCertificate.move();
     return created;
-  });
+  };
+  const accounts = await orNoFolder(dataDirectory, () => asOwnerOf(dataDirectory, fillDataDirectory));
   undo.move();
-  return { configFile, host: domain?.[0] ?? hosts[0] ?? "localhost", caFile, ...accounts };
+  const host = domain?.[0] ?? (certFile === undefined ? undefined : nameIn(certFile, options.host ?? hosts));
+  return { configFile, dataDirectory, host: host ?? hosts[0] ?? "localhost", caFile, ...accounts };
+}
+
+/** Returns the first of `hosts` for which a certificate is valid, or else its first name that is no wildcard. */
+function nameIn(certFile: string, hosts: readonly string[]): string | undefined {
+  const certificate = new X509Certificate(readPemFile(certFile));
+  const named = Array.from(certificate.subjectAltName?.matchAll(/(?:^|, )DNS:([\w.-]+)/g) ?? [], ([, name = ""]) => name);
+  return [...hosts, ...named].find(
+    (host) => (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined,
+  );
 }
 
 function givenTls({

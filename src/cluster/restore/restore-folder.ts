@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, mkdtemp, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { AkasaError, syncDirectory, withoutSystemEntries } from "../../base/mod.ts";
-import { formatFile, storeFolder } from "../../store/mod.ts";
+import { entriesWithoutStore, formatFile, storeFolder } from "../../store/mod.ts";
 import { membersFolder } from "../etcd/member-config.ts";
 
 /** Subdirectory in which a restore builds the data. It remains after a failure, so that the node cannot start empty. */
@@ -20,9 +20,9 @@ function isUnfinished(path: string): boolean {
   return existsSync(join(path, stagingFolder)) && !existsSync(join(path, formatFile));
 }
 
-/** @throws AkasaError `usage` unless the directory is missing, empty, or the result of an unfinished restore */
+/** @throws AkasaError `usage` unless the directory is missing, has no store, or is from an unfinished restore */
 export async function checkRestoreTarget(path: string): Promise<void> {
-  const leftovers = isUnfinished(path) ? [stagingFolder, ...movedEntries] : [];
+  const leftovers = [...entriesWithoutStore, ...(isUnfinished(path) ? [stagingFolder, ...movedEntries] : [])];
   if (!existsSync(path) || withoutSystemEntries(await readdir(path)).every((name) => leftovers.includes(name))) return;
   const advice = "a restore never overwrites data; set data_dir to a new directory";
   throw new AkasaError("usage", `data_dir: ${path} is not empty: ${advice}`);

@@ -20,7 +20,7 @@ export const storeFolder = "store";
 export const levelFolder = "db";
 
 /** The managed files, the key for local commands and automatic certificates, which need no store beside them. */
-const entriesWithoutStore = ["managed", "control.key", "acme"];
+export const entriesWithoutStore: readonly string[] = ["managed", "control.key", "acme"];
 
 /** A file in {@link storeFolder} that exists until a migration has removed {@link levelFolder}. */
 export const migrationMarker = "MIGRATING";
