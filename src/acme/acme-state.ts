@@ -83,7 +83,10 @@ export function newKey(type: AcmeConfig["key_type"]): string {
  * @throws Error if the certificate is not for the key or lacks a name, or if a listener could not load the chain
  */
 export function issuedCertificateOf(pem: string, domains: readonly string[]): IssuedCertificate {
-  const [leaf] = pem.split(/(?=-----BEGIN CERTIFICATE-----)/).slice(1).map(chainEntryOf);
+  const [leaf] = pem
+    .split(/(?=-----BEGIN CERTIFICATE-----)/)
+    .slice(1)
+    .map(chainEntryOf);
   if (leaf === undefined) throw new Error("the response contains no certificate");
   if (!leaf.checkPrivateKey(createPrivateKey(pem))) throw new Error("the certificate is for another key");
   const names = leaf.subjectAltName?.toLowerCase().split(", ") ?? [];

@@ -1,4 +1,11 @@
-import { type LinedText, lenientLinesOf, malformedLine, noUsersLine, type Steps, type AkasaError } from "../base/mod.ts";
+import {
+  type LinedText,
+  lenientLinesOf,
+  malformedLine,
+  noUsersLine,
+  type Steps,
+  type AkasaError,
+} from "../base/mod.ts";
 import type { PasswordEntry } from "./password-entry.ts";
 import { isMosquittoLine, parseMosquittoLine } from "./mosquitto-line.ts";
 import { formatLine, parseLine, type PasswordLine } from "./password-line.ts";

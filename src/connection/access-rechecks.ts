@@ -196,7 +196,8 @@ export class AccessRechecks {
         return lost("the listener no longer accepts this kind of login");
       }
       const joined = resolveTenant({ listener: successor, channel: connection.channel }, connection.identity);
-      if (!joined.ok || joined.tenant !== connection.namespace?.tenant) return lost("the listener's tenant has changed");
+      if (!joined.ok || joined.tenant !== connection.namespace?.tenant)
+        return lost("the listener's tenant has changed");
     }
     const ofTls = (successor ?? connection.listener).recheckTls?.(connection.channel, connection.namespace?.tenant);
     const problem = ofTls === undefined ? null : this.#problemIn(ofTls);

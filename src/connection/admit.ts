@@ -111,7 +111,10 @@ export function checkLogin(connection: Connection, verdict: Verdict): Accepted {
 }
 
 /** Counts a failed login towards an address ban. Refusals that are not the client's fault do not count. */
-export function noteFailedLogin(connection: Connection, { reasonCode, isUncertain }: Pick<Refused, "reasonCode" | "isUncertain">): void {
+export function noteFailedLogin(
+  connection: Connection,
+  { reasonCode, isUncertain }: Pick<Refused, "reasonCode" | "isUncertain">,
+): void {
   const { dependencies, turn } = connection.context;
   if (!dependencies.admission.countsLogins || isUncertain === true) return;
   if (reasonCode !== ReasonCode.badUserNameOrPassword && reasonCode !== ReasonCode.notAuthorized) return;

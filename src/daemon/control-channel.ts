@@ -168,7 +168,13 @@ function inodeOf(path: string): string {
 function parseKey(text: string): ControlKey | null {
   try {
     const key = JSON.parse(text) as ControlKey;
-    const values: readonly unknown[] = [key.socket, key.commandSecret, key.brokerSecret, key.directory, key.configFile ?? ""];
+    const values: readonly unknown[] = [
+      key.socket,
+      key.commandSecret,
+      key.brokerSecret,
+      key.directory,
+      key.configFile ?? "",
+    ];
     return values.every((value) => typeof value === "string") ? key : null;
   } catch {
     // The caller reports the invalid file.

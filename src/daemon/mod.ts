@@ -5,5 +5,11 @@ export { openLog } from "./logging/open-log.ts";
 export { type ReadConfig, readConfigInThread, readConfigOf } from "./read-config.ts";
 export { type RequestSignal, serveSignals } from "./serve-signals.ts";
 export { ServiceManager } from "./service-manager.ts";
-export { connectControlChannel, controlFile, type ControlKey, openControlChannel, readControlKey } from "./control-channel.ts";
+export {
+  connectControlChannel,
+  controlFile,
+  type ControlKey,
+  openControlChannel,
+  readControlKey,
+} from "./control-channel.ts";
 export { serveLocalCommands } from "./local-commands.ts";

@@ -1,4 +1,13 @@
-import { AkasaError, type Clock, coalesced, fileSignature, type Logger, pollFiles, type Timer, TruncationGuard } from "../base/mod.ts";
+import {
+  AkasaError,
+  type Clock,
+  coalesced,
+  fileSignature,
+  type Logger,
+  pollFiles,
+  type Timer,
+  TruncationGuard,
+} from "../base/mod.ts";
 import type { ListedAuthority } from "./revocation-lists.ts";
 import { pathsOf } from "./tls-files.ts";
 import { TlsMaterial, type TlsSettings } from "./tls-material.ts";

@@ -169,7 +169,8 @@ export class Dispatcher {
 
   #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
     let retains = publication.retain;
-    const isFull = (publication.qos > 0 || retains) && (this.#journal.refuses || this.#journal.lacksRoomFor(publication, 1));
+    const isFull =
+      (publication.qos > 0 || retains) && (this.#journal.refuses || this.#journal.lacksRoomFor(publication, 1));
     if (isFull && this.#isRefused(publication, topic, whenFull)) {
       this.#drop(DropReason.storeRefused, null, publication);
       // Every publisher learns that a QoS 1 or 2 message was not stored, if only by the missing acknowledgement.

@@ -92,7 +92,17 @@ export class WillPublisher {
     recordNoWill(session);
     const { publication, forget = null, isRevoked = null } = armed;
     const state = "announced";
-    const will: PendingWill = { clientId, claimedAt, publication, state, permissions, isRevoked, peers: null, wasStored, forget };
+    const will: PendingWill = {
+      clientId,
+      claimedAt,
+      publication,
+      state,
+      permissions,
+      isRevoked,
+      peers: null,
+      wasStored,
+      forget,
+    };
     this.#pending.set(clientId, [...this.#pendingOf(clientId), will]);
     this.gate.close(clientId);
     // Announced wills use memory until the next commit.

@@ -225,7 +225,9 @@ for (const settings of [
       await ticks(broker, 2);
       assert.equal(client.take().filter(({ type }) => type === "publish").length, payload === "y" ? 2 : 1);
       const deletion = { isDone: false };
-      const deleting = broker.actions[0]?.call("deleteTenant", { tenant: "acme" }).finally(() => (deletion.isDone = true));
+      const deleting = broker.actions[0]
+        ?.call("deleteTenant", { tenant: "acme" })
+        .finally(() => (deletion.isDone = true));
       while (!deletion.isDone) await ticks(broker, 1);
       assert.equal((await deleting)?.ok, true);
     }

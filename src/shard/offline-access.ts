@@ -72,7 +72,10 @@ export async function openOfflineAccess(config: Config, client: AssumedClient): 
   };
 }
 
-async function banOf({ clientId, identity: { userName }, peer, tenant }: Principal, path: string): Promise<string | null> {
+async function banOf(
+  { clientId, identity: { userName }, peer, tenant }: Principal,
+  path: string,
+): Promise<string | null> {
   const bans = new BanList(() => systemClock.wallTime());
   finishNow(bans.replace(await readBans(path)));
   if (bans.has("address", peer.address)) return `${peer.address} is banned`;

@@ -64,7 +64,10 @@ async function drain(broker: AnyBroker, client: MemoryClient, clientId: string):
   do {
     received.push(...acknowledge(client));
     await settled(broker);
-  } while (client.inbox.length > 0 || shards.some(({ sessions }) => keys.some((key) => (sessions.get(key)?.load ?? 0) > 0)));
+  } while (
+    client.inbox.length > 0 ||
+    shards.some(({ sessions }) => keys.some((key) => (sessions.get(key)?.load ?? 0) > 0))
+  );
   return received;
 }
 
@@ -216,7 +219,8 @@ describe("a shared queue limit", () => {
 
   it("leaves room after several sessions have filled their shares, one after the other", async () => {
     await using broker = new MemoryBroker({ tenant_defaults: { max_queued_bytes: 100_000 } }, { hooks: tenantLogin });
-    for (const id of ["a", "b", "c"]) await leave(broker, await connect(broker, id, { ...kept, ...acme, filter: `s/${id}` }));
+    for (const id of ["a", "b", "c"])
+      await leave(broker, await connect(broker, id, { ...kept, ...acme, filter: `s/${id}` }));
     await publish(broker, [...numbered("a", 400), ...numbered("b", 400), ...numbered("c", 10)], 1, acme);
     assert.deepEqual(await drain(broker, await connect(broker, "c", { ...kept, ...acme }), "c"), numbered("c", 10));
   });

@@ -278,7 +278,11 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       case Kind.takenOver: {
         const [replaced, clientId] = halves(name);
         const [had, willBytes = "0"] = replaced.split(",");
-        return admission.takeovers.note(clientId, { kind: had as Replaced["kind"], willBytes: Number(willBytes) }, now());
+        return admission.takeovers.note(
+          clientId,
+          { kind: had as Replaced["kind"], willBytes: Number(willBytes) },
+          now(),
+        );
       }
       case Kind.ratesSet: {
         const [rates, key] = halves(name);

@@ -187,7 +187,8 @@ export class EventJournal implements Journal {
   commit(): void {
     if (this.#writing !== null || this.#closing) return;
     const { log } = this;
-    const isFull = log.bytes > Math.min(this.#policy?.bufferedBytesMax ?? 0, (this.#sink.roomBytes ?? roomBytesMax) >> 2);
+    const isFull =
+      log.bytes > Math.min(this.#policy?.bufferedBytesMax ?? 0, (this.#sink.roomBytes ?? roomBytesMax) >> 2);
     const isAwaited = this.#buffers ? isFull || log.isUrgent || log.isPrompt : log.awaited > 0;
     if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
       this.#write();

@@ -13,7 +13,14 @@ import { type Config, createConfig } from "../../src/config/mod.ts";
 import { dropReasonNames, limitNames } from "../../src/session/mod.ts";
 import { startThreadsOnOwnPorts } from "../../src/threads/fuzz/threads-on-own-ports.ts";
 import { dataFolderFor } from "../kit/data-folder.ts";
-import { type ConfigOverrides, type ConnectOptions, prop, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import {
+  type ConfigOverrides,
+  type ConnectOptions,
+  prop,
+  RawClient,
+  type Target,
+  temporaryFolder,
+} from "../kit/mod.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
 import { persistent } from "./persistent.ts";
 import { scenario } from "./scenario.ts";
@@ -320,7 +327,9 @@ const isLowered =
     return undefined;
   };
 
-const delayed = (options: object): ConfigOverrides => ({ hooks: [{ module: "akasa:delayed-publish", options }] });
+const delayed = (options: Record<string, unknown>): ConfigOverrides => ({
+  hooks: [{ module: "akasa:delayed-publish", options }],
+});
 const hooked: ConfigOverrides = { hooks: [hookFile] };
 const ofGroup = (meters: object): ConfigOverrides => ({ ...hooked, group_limits: { meters } });
 const service = {

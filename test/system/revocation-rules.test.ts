@@ -10,7 +10,7 @@ import { noUsersLine, pause, systemClock } from "../../src/base/mod.ts";
 import { type ConfigSettings, createConfig } from "../../src/config/mod.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
-import { type ConnectOptions, connectByScram, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { type ConnectOptions, connectByScram, prop, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { akasa } from "./akasa-process.ts";
 import { passwordLine } from "./password-file.ts";
 import { replace } from "./revocation-sources.ts";
@@ -223,8 +223,8 @@ scenario("a removed user's will is discarded, even a delayed one, but not after 
     RawClient.connected(admin, 5, {
       ...ann,
       userName,
-      will: { topic, payload: "x", retain: true, properties: { willDelayInterval } },
-      properties: { sessionExpiryInterval: 100 },
+      will: { topic, payload: "x", retain: true, properties: [[prop.willDelayInterval, willDelayInterval]] },
+      properties: [[prop.sessionExpiryInterval, 100]],
     });
   const watcher = await connect("bob", "unused");
   await watcher.subscribe("will/#");
@@ -236,7 +236,10 @@ scenario("a removed user's will is discarded, even a delayed one, but not after 
   await admin.broker.reload();
   for (const client of online) await client.expectDisconnect(0x87);
   for (let second = 0; second < 7; second++) await admin.advance(1000);
-  assert.deepEqual([(await watcher.receive()).topic, (await watcher.receive()).topic], ["will/changed", "will/bystander"]);
+  assert.deepEqual(
+    [(await watcher.receive()).topic, (await watcher.receive()).topic],
+    ["will/changed", "will/bystander"],
+  );
   await watcher.expectNothing();
 });
 

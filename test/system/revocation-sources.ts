@@ -195,7 +195,11 @@ async function service(
       return reply(request, state === "revoked");
     }),
   );
-  return { url, fail: (fault) => void (state = fault === "cut off" ? state : fault), revoke: () => void (state = "revoked") };
+  return {
+    url,
+    fail: (fault) => void (state = fault === "cut off" ? state : fault),
+    revoke: () => void (state = "revoked"),
+  };
 }
 
 const callOut: OpenSource = async (stack) => {

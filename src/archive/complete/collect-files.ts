@@ -2,7 +2,14 @@
 
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { dirname, isAbsolute, join, resolve, sep } from "node:path";
-import { AkasaError, decodeText, isSystemEntry, previousOf, readFileBytes, withoutSystemEntries } from "../../base/mod.ts";
+import {
+  AkasaError,
+  decodeText,
+  isSystemEntry,
+  previousOf,
+  readFileBytes,
+  withoutSystemEntries,
+} from "../../base/mod.ts";
 import {
   type Config,
   configFileReferences,

@@ -39,7 +39,10 @@ export class SecretFile implements TokenKeys {
       path,
       name: "secret for tokens",
       read: (): readonly Secret[] =>
-        secretsIn(guard.check(readFileBytes(path, fileOptions)), path).map((bytes) => ({ bytes, fingerprint: createHash("sha256").update(bytes).digest("base64") })),
+        secretsIn(guard.check(readFileBytes(path, fileOptions)), path).map((bytes) => ({
+          bytes,
+          fingerprint: createHash("sha256").update(bytes).digest("base64"),
+        })),
       fields: () => ({}),
       stays: "the previous contents",
       onChange: () => services.onChange?.(),

@@ -124,7 +124,10 @@ export class ScramAuthenticator implements Authenticator {
 
   recheck({ identity }: Principal, { mechanism, key }: Login): Recheck {
     if (this.#file?.content.mayBeTruncated === true) return rechecks.unavailable;
-    const stored = this.#lists().get(mechanism)?.get(identity.userName ?? "") ?? null;
+    const stored =
+      this.#lists()
+        .get(mechanism)
+        ?.get(identity.userName ?? "") ?? null;
     if (stored === null) return revoked("the user has been removed");
     if (stored.tenant !== identity.tenant) return revoked("the user has moved to another tenant");
     return markOfHash(stored.serverKey) === key ? rechecks.valid : rechecks.passwordChanged;

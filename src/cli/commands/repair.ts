@@ -20,9 +20,7 @@ export function addRepair(program: Command): void {
     .addHelpText("after", help)
     .action(async (folder: string, { force }: { readonly force?: true }) => {
       const { losses, orphanedSessions, renamed, originals } = await repairFolder(folder, { force: force === true });
-      const lines = losses.map((loss) =>
-        describeLoss("file" in loss ? { ...loss, file: basename(loss.file) } : loss),
-      );
+      const lines = losses.map((loss) => describeLoss("file" in loss ? { ...loss, file: basename(loss.file) } : loss));
       if (orphanedSessions > 0) lines.push(`the subscriptions and messages of ${orphanedSessions} lost sessions`);
       for (const { kind, name } of renamed)
         lines.push(`the name and settings of a ${kind}; its messages are in ${name}`);

@@ -67,7 +67,10 @@ export function checkInitOptions(options: InitOptions): void {
     throw new CommandError(ExitCode.usage, "--email and the --acme options need --domain");
   const local = acmeDirectory === undefined ? domain?.find((name) => !isPublicDomain(name)) : undefined;
   if (local !== undefined)
-    throw new CommandError(ExitCode.usage, `--domain ${local}: is no public domain; for a local certificate, use --host`);
+    throw new CommandError(
+      ExitCode.usage,
+      `--domain ${local}: is no public domain; for a local certificate, use --host`,
+    );
   if ((certFile === undefined) !== (keyFile === undefined))
     throw new CommandError(ExitCode.usage, "--cert-file and --key-file need each other");
   const ports = [options.mqttPort, options.mqttsPort, options.wssPort, options.dashboardPort].filter(

@@ -113,7 +113,10 @@ export async function initialize(options: InitOptions, configFile: string): Prom
 /** Returns the first of `hosts` for which a certificate is valid, or else its first name that is no wildcard. */
 function nameIn(certFile: string, hosts: readonly string[]): string | undefined {
   const certificate = new X509Certificate(readPemFile(certFile));
-  const named = Array.from(certificate.subjectAltName?.matchAll(/(?:^|, )DNS:([\w.-]+)/g) ?? [], ([, name = ""]) => name);
+  const named = Array.from(
+    certificate.subjectAltName?.matchAll(/(?:^|, )DNS:([\w.-]+)/g) ?? [],
+    ([, name = ""]) => name,
+  );
   return [...hosts, ...named].find(
     (host) => (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined,
   );

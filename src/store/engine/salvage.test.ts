@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { before, describe, it } from "node:test";
 import { testFolder } from "../contract/journal-kind.ts";
 import { KeySpace, numberKey, queuedKey } from "../events/store-keys.ts";
-import { hasValidChecksum, ValueChecksummer } from "../events/value-checksum.ts";
+import { hasValidChecksum, sealValue } from "../events/value-checksum.ts";
 import { DiskStore } from "../folder/disk-store.ts";
 import { checkpointFile } from "./checkpoint-database.ts";
 import { entriesOf, type Entry } from "./database.ts";
@@ -16,7 +16,7 @@ import { openSqlite } from "./sqlite.ts";
 /** Each session has a row of its own, and every tenth row has overflow pages. */
 function entryOf(session: number): Entry {
   const key = queuedKey(session, 1);
-  return [key, new ValueChecksummer().seal(key, Buffer.alloc(session % 10 === 0 ? 9000 : 300, 7))];
+  return [key, sealValue(key, Buffer.alloc(session % 10 === 0 ? 9000 : 300, 7))];
 }
 
 const sessions = Array.from({ length: 400 }, (_, index) => index + 1);

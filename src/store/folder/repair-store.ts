@@ -43,7 +43,8 @@ export async function repairStore(path: string, { force }: { readonly force: boo
     if (isOld) await mkdir(folder, { recursive: true, mode: 0o700 });
     // The last repair was interrupted between its two renames.
     if (!existsSync(folder) && existsSync(staged)) await rename(staged, folder);
-    if (!existsSync(join(path, damaged))) throw new AkasaError("usage", `${path}: has no store, so nothing can be saved`);
+    if (!existsSync(join(path, damaged)))
+      throw new AkasaError("usage", `${path}: has no store, so nothing can be saved`);
     const result = await rebuild(path, isOld ? salvageOld : salvageCurrent, { force });
     const corrupt = join(path, corruptFolder);
     await mkdir(corrupt, { recursive: true, mode: 0o700 });

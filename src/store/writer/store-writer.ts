@@ -35,7 +35,15 @@ import {
 } from "./restore.ts";
 import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
-import { healthOf, logHealth, messageOf, refusesData, roomBytesMax, roundedRoom, type StoreHealth } from "./store-health.ts";
+import {
+  healthOf,
+  logHealth,
+  messageOf,
+  refusesData,
+  roomBytesMax,
+  roundedRoom,
+  type StoreHealth,
+} from "./store-health.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { readTimeMark, writeTimeMark } from "./time-record.ts";
 
