@@ -93,9 +93,10 @@ export function readConnections({ flows }: OperationShard): readonly ConnectionS
 
 /** Returns the error, an empty string on success, or null if this shard has no such connection. */
 export async function testConnection(
-  { flows }: OperationShard,
+  { openFlows }: OperationShard,
   { connection }: ConnectionArgs,
 ): Promise<string | null> {
+  const flows = await openFlows();
   const outcome = (await flows?.testConnection(connection)) ?? null;
   if (outcome === null) return null;
   // A failure without a message must not look like success.
@@ -208,7 +209,8 @@ export interface PreviewFlowArgs extends FlowArgs {
 }
 
 /** Returns null unless this shard coordinates the flows. */
-export async function previewFlow({ flows }: OperationShard, args: PreviewFlowArgs): Promise<FlowDraft | null> {
+export async function previewFlow({ openFlows }: OperationShard, args: PreviewFlowArgs): Promise<FlowDraft | null> {
+  const flows = await openFlows();
   const tried = (await flows?.preview(args.definition, args.messages)) ?? null;
   return tried === null ? null : { problem: "", tried };
 }
@@ -220,9 +222,10 @@ export interface DraftConnectionArgs extends ConnectionArgs {
 
 /** Returns the error, an empty string on success, or null unless this shard coordinates the flows. */
 export async function testDraftConnection(
-  { flows }: OperationShard,
+  { openFlows }: OperationShard,
   args: DraftConnectionArgs,
 ): Promise<string | null> {
+  const flows = await openFlows();
   const outcome = (await flows?.testDraft(args.definition)) ?? null;
   if (outcome === null) return null;
   return outcome.ok ? "" : outcome.error || "the connection test failed";

@@ -12,6 +12,8 @@ export interface OperationShard {
   readonly context: ConnectionContext;
   /** Null if this shard runs no flows. */
   readonly flows: Flows | null;
+  /** Like `flows`, but opens them if they wait for their first file. */
+  readonly openFlows: () => Promise<Flows | null>;
   /** Null unless this shard accepts flows from the first slot of a cluster. */
   readonly onFlowAssignment: ((assignment: FlowAssignment) => Promise<SlotReport>) | null;
   /** The streams and queues, loaded on first use. Null without a store, and after the broker has stopped. */

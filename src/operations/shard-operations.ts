@@ -52,6 +52,7 @@ export class ShardOperations implements OperationShard {
   readonly #takeovers: Takeover[] = [];
   /** Set once the flows have started. */
   flows: Flows | null = null;
+  openFlows: OperationShard["openFlows"] = () => Promise.resolve(this.flows);
   onFlowAssignment: OperationShard["onFlowAssignment"] = null;
   streams: OperationShard["streams"] = () => Promise.resolve(null);
   readonly watches: () => Promise<Watches> = () => (this.#watches ??= this.#openWatches());

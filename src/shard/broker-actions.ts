@@ -85,6 +85,15 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     this.#operations.flows = flows;
   }
 
+  /** See `OperationShard.openFlows`. */
+  get openFlows(): ShardOperations["openFlows"] {
+    return this.#operations.openFlows;
+  }
+
+  set openFlows(open: ShardOperations["openFlows"]) {
+    this.#operations.openFlows = open;
+  }
+
   /** See `OperationShard.streams`. */
   get streams(): ShardOperations["streams"] {
     return this.#operations.streams;

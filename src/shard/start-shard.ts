@@ -35,6 +35,7 @@ import type { ClusterAddresses, ClusterChange, ClusterStatus, DrainChange, Drain
 import type { DrainProgress, DrainStep } from "./drain-shard.ts";
 import type { CertificateService } from "./certificate-service.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
+import { DeferredFlows, mayHaveFlows } from "./deferred-flows.ts";
 import { connectionsByDescriptors } from "./descriptor-limit.ts";
 import { type BrokerState, Lifetime } from "./lifetime.ts";
 import { warnOfUnboundIssuers } from "./listener-limits.ts";
@@ -325,6 +326,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   };
   const reloadFiles = async (): Promise<unknown> => {
     await hookSet.scanRules();
+    if (config.flows_dir !== null && mayHaveFlows(config.flows_dir)) await actions.openFlows();
     const flows = actions.flows?.loadChanges();
     const rules = hooks.modules.flatMap((module) => (isRuleHooks(module.hooks) ? [module.hooks.loadChanges()] : []));
     const users = authenticators.reload().then(() => void rechecks.lookUpAll());
@@ -385,7 +387,7 @@ type StopFlows = () => Promise<void>;
  * a cluster then spreads them over its nodes. Returns null if this shard never runs flows.
  */
 async function openFlows(
-  { flows_dir: directory, shards, data_dir: dataDirectory }: Config,
+  { flows_dir: directory, shards, data_dir: dataDirectory, managed_files: isManaged }: Config,
   shard: Shard,
   node: ShardNode | null,
   services: { clock: Clock; logger: Logger },
@@ -423,6 +425,10 @@ async function openFlows(
   // The queues in a former cluster node's data may belong to other shards.
   if (node !== null || (mesh !== null && sessions.has(placementsClientId))) {
     stop = await (await import("./cluster-flows.ts")).coordinateFlows(shard, dependencies, node);
+  } else if (isManaged && directory !== null && sessions.size === 0 && !mayHaveFlows(directory)) {
+    const deferred = new DeferredFlows({ ...dependencies, directory }, (flows) => (actions.flows = flows));
+    actions.openFlows = deferred.open;
+    stop = () => deferred.stop();
   } else {
     // Loaded on demand, so that a broker without flows does not load the expression engine.
     const flows = new (await import("../flow/mod.ts")).Flows(dependencies);

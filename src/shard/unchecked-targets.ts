@@ -2,6 +2,7 @@
 import type { Logger } from "../base/mod.ts";
 import { type Config, ruleConfigsOf } from "../config/mod.ts";
 import { clientControlledTopics, type HookModule } from "../hooks/mod.ts";
+import { mayHaveFlows } from "./deferred-flows.ts";
 import { disabledPoints } from "./hook-set.ts";
 
 /** True if the configuration or a hook can deny a PUBLISH. Tokens and HTTP authenticators can supply rules too. */
@@ -33,7 +34,7 @@ export async function warnOfUncheckedFlows(
   modules: readonly HookModule[],
   logger: Logger,
 ): Promise<void> {
-  if (config.flows_dir === null || !restrictsPublishing(config, modules)) return;
+  if (config.flows_dir === null || !mayHaveFlows(config.flows_dir) || !restrictsPublishing(config, modules)) return;
   const { letsClientChooseTopic, readFlowFolder } = await import("../flow/mod.ts");
   for (const { name } of readFlowFolder(config.flows_dir).flows.filter(letsClientChooseTopic)) {
     logger.warn("flow can bypass access rules; start its to.topic with a fixed prefix", { flow: name });

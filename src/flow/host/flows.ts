@@ -360,13 +360,18 @@ export class Flows {
    * @throws AkasaError if that fails, in which case nothing has changed
    */
   async change(name: string, change: FlowChange): Promise<boolean> {
-    const definition = this.#flows.get(name)?.flow.definition ?? null;
+    const definition = this.#definitionOf(name);
     if (this.#directory === null || (definition === null && !this.#problems.has(name))) return false;
     await changeFlow({ directory: this.#directory, name, definition }, change);
     this.reload();
     const number = this.#flows.get(name)?.number;
     if (change.step !== null && number !== undefined) this.#thread.post({ kind: "reload", flow: number });
     return true;
+  }
+
+  /** The definition of a flow that is running, or that restarts because its file has just changed. */
+  #definitionOf(name: string): FlowDefinition | null {
+    return this.#flows.get(name)?.flow.definition ?? this.#next.get(name) ?? null;
   }
 
   /** Loads the flows and modules that have changed, without waiting for the next poll. */
@@ -390,7 +395,7 @@ export class Flows {
 
   /** Path of a flow's file; null if there is no such flow. */
   pathOf(name: string): string | null {
-    const hasFile = this.#flows.has(name) || this.#problems.has(name);
+    const hasFile = this.#definitionOf(name) !== null || this.#problems.has(name);
     return this.#directory === null || !hasFile ? null : pathOfFlow(this.#directory, name);
   }
 
@@ -398,12 +403,13 @@ export class Flows {
   async try(name: string, text: string): Promise<FlowDraft | null> {
     const flow = this.#flows.get(name)?.flow;
     const directory = this.#directory;
-    if ((flow === undefined && !this.#problems.has(name)) || directory === null) return null;
+    const current = this.#definitionOf(name);
+    if ((current === null && !this.#problems.has(name)) || directory === null) return null;
     // Start sampling even if the draft is invalid, so that messages are available once it is fixed.
     const messages = flow instanceof Flow ? flow.takeRecent() : null;
     let definition: FlowDefinition;
     try {
-      definition = readDraft({ directory, name, definition: flow?.definition ?? null }, text);
+      definition = readDraft({ directory, name, definition: current }, text);
     } catch (error) {
       if (error instanceof AkasaError) return { problem: error.message, tried: [] };
       throw error;

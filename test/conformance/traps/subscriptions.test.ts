@@ -376,9 +376,11 @@ trap("what has expired while it waited for a member of a shared subscription goe
   const publisher = await RawClient.connected(broker, 5);
   await publisher.publishAcked("t", "one");
   await publisher.publishAcked("t", "two", { properties: [[prop.messageExpiryInterval, 2]] });
+  // An earlier member would rightly get the message before it expires.
+  await broker.advance(2500);
   const second = await RawClient.connected(broker, 5);
   await second.subscribe("$share/g/t", { qos: 1 });
-  await broker.advance(5000);
+  await broker.advance(2500);
   await first.cut();
   assert.deepEqual(texts(await everything(broker, second)), ["one"]);
 });
