@@ -298,6 +298,10 @@ export class Dispatcher {
   rebalance(messages: readonly ExtractedMessage[], from: Subscriber): void {
     for (const { publication, subscription } of messages) {
       const group = subscription.group as SharedGroup;
+      if (publication.secondsLeft(this.#now()) === 0) {
+        this.#drop(DropReason.expired, from.clientId, publication);
+        continue;
+      }
       const isTaken =
         group.crossShard === null
           ? this.#share(group, publication, null)

@@ -368,19 +368,24 @@ trap("many topic levels are refused by the limit, not by the stack", async () =>
   assert.deepEqual((await subscriber.subscribe("+/".repeat(30_000))).reasonCodes, [0x8f]);
 });
 
-trap("what has expired while it waited for a member of a shared subscription goes to no other one", async () => {
-  onlyAkasa("mosquitto 2.0.11 has no clock that a test can set");
-  await using broker = await startTestBroker({}, { manualClock: true });
-  const first = await RawClient.connected(broker, 5, { properties: [[prop.receiveMaximum, 1]] });
-  await first.subscribe("$share/g/t", { qos: 1 });
-  const publisher = await RawClient.connected(broker, 5);
-  await publisher.publishAcked("t", "one");
-  await publisher.publishAcked("t", "two", { properties: [[prop.messageExpiryInterval, 2]] });
-  // An earlier member would rightly get the message before it expires.
-  await broker.advance(2500);
-  const second = await RawClient.connected(broker, 5);
-  await second.subscribe("$share/g/t", { qos: 1 });
-  await broker.advance(2500);
-  await first.cut();
-  assert.deepEqual(texts(await everything(broker, second)), ["one"]);
-});
+for (const [does, hangsFor] of [
+  ["leaves", 0],
+  ["hangs", 2500],
+] as const) {
+  trap(`what has expired while it waited for a shared member that ${does} goes to no other one`, async () => {
+    onlyAkasa("mosquitto 2.0.11 has no clock that a test can set");
+    await using broker = await startTestBroker({}, { manualClock: true });
+    const first = await RawClient.connected(broker, 5, { properties: [[prop.receiveMaximum, 1]] });
+    await first.subscribe("$share/g/t", { qos: 1 });
+    const publisher = await RawClient.connected(broker, 5);
+    await publisher.publishAcked("t", "one");
+    await publisher.publishAcked("t", "two", { properties: [[prop.messageExpiryInterval, 2]] });
+    // An earlier member would rightly get the message before it expires.
+    await broker.advance(2500);
+    const second = await RawClient.connected(broker, 5);
+    await second.subscribe("$share/g/t", { qos: 1 });
+    await broker.advance(hangsFor);
+    await first.cut();
+    assert.deepEqual(texts(await everything(broker, second)), ["one"]);
+  });
+}
