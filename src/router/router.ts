@@ -202,15 +202,20 @@ export class Router {
     for (const subscription of all) this.#count(subscription, 1);
   }
 
-  #count({ subscriber, node, group }: Subscription, change: 1 | -1): void {
+  /** Changes the usage of the subscriber's tenant only. Subscribing and unsubscribing do this themselves. */
+  countForTenant({ subscriber: { tenant }, node }: Subscription, change: 1 | -1): void {
+    if (!tenant) return;
+    tenant.subscriptions += change;
+    tenant.subscriptionBytes += change * (node.filter.length - localNameStart(node.filter));
+  }
+
+  #count(subscription: Subscription, change: 1 | -1): void {
+    const { subscriber, node, group } = subscription;
     this.#subscriptionCount += change;
     const isSpanning = spansTenants(node.filter);
     if (isSpanning || subscriber.isInternal === true) this.#uncounted += change;
     if (isSpanning && group !== null) this.#spanningSharedCount += change;
-    if (subscriber.tenant) {
-      subscriber.tenant.subscriptions += change;
-      subscriber.tenant.subscriptionBytes += change * (node.filter.length - localNameStart(node.filter));
-    }
+    this.countForTenant(subscription, change);
   }
 
   #obtainGroup(node: LocalNode, shareName: string): SharedGroup {

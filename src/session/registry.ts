@@ -449,13 +449,14 @@ export class SessionRegistry {
     for (const subscription of many ? subscriptions.shared : subscriptions) {
       this.#dependencies.router.unsubscribe(subscription);
     }
+    if (session.tenant !== null) this.#dependencies.statistics.tenants.changed?.add(session.tenant);
     if (!many) return;
+    if (session.tenant !== null) {
+      // The client may subscribe again at once, so its quota cannot wait for the removal.
+      for (const one of subscriptions) if (one.group === null) this.#dependencies.router.countForTenant(one, -1);
+    }
     const rest = subscriptions[Symbol.iterator]();
-    this.#dependencies.loop.workLater(() => {
-      // The client may be subscribing again on another shard, within the same quota.
-      if (session.tenant !== null) this.#dependencies.statistics.tenants.changed?.add(session.tenant);
-      return this.#unsubscribeSome(rest);
-    });
+    this.#dependencies.loop.workLater(() => this.#unsubscribeSome(rest));
   }
 
   /** Returns true when no subscriptions are left. */
@@ -463,7 +464,10 @@ export class SessionRegistry {
     for (let count = 0; count < subscriptionsPerStep; count++) {
       const next = rest.next();
       if (next.done === true) return true;
-      if (next.value.group === null) this.#dependencies.router.unsubscribe(next.value);
+      if (next.value.group !== null) continue;
+      // The tenant's usage has been reduced in advance.
+      this.#dependencies.router.countForTenant(next.value, 1);
+      this.#dependencies.router.unsubscribe(next.value);
     }
     return false;
   }

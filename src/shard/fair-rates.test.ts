@@ -204,7 +204,9 @@ test("a client at its tenant's max_subscriptions can start again on another shar
   await using broker = new MemoryCluster({ shards: 2, seed: 5, settings, hooks: tenantLogin });
   for (const shard of [0, 1]) {
     const client = await connect(broker, "c", { shard });
-    for (let index = 0; index < 600; index++) client.subscribe(`t/${index}`);
+    const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
+    const entries = Array.from({ length: 600 }, (_, index) => ({ filter: `t/${index}`, ...options }));
+    client.send({ type: "subscribe", packetId: 1, entries, properties: {} });
     await broker.settled();
     assert.equal(broker.shards[shard]?.statistics.tenants.named("acme").subscriptions, 600);
   }

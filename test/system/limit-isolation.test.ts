@@ -37,11 +37,13 @@ writeFileSync(
   `export const hooks = {
     authenticate: ({ userName }) =>
       userName === "acme" ? { kind: "accepted", tenant: "acme", userName, groups: ["meters"] } : null,
-    beforePublish({ topic }, broker) {
+    beforePublish({ topic }) {
       if (topic === "hang") return new Promise(() => {});
-      if (topic === "block") Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120);
-      if (topic === "act") for (let n = 0; n < 50; n++) broker.publish({ topic: "done" }).catch(() => {});
+      if (topic === "block") for (const end = performance.now() + 120; performance.now() < end; );
       return null;
+    },
+    afterPublish({ message: { topic } }, broker) {
+      if (topic === "act") for (let n = 0; n < 50; n++) broker.publish({ topic: "done" }).catch(() => {});
     },
   };`,
 );
