@@ -1,10 +1,17 @@
 // Generates the configuration reference and the JSON Schema for editors from the key schemas.
 
-import { variableOf } from "./environment.ts";
-import { expectation } from "./expectation.ts";
-import { isSection, itemOf, type KeySchema, type KeySchemas, sentence } from "./key-schema.ts";
-import { dotted } from "./problem.ts";
-import { chapters, configSchema } from "./schema.ts";
+import {
+  chapters,
+  configSchema,
+  dotted,
+  expectation,
+  isSection,
+  itemOf,
+  type KeySchema,
+  type KeySchemas,
+  sentence,
+  variableOf,
+} from "../src/config/mod.ts";
 
 /** The reference of all keys, in Markdown. */
 export function configReference(): string {

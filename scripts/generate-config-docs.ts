@@ -1,4 +1,4 @@
-import { configJsonSchema, configReference } from "../src/config/mod.ts";
+import { configJsonSchema, configReference } from "./config-reference.ts";
 
 /** Returns the generated configuration files, keyed by repository path. */
 export function configDocs(): Map<string, string> {

@@ -167,6 +167,10 @@ export class PasswordFileAuthenticator implements Authenticator {
       .digest("hex");
   }
 
+  get isEmpty(): boolean {
+    return this.#file.content.users.size === 0;
+  }
+
   /** @param concurrency the number of hashes that the whole broker runs in parallel */
   async estimateReconnect(concurrency: number): Promise<ReconnectEstimate> {
     const { estimateReconnect } = await import("./checks/reconnect-estimate.ts");

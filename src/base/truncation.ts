@@ -9,7 +9,7 @@ import { bytesOf, type LinedText } from "./text-file.ts";
  */
 export const noUsersLine = "# All users have been removed.";
 
-const lineBreaks: readonly (number | undefined)[] = [0x0a, 0x0d];
+const lineBreaks: ReadonlySet<number | undefined> = new Set([0x0a, 0x0d]);
 
 /** Compares the versions of one file. The rest of a line can be a shorter key, or a rule without its conditions. */
 export class TruncationGuard {
@@ -34,9 +34,9 @@ export class TruncationGuard {
     // If the file never had a final line break, an editor may have shortened its last line.
     const endsInLine =
       bytes.length > 0 &&
-      lineBreaks.includes(whole.at(-1)) &&
-      !lineBreaks.includes(bytes.at(-1)) &&
-      !lineBreaks.includes(whole[bytes.length]);
+      lineBreaks.has(whole.at(-1)) &&
+      !lineBreaks.has(bytes.at(-1)) &&
+      !lineBreaks.has(whole[bytes.length]);
     const endsInBlock = bytes.lastIndexOf("-----BEGIN ") > bytes.lastIndexOf("-----END ");
     if (!endsInLine && !endsInBlock) return text;
     const expected = endsInBlock ? "the end of a PEM block" : "a line break at its end";

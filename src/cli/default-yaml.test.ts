@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 
 import { defaultYaml } from "./default-yaml.ts";
-import { defaultConfig, loadConfig } from "./load-config.ts";
+import { defaultConfig, loadConfig } from "../config/mod.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 
 function loadText(text: string) {

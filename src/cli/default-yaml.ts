@@ -1,7 +1,12 @@
-import { expectation } from "./expectation.ts";
-import { isSection, type KeySchema, type KeySchemas, sentence } from "./key-schema.ts";
-import { chapters } from "./schema.ts";
-import { withDefaults } from "./defaults.ts";
+import {
+  chapters,
+  expectation,
+  isSection,
+  type KeySchema,
+  type KeySchemas,
+  sentence,
+  withDefaults,
+} from "../config/mod.ts";
 
 const width = 100;
 

@@ -1,6 +1,5 @@
 import { AkasaError } from "../base/mod.ts";
-import { variableOf, variables, withEnvironment } from "./environment.ts";
-import { configSchema } from "./schema.ts";
+import { configSchema, variableOf, variables, withEnvironment } from "../config/mod.ts";
 
 /**
  * Returns the values of a configuration with changes from the command line. The result is not validated.

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { acmeDomainsOf } from "./acme.ts";
 import { createConfig, loadConfig } from "./load-config.ts";
-import { withoutSecrets } from "./without-secrets.ts";
 
 const directory = "https://127.0.0.1:9/dir";
 const mqtts = '{ addr: "127.0.0.1:8883" }';
@@ -36,9 +35,4 @@ test("HTTPS without a certificate needs acme", () => {
 test("domains from the environment are normalized as a CA expects them", () => {
   const env = { AKASA_ACME_DOMAINS: "Bücher.test., A.test,a.test", AKASA_ACME_DIRECTORY: directory };
   assert.deepEqual(acmeDomainsOf(loadConfig({ env }).config.acme ?? assert.fail()), ["xn--bcher-kva.test", "a.test"]);
-});
-
-test("the API does not show the arguments of dns_command", () => {
-  const config = createConfig({ acme: { domains: ["a.test"], directory, dns_command: ["update", "CANARY"] } });
-  assert.doesNotMatch(JSON.stringify(withoutSecrets(config)), /CANARY/);
 });

@@ -59,7 +59,7 @@ export { memoryForObjects } from "./memory-defaults.ts";
 export { isMapping, withDefaults } from "./defaults.ts";
 export { patchYaml } from "./patch-yaml.ts";
 export { allHooksOf, type RuleDirectoryFile, ruleFilesIn, ruleReferenceOf } from "./rule-directory.ts";
-export { keyAt, type KeySchema, type KeySchemas, section } from "./key-schema.ts";
+export { isSection, itemOf, keyAt, type KeySchema, type KeySchemas, section, sentence } from "./key-schema.ts";
 export {
   type ConfigProblem,
   type ConfigSource,
@@ -75,9 +75,6 @@ export {
   readSettingsFile,
   settingsError,
 } from "./load-config.ts";
-export { withoutSecrets } from "./without-secrets.ts";
-export { defaultYaml, type DefaultYamlOptions } from "./default-yaml.ts";
-export { configJsonSchema, configReference } from "./reference.ts";
 export type { ConfigWarning } from "./warnings.ts";
 export { durabilityLevels } from "./durability.ts";
 export {
@@ -98,6 +95,9 @@ export {
   referenceAt,
   stringsIn,
 } from "./file-references.ts";
-export { withSettings } from "./with-settings.ts";
-export { variableOf } from "./environment.ts";
+export { variableOf, variables, withEnvironment } from "./environment.ts";
+export { expectation } from "./expectation.ts";
+export { dotted } from "./problem.ts";
+export { chapters, configSchema } from "./schema.ts";
 export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.ts";
+export { keyPaths } from "./validate.ts";

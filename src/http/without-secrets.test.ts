@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { createConfig } from "./load-config.ts";
+import { createConfig } from "../config/mod.ts";
 import { withoutSecrets } from "./without-secrets.ts";
 
 it("a configuration that is shown has no secret in it, and everything else", () => {
@@ -24,4 +24,10 @@ it("a configuration that is shown has no secret in it, and everything else", () 
   assert.match(text, /"password_file":"passwords"/);
   assert.match(text, /"scram_users":\{"ann":"\*\*\*"\}/);
   assert.match(text, /"options":\{"topic":"on"\}/);
+});
+
+it("the API does not show the arguments of dns_command", () => {
+  const directory = "https://127.0.0.1:9/dir";
+  const config = createConfig({ acme: { domains: ["a.test"], directory, dns_command: ["update", "CANARY"] } });
+  assert.doesNotMatch(JSON.stringify(withoutSecrets(config)), /CANARY/);
 });

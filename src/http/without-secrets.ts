@@ -1,7 +1,4 @@
-import { isMapping } from "./defaults.ts";
-import { itemOf, type KeySchema } from "./key-schema.ts";
-import type { Config } from "./config.ts";
-import { configSchema } from "./schema.ts";
+import { type Config, configSchema, isMapping, itemOf, type KeySchema } from "../config/mod.ts";
 
 const hidden = "***";
 

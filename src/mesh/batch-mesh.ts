@@ -15,7 +15,7 @@ import {
   type Journal,
   type Publication,
   type RetainedStore,
-  SharedJournal,
+  isSharedJournal,
   type ForwardedMessage,
 } from "../store/mod.ts";
 import { Announcements } from "./routing/announcements.ts";
@@ -24,6 +24,7 @@ import { BatchReader } from "./link/batch-reader.ts";
 import { Calls } from "./calls.ts";
 import { ClaimClock } from "./handoff/claim-clock.ts";
 import { Claims } from "./handoff/claims.ts";
+import { deliverLeft } from "./handoff/deliver-left.ts";
 import { PauseGuard } from "./handoff/pause-guard.ts";
 import { Peers } from "./handoff/peers.ts";
 import { RouteConfirmations } from "./handoff/route-confirmations.ts";
@@ -145,7 +146,7 @@ export class BatchMesh implements Mesh {
       onReceiptRequest: (shard: number, timestamp: number) =>
         this.#links.get(shard)?.begin(Record.echo).number(timestamp),
     };
-    const journal = dependencies.journal instanceof SharedJournal ? dependencies.journal : null;
+    const journal = isSharedJournal(dependencies.journal) ? dependencies.journal : null;
     this.forwarding = journal === null ? null : new DurableForwarding({ ...forwardingDependencies, journal });
     this.#retained = new RetainedReplication({
       retained,
@@ -226,6 +227,8 @@ export class BatchMesh implements Mesh {
   claim(...claim: Parameters<SessionClaims["claim"]>): void {
     this.#claims.claim(...claim);
   }
+
+  readonly deliverLeft: typeof deliverLeft = deliverLeft;
 
   resumeHandoff(request: ForwardedMessage): Subscriber {
     return this.#claims.resume(request);

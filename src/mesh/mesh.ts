@@ -4,6 +4,7 @@ import type { LimitUpdates } from "./limit-updates.ts";
 import type { OwnInterest, Subscriber } from "../router/mod.ts";
 import type { ForwardedMessage } from "../store/mod.ts";
 import type { RemoteShards, SessionClaims } from "../session/mod.ts";
+import type { deliverLeft } from "./handoff/deliver-left.ts";
 
 /**
  * A shard's connection to the other shards of the broker. All communication between shards goes through the mesh.
@@ -35,6 +36,8 @@ export interface Mesh extends OwnInterest, RemoteShards, SessionClaims {
    * @param left entries that were in transit when the process ended, and had to wait for the other shards
    */
   ready(left: readonly ForwardedMessage[]): void;
+  /** See {@link deliverLeft}. */
+  readonly deliverLeft: typeof deliverLeft;
   /** Continues a handoff to this slot after a crash. Returns the subscriber that stands in for the session. */
   resumeHandoff(request: ForwardedMessage): Subscriber;
   /** Returns false while outgoing handoffs are in progress, whose clients would have to wait if this shard stopped. */

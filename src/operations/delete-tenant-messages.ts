@@ -1,6 +1,6 @@
 import { tenantOf } from "../protocol/mod.ts";
 import type { Publication } from "../store/mod.ts";
-import type { LocalSession } from "./local-session.ts";
+import type { LocalSession } from "../session/mod.ts";
 
 /**
  * Deletes the messages of one tenant from the queue of an in-process client that is offline.

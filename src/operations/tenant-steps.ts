@@ -1,7 +1,8 @@
 // What each shard does when a tenant is suspended or deleted; `tenant-changes.ts` has the order of the steps.
 import { closeLockedTenants } from "../connection/mod.ts";
 import { isStateTopic, qualified, tenantOf, type TopicFilter } from "../protocol/mod.ts";
-import { deleteTenantMessages, type LocalSession, type Session } from "../session/mod.ts";
+import { type LocalSession, type Session } from "../session/mod.ts";
+import { deleteTenantMessages } from "./delete-tenant-messages.ts";
 import type { OperationShard } from "./operation.ts";
 import type { DeletedData, StepResult, TenantStep } from "./tenant-change-args.ts";
 

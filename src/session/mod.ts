@@ -53,4 +53,3 @@ export {
 } from "./tenants.ts";
 export { shareLeft } from "./fair-share.ts";
 export { bytesOf as willBytesOf } from "./will.ts";
-export { deleteTenantMessages } from "./delete-tenant-messages.ts";

@@ -159,6 +159,11 @@ export class SessionRestorer implements StoreVisitor {
     }
   }
 
+  /** True if messages or sessions were on their way between shards when the process stopped. */
+  get hasTransits(): boolean {
+    return this.left.length > 0 || this.#marks.size > 0;
+  }
+
   /**
    * Finds the handoffs that were in progress. Call this after reading the store.
    *

@@ -149,7 +149,7 @@ export class Authenticators {
     const threads = passwordLimits(this.#config).concurrentMax * shardsOf(this.#config);
     const reports: ReconnectReport[] = [];
     for (const [authenticator, link] of this.#links) {
-      if (!(link instanceof PasswordFileAuthenticator)) continue;
+      if (!(link instanceof PasswordFileAuthenticator) || link.isEmpty) continue;
       const estimate = await link.estimateReconnect(Math.min(threads, availableParallelism()));
       const hasAdvice = estimate.slowUsers > 0 && estimate.seconds > 1;
       if (estimate.slowUsers === 0 && estimate.users < reportedUsersMin) continue;

@@ -1,7 +1,7 @@
 // A broker without a configuration file has a flows directory, but usually no flows. Loading the code for flows would
 // cost it time at every start, and memory.
 import { readdirSync } from "node:fs";
-import { isError, pollFiles, type Timer } from "../base/mod.ts";
+import { isError, pollFiles, systemReason, type Timer } from "../base/mod.ts";
 import type { Flows, FlowsDependencies } from "../flow/mod.ts";
 
 /** False if the directory certainly has neither a flow nor a connection. */
@@ -32,7 +32,7 @@ export class DeferredFlows {
       try {
         if (mayHaveFlows(directory)) await this.open();
       } catch (error) {
-        logger.error("cannot open the flows; trying again", { error });
+        logger.error("cannot open the flows; trying again", { problem: systemReason(error) });
       }
     });
   }

@@ -24,7 +24,7 @@ export {
   type RefusedNode,
 } from "./cluster-reading.ts";
 export { openOfflineAccess, problemsInFiles, settleStore } from "./check-files.ts";
-export { type DrainProgress, drainShard, type DrainStep } from "./drain-shard.ts";
+export type { DrainProgress, DrainStep } from "./drain-shard.ts";
 export { BrokerMethods, subscriptionTargets } from "./client-methods.ts";
 export { type BrokerState, Lifetime } from "./lifetime.ts";
 export { isLiveKey, renewedConfig } from "./live-config.ts";

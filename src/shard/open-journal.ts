@@ -9,7 +9,7 @@ import {
   localFlushPolicy,
   LocalJournal,
   MemoryJournal,
-  SharedJournal,
+  loadSharedJournal,
   loadStoreServer,
   skipFlowNumbersIfCopied,
   type StoreServer,
@@ -85,15 +85,16 @@ export interface StoreConnection {
 }
 
 /** The journal of a shard that shares a store. */
-export function sharedJournal(
+export async function sharedJournal(
   { port, shardIndex, lease: memory }: StoreConnection,
   config: Config,
   clock: Clock,
-): Journal {
+): Promise<Journal> {
   const lease = memory === null ? null : new Lease(systemClock, memory);
   const channel = new ThreadPort<ToStore, FromStore>(port);
   const policy = flushPolicyOf(config);
   // Shards exchange messages and sessions through the store, so they cannot keep events in memory.
   const flushPolicy = policy === null ? null : { ...policy, bufferedBytesMax: 0 };
+  const SharedJournal = await loadSharedJournal();
   return new SharedJournal({ port: channel, shardIndex, lease, flushPolicy, clock, pace: systemClock });
 }

@@ -1,6 +1,6 @@
 import type { Random } from "../base/mod.ts";
 import { type Config, destinationsOf } from "../config/mod.ts";
-import { SharedJournal } from "../store/mod.ts";
+import { isSharedJournal } from "../store/mod.ts";
 import type { Streams } from "../streams/mod.ts";
 import type { ShardNode } from "./cluster-flows.ts";
 import type { Shard } from "./shard.ts";
@@ -47,7 +47,7 @@ export class StreamsLoader {
   /** Call after the restore, and before clients connect. */
   async start(config: Config): Promise<void> {
     const { journal } = this.#shard;
-    const slots = journal instanceof SharedJournal ? journal.shardCount : 1;
+    const slots = isSharedJournal(journal) ? journal.shardCount : 1;
     const streams = await this.#streams;
     streams?.restart(this.#node === null ? slots : null);
     // During a rolling change, a failover must not bring back the settings of a node that has not been updated yet.

@@ -1,8 +1,7 @@
 import type { Logger } from "../base/mod.ts";
-import { deliverLeft } from "../mesh/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
 import type { SessionRestorer } from "../session/mod.ts";
-import { type Journal, LocalJournal, SharedJournal } from "../store/mod.ts";
+import { type Journal, LocalJournal, isSharedJournal, type SharedJournal } from "../store/mod.ts";
 import type { Shard } from "./shard.ts";
 
 /**
@@ -24,15 +23,17 @@ async function recordAbsences(restorer: SessionRestorer, journal: LocalJournal |
  * @throws AkasaError `store_damaged`
  */
 export async function restoreShard(shard: Shard, journal: Journal, logger: Logger): Promise<void> {
-  if (!(journal instanceof LocalJournal || journal instanceof SharedJournal)) return;
+  if (!(journal instanceof LocalJournal || isSharedJournal(journal))) return;
   const restorer = shard.restorer();
   await journal.restore(restorer);
   const retainedIsCurrent = shard.mesh?.followRetained();
+  // Most brokers have never had a second shard, and do not need this code.
+  const meshCode = shard.mesh ?? (restorer.hasTransits ? await import("../mesh/mod.ts") : null);
   await restorer.dropDuplicates();
   const { router, dispatcher, mesh } = shard;
   const { log } = journal;
-  const slots = journal instanceof SharedJournal ? journal.indexCount : 1;
-  const left = deliverLeft(restorer.left, { router, dispatcher, log, restorer, mesh, slots });
+  const slots = isSharedJournal(journal) ? journal.indexCount : 1;
+  const left = meshCode?.deliverLeft(restorer.left, { router, dispatcher, log, restorer, mesh, slots }) ?? [];
   for (const topic of restorer.outdated) shard.clearRetained(topic);
   restorer.recordShardIndexes(log);
   restorer.removeMarks(log, slots);

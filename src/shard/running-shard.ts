@@ -2,7 +2,6 @@ import { type Config, completeConfig } from "../config/mod.ts";
 import { eventData, type HookBroker, type HookRunner } from "../hooks/mod.ts";
 import type { CallOperation } from "../operations/mod.ts";
 import type { TransportChoice } from "../transport/mod.ts";
-import { drainShard } from "./drain-shard.ts";
 import type { Broker, BrokerListener, OneShard } from "./start-shard.ts";
 import type { BrokerActions } from "./broker-actions.ts";
 import { withDeprecatedAliases } from "./broker-reading.ts";
@@ -68,8 +67,8 @@ export class RunningShard extends BrokerMethods implements OneShard {
     return this.#dependencies.sources.shard.mesh?.drain() ?? true;
   }
 
-  readonly moveClients: OneShard["moveClients"] = (step) =>
-    Promise.resolve(drainShard(this.#dependencies.sources.shard, step));
+  readonly moveClients: OneShard["moveClients"] = async (step) =>
+    (await import("./drain-shard.ts")).drainShard(this.#dependencies.sources.shard, step);
 
   async setClusterBans(text: string): Promise<void> {
     await this.#dependencies.bans?.setOfCluster(text);

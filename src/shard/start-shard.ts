@@ -13,7 +13,7 @@ import {
 import { acmeFilesOf, type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { AccessRechecks, type RecheckSettings } from "../connection/mod.ts";
-import { type Carrier, loadMesh } from "../mesh/mod.ts";
+import type { Carrier, CreateMesh } from "../mesh/mod.ts";
 import type { FlowsDependencies } from "../flow/mod.ts";
 import {
   type EventOf,
@@ -241,8 +241,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const { transport } = choice;
   const hooks = new HookRunner({ clock, logger, limits: hookLimitsOf(config), disabled: disabledPoints(config) });
   const random = services.random ?? unpredictableRandom();
-  const { carrier } = services;
-  const own = { clock, random, logger, ...(carrier === undefined ? {} : { carrier, createMesh: await loadMesh() }) };
+  const own = { clock, random, logger, ...(await meshServicesOf(services)) };
   const settings = settingsOf(config, descriptors, services.localShards);
   const shard = new Shard(settings, { ...own, hooks, authorizer, journal, transport });
   const { actions } = shard;
@@ -335,6 +334,13 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const parts = { actions, lifetime, sources, listeners, choice, hooks, hookSet, bans, streams };
   const attachWebSocket: Broker["attachWebSocket"] = (server, keys = {}) => listenerSet.attach(server, keys, applied);
   return new RunningShard({ ...parts, certificates, applyConfig, reloadFiles, attachWebSocket });
+}
+
+/** Loads the mesh, which a broker with a single shard does not need. */
+async function meshServicesOf({
+  carrier,
+}: OneShardDependencies): Promise<{ carrier?: Carrier; createMesh?: CreateMesh }> {
+  return carrier === undefined ? {} : { carrier, createMesh: await (await import("../mesh/mod.ts")).loadMesh() };
 }
 
 /** Every cluster node reports client events, even a node without the flows directory. */

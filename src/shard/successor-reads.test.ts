@@ -4,9 +4,11 @@ import { silentLogger, systemClock } from "../base/mod.ts";
 import { topicName } from "../protocol/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { PacedPort, PacedChannel } from "../store/fuzz/paced-ports.ts";
-import { type FromStore, SharedJournal, type ToStore } from "../store/mod.ts";
+import { type FromStore, loadSharedJournal, type ToStore } from "../store/mod.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import { restoreShard } from "./restore-shard.ts";
+
+const SharedJournal = await loadSharedJournal();
 
 // A shard has crashed, and its successor reads the store, which takes a while: what the others do meanwhile stands.
 

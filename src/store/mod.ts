@@ -13,7 +13,6 @@ export { positionEvent } from "./events/position-event.ts";
 export { type FlushPolicy, localFlushPolicy } from "./flush-policy.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
 export { MessageSlab } from "./message-slab.ts";
-export { loadRepair } from "./folder/load-repair.ts";
 export type { RepairResult } from "./folder/repair-store.ts";
 export type { StoreLoss } from "./engine/salvage.ts";
 export { spaceName } from "./events/store-keys.ts";
@@ -22,7 +21,6 @@ export type { JournalDatabase } from "./writer/journal-database.ts";
 export { entriesWithoutStore, formatFile, isDataFolder, prepareDataFolder, storeFolder } from "./folder/data-folder.ts";
 export { DiskStore, type DiskStoreOptions } from "./folder/disk-store.ts";
 export { holdsStore, markCorrupt, openReplica, StoreReplacement } from "./folder/replica-folder.ts";
-export { loadSalvage } from "./folder/load-salvage.ts";
 export { CorruptSnapshot, endsSnapshot, verifiedEntries } from "./writer/snapshot-entries.ts";
 export { LocalJournal, type LocalJournalDependencies } from "./writer/local-journal.ts";
 export type { QueuedMessage } from "./writer/read-all-queues.ts";
@@ -37,12 +35,11 @@ export {
 } from "./writer/store-writer.ts";
 export type { PackedValues } from "./packed-values.ts";
 export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
-export { SharedJournal, type SharedJournalDependencies } from "./ports/shared-journal.ts";
+export type { SharedJournal, SharedJournalDependencies } from "./ports/shared-journal.ts";
 export { SessionDirectory } from "./writer/session-directory.ts";
 export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
-export { loadStoreServer } from "./ports/load-store-server.ts";
 export type { StoreServer } from "./ports/store-server.ts";
 export { ThreadPort } from "./ports/thread-port.ts";
 export {
@@ -127,3 +124,4 @@ export {
   withSkippedNumbers,
 } from "./folder/flow-numbers.ts";
 export type { TenantLock } from "./retained.ts";
+export { isSharedJournal, loadRepair, loadSalvage, loadSharedJournal, loadStoreServer } from "./on-demand.ts";

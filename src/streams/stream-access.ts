@@ -5,7 +5,7 @@ import {
   type Publication,
   readMessage,
   type ReadStreams,
-  SharedJournal,
+  isSharedJournal,
   type StreamCommand,
   timestampAt,
 } from "../store/mod.ts";
@@ -44,7 +44,7 @@ export class StreamAccess {
 
   /** True on a cluster node. */
   get isReplicated(): boolean {
-    return this.#journal instanceof SharedJournal && this.#journal.isReplicated;
+    return isSharedJournal(this.#journal) && this.#journal.isReplicated;
   }
 
   /** True while this node cannot reach a quorum, so that a read with the consistency `all` would wait. */

@@ -32,7 +32,7 @@ export async function runShardThread(
   const store = (): Pick<OneShardDependencies, "openJournal"> => {
     const opened = listener;
     if (opened === null) return {};
-    return { openJournal: (config, { clock }) => Promise.resolve(sharedJournal(opened, config, clock)) };
+    return { openJournal: (config, { clock }) => sharedJournal(opened, config, clock) };
   };
   supervisor.on("message", (message: ToThread) => {
     if (message.kind === "uplink") carrier.uplink = message.port;

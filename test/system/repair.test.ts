@@ -133,7 +133,7 @@ scenario("repair saves a directory of format 3 that is too corrupt to be migrate
     }
   }
   await convertToLevelDb(folder);
-  const [table = ""] = readdirSync(join(folder, "db")).filter((name) => name.endsWith(".ldb"));
+  const table = readdirSync(join(folder, "db")).find((name) => name.endsWith(".ldb")) ?? "";
   {
     await using _ = await openLevelDb(folder);
     assert.match((await akasa("repair", folder).finished).errors, /another process uses/);

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 
-import { defaultYaml } from "../../config/mod.ts";
+import { defaultYaml } from "../default-yaml.ts";
 
 /** `akasa default-config` */
 export function addDefaultConfig(program: Command): void {

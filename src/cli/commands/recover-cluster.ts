@@ -18,8 +18,8 @@ export async function recoverCluster({
   const { cluster, node_id: nodeId } = config;
   if (cluster === null) throw new CommandError(ExitCode.config, `${file}: has no cluster section`);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId });
-  const { openClusterRecovery } = await import("../../broker/mod.ts");
-  const recovery = await openClusterRecovery({ ...config, cluster }, { clock: systemClock, logger });
+  const { ClusterRecovery } = await import("../../cluster/mod.ts");
+  const recovery = await ClusterRecovery.open({ ...config, cluster }, { clock: systemClock, logger });
   try {
     const { report } = recovery;
     const { node, lost } = report;

@@ -22,8 +22,8 @@ function isUnfinished(path: string): boolean {
 
 /** @throws AkasaError `usage` unless the directory is missing, has no store, or is from an unfinished restore */
 export async function checkRestoreTarget(path: string): Promise<void> {
-  const leftovers = [...entriesWithoutStore, ...(isUnfinished(path) ? [stagingFolder, ...movedEntries] : [])];
-  if (!existsSync(path) || withoutSystemEntries(await readdir(path)).every((name) => leftovers.includes(name))) return;
+  const leftovers = new Set([...entriesWithoutStore, ...(isUnfinished(path) ? [stagingFolder, ...movedEntries] : [])]);
+  if (!existsSync(path) || withoutSystemEntries(await readdir(path)).every((name) => leftovers.has(name))) return;
   const advice = "a restore never overwrites data; set data_dir to a new directory";
   throw new AkasaError("usage", `data_dir: ${path} is not empty: ${advice}`);
 }

@@ -1,6 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
-import { clientListeners, type Config, namedAuthenticators, withoutSecrets } from "../../config/mod.ts";
+import { clientListeners, type Config, namedAuthenticators } from "../../config/mod.ts";
+import { withoutSecrets } from "../without-secrets.ts";
 import { type ConfiguredFiles, configOf } from "../files/configured-files.ts";
 import type { PolledFile } from "../files/file-problems.ts";
 import { textBytesMax } from "../files/rule-changes.ts";

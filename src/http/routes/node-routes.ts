@@ -1,6 +1,7 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
-import { type Broker, formatVersions } from "../../broker/mod.ts";
+import { type Broker } from "../../broker/mod.ts";
+import { formatVersions } from "../format-versions.ts";
 import type { Config } from "../../config/mod.ts";
 import type { ConfigControl } from "../config-control.ts";
 import type { Build } from "../../telemetry/mod.ts";

@@ -6,7 +6,8 @@ import {
   type FromStore,
   DiskStore,
   SessionDirectory,
-  SharedJournal,
+  loadSharedJournal,
+  type SharedJournal,
   loadStoreServer,
   type StoreServer,
   StoreWriter,
@@ -18,6 +19,7 @@ import { type ClusterOptions, MemoryCluster } from "./memory-cluster.ts";
 import type { MemoryClient } from "./memory-client.ts";
 
 const Server = await loadStoreServer();
+const Journal = await loadSharedJournal();
 
 /** Options of a {@link DurableCluster}. */
 export interface DurableClusterOptions extends Pick<ClusterOptions, "hooks" | "authorizer"> {
@@ -175,6 +177,6 @@ function linkTo(server: StoreServer, shardIndex: number, clock: ManualClock): St
   for (const forwarding of ways) forwarding.onSent = () => void setImmediate(() => forwarding.step());
   const [storeEnd, shardEnd] = PacedPort.pair<FromStore, ToStore>(ways);
   server.attach(shardIndex, storeEnd);
-  const journal = new SharedJournal({ port: shardEnd, shardIndex, lease: server.lease, clock, pace: systemClock });
+  const journal = new Journal({ port: shardEnd, shardIndex, lease: server.lease, clock, pace: systemClock });
   return { journal, answers: ways[0] };
 }

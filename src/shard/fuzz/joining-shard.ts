@@ -34,3 +34,5 @@ export class JoiningShard {
     this.isStarted = true;
   }
 }
+
+export { drainShard } from "../drain-shard.ts";

@@ -13,8 +13,7 @@ import { type CheckpointHeader, RunReader, type RunReaderOptions } from "./run-r
 import { RunWriter } from "./run-writer.ts";
 import type { OnCorrupt } from "./runs.ts";
 import { segmentsSchema, SegmentWriter } from "./segment-files.ts";
-import { pageBytes } from "./sqlite-pages.ts";
-import { openSqlite, translated } from "./sqlite.ts";
+import { openSqlite, pageBytes, translated } from "./sqlite.ts";
 
 /** The name of the database in the store's directory. */
 export const checkpointFile = "checkpoint.sqlite";

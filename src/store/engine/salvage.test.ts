@@ -10,8 +10,7 @@ import { checkpointFile } from "./checkpoint-database.ts";
 import { entriesOf, type Entry } from "./database.ts";
 import { EntryList } from "./entries.ts";
 import { salvage, type StoreLoss } from "./salvage.ts";
-import { pageBytes } from "./sqlite-pages.ts";
-import { openSqlite } from "./sqlite.ts";
+import { openSqlite, pageBytes } from "./sqlite.ts";
 
 /** Each session has a row of its own, and every tenth row has overflow pages. */
 function entryOf(session: number): Entry {

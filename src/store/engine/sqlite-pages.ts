@@ -1,9 +1,7 @@
 // Reads the rows of a damaged SQLite file page by page (https://www.sqlite.org/fileformat.html). SQLite itself reads
 // nothing from a file that is truncated or has a corrupt first page, and no row below a corrupt interior page.
 import { closeSync, existsSync, fstatSync, openSync, readSync } from "node:fs";
-
-/** The page size of every checkpoint. */
-export const pageBytes = 4096;
+import { pageBytes } from "./sqlite.ts";
 
 /** The first byte of a leaf page of a table. */
 const tableLeaf = 13;
@@ -41,8 +39,8 @@ export class SqlitePages implements Disposable {
 
   /**
    * Yields the rows of the leaf pages.
-   * @param pages `used` for the pages that the pointer map lists as parts of a table; `unmapped` for the pages whose role
-   *   is lost, which may be free pages with deleted rows
+   * @param pages `used` for the pages that the pointer map lists as parts of a table; `unmapped` for the pages whose
+   * role   is lost, which may be free pages with deleted rows
    */
   *rows(pages: "used" | "unmapped"): Generator<PageRow> {
     for (let mapNumber = 2; mapNumber < this.#count; mapNumber += mapInterval) {

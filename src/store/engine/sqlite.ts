@@ -49,3 +49,6 @@ export function translated(error: unknown): unknown {
 function resultCodeOf(error: unknown): number {
   return isError(error) && "errcode" in error && typeof error.errcode === "number" ? error.errcode : 0;
 }
+
+/** The page size of every checkpoint. */
+export const pageBytes = 4096;

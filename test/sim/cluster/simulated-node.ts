@@ -13,7 +13,7 @@ import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
 import {
   type FromStore,
-  SharedJournal,
+  loadSharedJournal,
   loadStoreServer,
   type StoreServer,
   StoreWriter,
@@ -34,6 +34,7 @@ import type { SimulatedVersions } from "./lifecycle-faults.ts";
 import { copyIfBehind, type Machine, retentionOf, type RetentionParts } from "./simulated-retention.ts";
 
 const Server = await loadStoreServer();
+const SharedJournal = await loadSharedJournal();
 
 /** Log messages that report an internal error or lost data. */
 const fatalMessage = /\bbug\b|internal error|(?:cannot|could not) be read|read failed|has lost|messages lost/;

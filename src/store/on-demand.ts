@@ -1,0 +1,30 @@
+// Loads the parts of the store that most brokers never use, so that they cost nothing at a start.
+import type { repairStore } from "./folder/repair-store.ts";
+import type * as Salvage from "./folder/salvage-replica.ts";
+import type { SharedJournal } from "./ports/shared-journal.ts";
+import type { StoreServer } from "./ports/store-server.ts";
+
+/** For `akasa repair`. */
+export async function loadRepair(): Promise<typeof repairStore> {
+  return (await import("./folder/repair-store.ts")).repairStore;
+}
+
+/** For a cluster node with corrupt data. */
+export function loadSalvage(): Promise<typeof Salvage> {
+  return import("./folder/salvage-replica.ts");
+}
+
+/** For a broker with several shards. */
+export async function loadStoreServer(): Promise<typeof StoreServer> {
+  return (await import("./ports/store-server.ts")).StoreServer;
+}
+
+/** For a broker with several shards. */
+export async function loadSharedJournal(): Promise<typeof SharedJournal> {
+  return (await import("./ports/shared-journal.ts")).SharedJournal;
+}
+
+/** Like `instanceof`, but needs no loaded class. */
+export function isSharedJournal(journal: object): journal is SharedJournal {
+  return "indexCount" in journal;
+}
