@@ -38,7 +38,10 @@ export async function* salvage(folder: string, losses: StoreLoss[]): AsyncGenera
   const files = new FolderLogFiles(folder);
   const existing = await files.list();
   const first = header?.firstLog ?? existing[0] ?? 1;
-  for (let file = first; file <= Math.max(first, ...existing); file++) {
+  // A run of missing files is one loss. A stray file with a high number must not cause millions.
+  const later = existing.filter((file) => file >= first);
+  const numbers = new Set([first, ...later.flatMap((file) => (file > first ? [file - 1, file] : []))]);
+  for (const file of [...numbers].toSorted((one, other) => one - other)) {
     const bytes = await files.read(file).catch(() => null);
     if (bytes === null) losses.push({ kind: "log", file: files.pathOf(file), bytes: null });
     for (let offset = 0; bytes !== null && offset < bytes.length;) {
