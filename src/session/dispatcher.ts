@@ -363,7 +363,8 @@ export class Dispatcher {
     if (!publication.durable) return route.direct.some(recorded);
     const { remote } = route;
     const otherShards = remote !== null && (remote.persistent.length > 0 || remote.groups.length > 0);
-    return otherShards || route.shared.length > 0 || route.direct.some(recorded);
+    const mayRecord = (group: SharedGroup): boolean => group.crossShard !== null || group.members.some(recorded);
+    return otherShards || route.shared.some(mayRecord) || route.direct.some(recorded);
   }
 
   /** Returns true if a retained message does not make a full store larger. */

@@ -22,6 +22,9 @@ import type { SessionState } from "./session-state.ts";
 import { WillPublisher } from "./will-publisher.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 
+/** The minimum pause between two searches for expired messages. A search reads all queues of offline clients. */
+const expiryPauseMilliseconds = 2000;
+
 /** Dependencies of {@link SessionRegistry}. */
 export interface RegistryDependencies {
   readonly router: Router;
@@ -76,6 +79,8 @@ export class SessionRegistry {
   readonly #stalledMembers: StalledMembers;
   /** The last of the long reads, which run one after the other. */
   #longRead = Promise.resolve();
+  /** When a full store is next searched for expired messages; infinity during a search. */
+  #expirySearchAt = 0;
 
   constructor(dependencies: RegistryDependencies) {
     this.#stalledMembers = new StalledMembers(dependencies);
@@ -282,6 +287,23 @@ export class SessionRegistry {
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
     this.#stalledMembers.onTick(now);
+    if (this.#dependencies.journal.onlyDeletes === true && now >= this.#expirySearchAt) void this.#removeExpired(now);
+  }
+
+  async #removeExpired(startedAt: number): Promise<void> {
+    const { loop, onUnreadable } = this.#dependencies;
+    this.#expirySearchAt = Infinity;
+    for (const session of this.clients()) {
+      const { durable } = session;
+      if (session.online || durable === null || durable.messages === 0) continue;
+      const isCurrent = (): boolean => !this.#stopping && this.get(session.clientId) === session;
+      try {
+        await (await import("./remove-expired.ts")).removeExpired(session, durable, this.#context, isCurrent);
+      } catch (error) {
+        if (!this.#stopping) onUnreadable(session, error);
+      }
+    }
+    this.#expirySearchAt = loop.now() + Math.max(expiryPauseMilliseconds, 4 * (loop.now() - startedAt));
   }
 
   /** Resumes the sessions that were waiting for a commit. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
 import { startTestApi } from "../kit/api-under-test.ts";
-import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { prop, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
 import { eventually } from "./cluster-processes.ts";
 import { persistent } from "./persistent.ts";
@@ -69,6 +69,18 @@ for (const shards of [1, 2]) {
     await late.expectNothing();
   });
 
+  scenario(`a full store recovers when the messages for an offline client expire (shards: ${shards})`, async () => {
+    await using running = await start();
+    await goOffline(running, "away");
+    const publisher = await RawClient.connected(running, 5);
+    await publisher.publishAcked("away", "lasting");
+    const options = { qos: 1, properties: [[prop.messageExpiryInterval, 2]] } as const;
+    while ((await publisher.publishAcked("away", randomBytes(100_000), options)).reasonCode !== 0x97);
+    await recovers(running);
+    const back = await RawClient.connected(running, 5, persistent(5, "away"));
+    assert.equal(String((await back.receive()).payload), "lasting");
+  });
+
   scenario(`a full store recovers when the large one of two queues is fetched (shards: ${shards})`, async () => {
     await using running = await start();
     for (const clientId of ["small", "large", "idle"]) await goOffline(running, clientId);
@@ -88,6 +100,16 @@ for (const shards of [1, 2]) {
     for (let number = 0; number < 200; number++) assert.equal(String((await small.receive()).payload), String(number));
   });
 }
+
+scenario("a full store serves a shared subscription whose members have no persistent session", async () => {
+  const settings = { durability: "local", data_dir: temporaryFolder("full"), max_store_bytes, shards: 1 } as const;
+  await using running = await startRunningBroker(settings);
+  const [publisher, worker] = [await RawClient.connected(running, 5), await RawClient.connected(running, 5)];
+  await worker.subscribe("$share/g/jobs", { qos: 1 });
+  await fill(publisher, (number) => `kept/${number}`, true);
+  assert.equal((await publisher.publishAcked("jobs", "job")).reasonCode, 0);
+  assert.equal(String((await worker.receive()).payload), "job");
+});
 
 scenario(
   "a disk that an offline queue has filled is free again after the queue is fetched",
