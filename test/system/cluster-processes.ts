@@ -190,9 +190,14 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** What `akasa cluster` says, asked of the node with the API. */
-  async command(...words: readonly string[]): Promise<string> {
+  command(...words: readonly string[]): Promise<string> {
+    return this.akasa("cluster", ...words);
+  }
+
+  /** Runs a command against the node with the API, and returns its output. */
+  async akasa(...words: readonly string[]): Promise<string> {
     const { site, key } = this.#parts;
-    const argv = [globalThis.process.execPath, main, "cluster", ...words, "--key", key, "--url", `http://${site.http}`];
+    const argv = [globalThis.process.execPath, main, ...words, "--key", key, "--url", `http://${site.http}`];
     const { output, errors } = await start(site, null, argv).finished;
     assert.equal(errors, "");
     return output;

@@ -38,9 +38,9 @@ scenario(
         // An earlier value may still be retained.
         while (!(await texts()).includes("2"));
       }
-      await nodes.command("tenants", "suspend", "acme");
+      await nodes.akasa("tenants", "suspend", "acme");
       for (const node of [0, 1]) await assert.rejects(nodes.client(node, { clientId: "c", username: "acme" }));
-      assert.match(await nodes.command("tenants", "delete", "acme", "--yes"), /sessions: 2, retained messages: \d/);
+      assert.match(await nodes.akasa("tenants", "delete", "acme", "--yes"), /sessions: 2, retained messages: \d/);
       for (const node of [0, 1]) {
         await using customer = await nodes.client(node, { clientId: "c", username: "acme" });
         await customer.client.subscribeAsync("state", { qos: 1 });
