@@ -113,6 +113,8 @@ const impossible = [
   "POST /cluster/nodes",
   "DELETE /cluster/nodes/{name}",
   "GET /backup",
+  // This broker's configuration decides on anonymous clients; first-start.test.ts covers the route.
+  "PUT /anonymous-access",
   // These need the If-Match header; access-routes.test.ts covers them.
   "PUT /access",
   "PUT /access/rules/{line}",
