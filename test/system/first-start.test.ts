@@ -87,3 +87,18 @@ scenario(
   },
   within,
 );
+
+scenario(
+  "without a configuration, the first flow starts when its file appears",
+  async () => {
+    using folder = new UserFolder();
+    await using broker = await folder.start();
+    writeFileSync(join(folder.path, "akasa-data/managed/flows/copy.yaml"), `from: ["in"]\nto: { topic: "'out'" }\n`);
+    await eventually(async () => assert.match(await folder.akasa("flows", "list"), /^copy .*running/m));
+    await using device = await MqttJs.connected(broker, 5);
+    await device.client.subscribeAsync("out");
+    await device.client.publishAsync("in", "21", { qos: 1 });
+    assert.equal((await device.receive(1))[0]?.text, "21");
+  },
+  within,
+);

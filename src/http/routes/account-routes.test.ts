@@ -92,7 +92,7 @@ describe("/api/v1/logins", () => {
     assert.deepEqual(await api.json("/session", { headers: third }), account);
     assert.equal(await outcome(api, path, { method: "DELETE" }), "204");
     assert.equal(await outcome(api, "/session", { headers: third }), "401 no-key");
-    assert.equal(readFileSync(api.usersFile, "utf8"), "# staff\n");
+    assert.equal(readFileSync(api.usersFile, "utf8"), "# staff\n# All users have been removed.\n");
   });
 
   it("names the setting of a file that cannot be written", async () => {

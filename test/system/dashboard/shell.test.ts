@@ -11,53 +11,58 @@ import { scenario } from "../scenario.ts";
 
 const browser = dashboardBrowser();
 
-scenario("each page shows the broker's activity, without errors or accessibility violations", async () => {
-  await using api = await startTestApi();
-  const meter = await RawClient.connected(api.admin, 5, { clientId: "<b>meter</b>" });
-  await meter.subscribe("plant/#");
-  await using dashboard = await browser.open(api.admin.url);
-  const { page } = dashboard;
-  await logIn(page, api.keys.admin);
-  await page.getByText("All systems healthy.").or(page.getByRole("status").getByText("since")).first().waitFor();
-  assert.deepEqual(await dashboard.faults(), []);
+scenario(
+  "each page shows the broker's activity, without errors or accessibility violations",
+  async () => {
+    await using api = await startTestApi();
+    const meter = await RawClient.connected(api.admin, 5, { clientId: "<b>meter</b>" });
+    await meter.subscribe("plant/#");
+    await using dashboard = await browser.open(api.admin.url);
+    const { page } = dashboard;
+    await logIn(page, api.keys.admin);
+    await page.getByText("All systems healthy.").or(page.getByRole("status").getByText("since")).first().waitFor();
+    assert.deepEqual(await dashboard.faults(), []);
 
-  await goTo(page, "Clients");
-  await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
-  assert.deepEqual(await dashboard.faults(), []);
+    await goTo(page, "Clients");
+    await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
+    assert.deepEqual(await dashboard.faults(), []);
 
-  await page.getByRole("button", { name: "Trace <b>meter</b>" }).click();
-  await page.getByText("No events since").waitFor();
-  await meter.publishAcked("plant/own", "<i>42</i>");
-  await page.getByRole("cell", { name: "<i>42</i>" }).first().waitFor();
-  await meter.receive();
+    await page.getByRole("button", { name: "Trace <b>meter</b>" }).click();
+    await page.getByText("No events since").waitFor();
+    await meter.publishAcked("plant/own", "<i>42</i>");
+    await page.getByRole("cell", { name: "<i>42</i>" }).first().waitFor();
+    await meter.receive();
 
-  await goTo(page, "Messages");
-  await page.getByRole("form", { name: "Publish" }).getByLabel("Topic", { exact: true }).fill("plant/hall");
-  await page.getByLabel("Payload").fill("warm");
-  await page.getByRole("button", { name: "Publish" }).click();
-  await page.getByText("Sent to subscribers.").waitFor();
-  assert.equal((await meter.receive()).payload.toString(), "warm");
-  assert.deepEqual(await dashboard.faults(), []);
+    await goTo(page, "Messages");
+    await page.getByRole("form", { name: "Publish" }).getByLabel("Topic", { exact: true }).fill("plant/hall");
+    await page.getByLabel("Payload").fill("warm");
+    await page.getByRole("button", { name: "Publish" }).click();
+    await page.getByText("Sent to subscribers.").waitFor();
+    assert.equal((await meter.receive()).payload.toString(), "warm");
+    assert.deepEqual(await dashboard.faults(), []);
 
-  await goTo(page, "Topics");
-  await page.getByRole("searchbox").fill("plant/hall");
-  await page.getByRole("treeitem", { name: "plant/hall" }).click();
-  await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
-  assert.deepEqual(await dashboard.faults(), []);
+    await goTo(page, "Topics");
+    await page.getByRole("searchbox").fill("plant/hall");
+    await page.getByRole("treeitem", { name: "plant/hall" }).click();
+    await page.getByRole("rowheader", { name: "<b>meter</b>" }).waitFor();
+    assert.deepEqual(await dashboard.faults(), []);
 
-  await goTo(page, "Clients");
-  await page.getByRole("button", { name: "Disconnect <b>meter</b>" }).click();
-  await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
-  await goTo(page, "Events");
-  await page.getByText("ended because an operator or a hook closed it").waitFor();
-  assert.deepEqual(await dashboard.faults(), []);
-  // A feature that is not configured causes no error either.
-  await goTo(page, "Access");
-  await page.getByText("Set auth.password_file in the configuration").waitFor();
-  await goTo(page, "Nodes");
-  await page.getByText("This broker is not part of a cluster.").waitFor();
-  assert.deepEqual(dashboard.errors, []);
-});
+    await goTo(page, "Clients");
+    await page.getByRole("button", { name: "Disconnect <b>meter</b>" }).click();
+    await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();
+    await goTo(page, "Events");
+    await page.getByText("ended because an operator or a hook closed it").waitFor();
+    assert.deepEqual(await dashboard.faults(), []);
+    // A feature that is not configured causes no error either.
+    await goTo(page, "Access");
+    await page.getByText("Set auth.password_file in the configuration").waitFor();
+    await goTo(page, "Nodes");
+    await page.getByText("This broker is not part of a cluster.").waitFor();
+    assert.deepEqual(dashboard.errors, []);
+  },
+  // The accessibility check of each page takes seconds.
+  { within: 240_000 },
+);
 
 scenario("the dashboard is available in Chinese and fits a phone", async () => {
   await using api = await startTestApi();
