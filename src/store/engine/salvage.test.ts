@@ -91,7 +91,7 @@ describe("the salvage of a checkpoint", () => {
   });
 });
 
-it("a salvage leaves out a value that was corrupt before the engine got it", async () => {
+it("a salvage omits a value that was corrupt before the engine got it", async () => {
   using folder = testFolder();
   const store = await DiskStore.open(folder.path);
   await store.fill([[numberKey(KeySpace.session, 9), entryOf(9)[1]], entryOf(1)]);
