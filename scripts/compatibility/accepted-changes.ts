@@ -21,4 +21,10 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     "route POST /api/v1/messages body: now requires topic": "the single-message form is now documented",
     "route GET /api/v1/events 200: now requires handling type object": "the unchanged events now have a schema",
   },
+  "690a1324": Object.fromEntries(
+    ["tenant", "url", "key", "cafile", "json"].map((flag) => [
+      `command akasa tenants --${flag}: removed`,
+      "list, the default subcommand, takes the flag",
+    ]),
+  ),
 };

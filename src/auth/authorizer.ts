@@ -72,7 +72,7 @@ export interface ExternalAccess {
   /** Returns permissions that allow what either the external rights or `configured` allow. */
   extend(configured: Permissions): Permissions;
   /** Looks up the decision for the next {@link explain}, unless it is cached. */
-  prepare(question: AccessQuestion): Promise<void>;
+  prepare?(question: AccessQuestion): Promise<void>;
   /** Explains the external decision from cached results. */
   explain(question: Exclude<AccessQuestion, { readonly action: "connect" }>): AccessAnswer;
 }

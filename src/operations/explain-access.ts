@@ -13,7 +13,7 @@ export async function explainAccess(
   question: AccessQuestion,
   { hidesRuleText = false }: RuleVisibility,
 ): Promise<AccessAnswer> {
-  await principal.identity.externalAccess?.prepare(question);
+  await principal.identity.externalAccess?.prepare?.(question);
   const { allowed, explanation, summary = explanation, isFinal = false } = authorizer.explain(principal, question);
   return { allowed, explanation: hidesRuleText ? summary : explanation, isFinal };
 }

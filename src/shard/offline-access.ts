@@ -65,7 +65,7 @@ export async function openOfflineAccess(config: Config, client: AssumedClient): 
     ban,
     doubt,
     async explain(question) {
-      await principal.identity.externalAccess?.prepare(question);
+      await principal.identity.externalAccess?.prepare?.(question);
       return authorizer.explain(principal, question);
     },
     [Symbol.dispose]: () => owned.dispose(),

@@ -55,7 +55,10 @@ scenario(
     assert.deepEqual(await dashboard.faults(), []);
     // A feature that is not configured causes no error either.
     await goTo(page, "Access");
-    await page.getByText("Set auth.password_file in the configuration").waitFor();
+    await page
+      .getByText(/managed_files: true|AKASA_MANAGED_FILES=true/)
+      .first()
+      .waitFor();
     await goTo(page, "Nodes");
     await page.getByText("This broker is not part of a cluster.").waitFor();
     assert.deepEqual(dashboard.errors, []);
