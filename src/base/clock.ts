@@ -96,9 +96,13 @@ export class ManualClock implements Clock {
     this.#now += milliseconds;
   }
 
-  /** Advances the time and runs, in order, every timer that becomes due. */
+  /**
+   * Advances the time and runs, in order, every timer that becomes due. An advance of more than two weeks runs at most
+   * one timer per five seconds until its last day, because it would otherwise run tens of millions.
+   */
   advance(milliseconds: number): void {
     const target = this.#now + milliseconds;
+    const coarseUntil = milliseconds > 14 * 86_400_000 ? target - 86_400_000 : -Infinity;
     for (;;) {
       let next: ManualTimer | undefined;
       for (const timer of this.#timers) {
@@ -106,7 +110,7 @@ export class ManualClock implements Clock {
       }
       if (next === undefined) break;
       next.cancel();
-      this.#now = Math.max(this.#now, next.due);
+      this.#now = Math.max(this.#now + (this.#now < coarseUntil ? 5000 : 0), next.due);
       next.run();
     }
     this.#now = target;
