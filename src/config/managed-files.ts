@@ -68,7 +68,7 @@ export function withAnonymousFile(config: Config, given: unknown): Config {
   return { ...config, auth: { ...auth, enable: true }, anonymous_file: pathOf(config, "anonymous") };
 }
 
-/** True if a start or `akasa init` has created the managed files. Their directory alone may be that of `flows_dir`. */
+/** True if a start or `akasa init` has created the managed files. `flows_dir` alone can create their directory. */
 export function hasManagedFiles(config: Pick<Config, "data_dir">): boolean {
   return (["access", "anonymous", "passwords"] as const).some((file) => existsSync(pathOf(config, file)));
 }

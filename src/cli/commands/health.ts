@@ -25,7 +25,7 @@ export function addHealth(program: Command): void {
   program
     .command("health")
     .description("Check the health of a local broker, for container health checks.")
-    .option("-c, --config <file>", "the broker's configuration file (default: that of the local broker)")
+    .option("-c, --config <file>", "the broker's configuration file (default: the file in use)")
     .addHelpText("after", more)
     .action(async ({ config: file }: { readonly config?: string }) => {
       const problem = await healthProblem(loadConfigFile(file ?? fileOfLocalBroker()).config, timeoutMilliseconds);
