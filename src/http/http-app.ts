@@ -4,6 +4,7 @@ import { type Clock, defaultValuesMax, exceedsValues, type Logger, nameOfPart } 
 import { deriveBodyLimits } from "./body-limit.ts";
 import type { Health } from "./health.ts";
 import type { Metrics } from "../telemetry/mod.ts";
+import { lazyCompilers } from "./lazy-schemas.ts";
 import { oneAtATime } from "./one-at-a-time.ts";
 import { Problem } from "./problem.ts";
 
@@ -59,6 +60,7 @@ export async function createHttpApp({
     routerOptions: { maxParamLength: headerBytesMax },
     // Reject unknown keys instead of silently removing them.
     ajv: { customOptions: { removeAdditional: false } },
+    schemaController: { compilersFactory: lazyCompilers() },
     frameworkErrors: (error, { url }, reply) => sendMalformedUrl(error, url, reply as unknown as FastifyReply),
     http: {
       maxHeaderSize: headerBytesMax,
