@@ -1,7 +1,7 @@
 // Tells operators while the broker as a whole turns new connections away.
 import { closeSync, openSync } from "node:fs";
 import { devNull } from "node:os";
-import type { Logger } from "../base/mod.ts";
+import { type Logger, systemClock } from "../base/mod.ts";
 
 /** The broker-wide conditions under which new connections are refused, and their descriptions for operators. */
 export const refusalCauses = {
@@ -30,6 +30,8 @@ export class RefusalWatch {
   readonly #seenAt = new Map<RefusalCause, number>();
   #nextPoll = 0;
   #polledConnections = 0;
+  #probedAt = -Infinity;
+  #lacksDescriptors = false;
 
   /** @param poll returns the limit that would refuse a connection now, without system calls */
   constructor(logger: Logger, poll: () => RefusalCause | null) {
@@ -51,7 +53,7 @@ export class RefusalWatch {
   tick(now: number, accepted: number): void {
     // Without a descriptor, the kernel or libuv drops a connection unseen. So check after each accept, and rarely else.
     const isDue = now >= this.#nextPoll;
-    if ((isDue || accepted !== this.#polledConnections) && lacksDescriptors()) this.note("openFiles", now);
+    if (isDue || accepted !== this.#polledConnections) this.#probeDescriptors(now);
     this.#polledConnections = accepted;
     if (!isDue) return;
     this.#nextPoll = now + pollMilliseconds;
@@ -63,6 +65,16 @@ export class RefusalWatch {
       this.#seenAt.delete(ended);
       this.#logger.info("no longer refusing new connections", { reason: refusalCauses[ended] });
     }
+  }
+
+  /** Reuses a result for a millisecond of real time, because a manual clock runs thousands of ticks in a burst. */
+  #probeDescriptors(now: number): void {
+    const realNow = systemClock.now();
+    if (realNow >= this.#probedAt + 1) {
+      this.#probedAt = realNow;
+      this.#lacksDescriptors = lacksDescriptors();
+    }
+    if (this.#lacksDescriptors) this.note("openFiles", now);
   }
 }
 
