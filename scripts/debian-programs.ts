@@ -41,9 +41,9 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/sbin/nginx"),
   },
   {
-    debianPackage: "chromium",
+    debianPackage: "chromium-headless-shell",
     usedFor: "tests with a browser",
-    isInstalled: () => existsSync("/usr/bin/chromium"),
+    isInstalled: () => existsSync("/usr/lib/chromium/chromium-headless-shell"),
   },
   {
     debianPackage: "etcd-server",

@@ -5,7 +5,7 @@ import { type Browser, chromium, type Page } from "playwright-core";
 import { buildDashboard } from "../../scripts/build-dashboard.ts";
 import { SkipTest } from "./skip-test.ts";
 
-const program = "/usr/bin/chromium";
+const program = "/usr/lib/chromium/chromium-headless-shell";
 /** Names that end in .test lead to this machine, without the privileges that browsers give to localhost. */
 const args = ["--host-resolver-rules=MAP *.test 127.0.0.1", "--no-proxy-server"];
 const checker = createRequire(import.meta.url).resolve("axe-core/axe.min.js");
@@ -45,7 +45,8 @@ export class DashboardBrowser implements AsyncDisposable {
     url: string,
     size: { readonly width: number; readonly height: number } = { width: 1200, height: 900 },
   ): Promise<DashboardPage> {
-    if (!existsSync(program)) throw new SkipTest(`${program} is not installed (Debian package chromium)`);
+    if (!existsSync(program))
+      throw new SkipTest(`${program} is not installed (Debian package chromium-headless-shell)`);
     const browser = await (this.#browser ??= chromium.launch({ executablePath: program, args }));
     const context = await browser.newContext({ viewport: size, locale: "en-GB" });
     const page = await context.newPage();

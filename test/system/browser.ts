@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { text } from "node:stream/consumers";
 import { run, SkipTest, type TestCertificate, temporaryFolder } from "../kit/mod.ts";
 
-const program = "/usr/bin/chromium";
+const program = "/usr/lib/chromium/chromium-headless-shell";
 const bundle = fileURLToPath(import.meta.resolve("mqtt/dist/mqtt.min"));
 
 /**
@@ -15,7 +15,7 @@ const bundle = fileURLToPath(import.meta.resolve("mqtt/dist/mqtt.min"));
  * Of certificates only that of the test is accepted. Throws SkipTest where there is no Chromium.
  */
 export async function inBrowser(script: string, trusted: TestCertificate): Promise<unknown> {
-  if (!existsSync(program)) throw new SkipTest(`${program} is not installed (Debian package chromium)`);
+  if (!existsSync(program)) throw new SkipTest(`${program} is not installed (Debian package chromium-headless-shell)`);
   const reported = Promise.withResolvers<string>();
   const server = createServer((request, response) => {
     if (request.url === "/mqtt.js") response.setHeader("content-type", "text/javascript").end(readFileSync(bundle));
