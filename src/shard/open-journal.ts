@@ -36,7 +36,10 @@ async function openStore({ data_dir }: Config, logger: Logger): Promise<DiskStor
   const store = await DiskStore.open(data_dir, {
     logger,
     // A torn write is not corruption: it was never acknowledged.
-    onInterrupted: (write) => logger.warn("store ignored an incomplete last write", { ...write }),
+    onInterrupted: (write) => {
+      if (write.lostBytes === undefined) logger.warn("store ignored an incomplete last write", { ...write });
+      else logger.error("store lost acknowledged data: its commit log is truncated or corrupt", { ...write });
+    },
   });
   await skipFlowNumbersIfCopied(store).catch(() => {
     // The restore reports corruption, and the first commit a failing disk. The next start checks again.

@@ -1,7 +1,7 @@
 import { assert } from "../../base/mod.ts";
 import type { Flush } from "./database.ts";
 import type { LogFile, LogFiles } from "./disk.ts";
-import { type LogContents, recordHead, recordHeader } from "./log-records.ts";
+import { highWaterMark, type LogContents, recordHead, recordHeader } from "./log-records.ts";
 
 /**
  * The state of the current file.
@@ -11,6 +11,9 @@ import { type LogContents, recordHead, recordHeader } from "./log-records.ts";
  * * `superseded`: creating the next file has failed, but that file may exist. Only the last file may get records.
  */
 type TailState = "intact" | "torn" | "unsure" | "superseded";
+
+/** While writes are frequent, the high-water mark follows after this many of them. */
+const writesPerMark = 64;
 
 /** Appends batches to the log. One call at a time. After a failure, the next call repairs the file first. */
 export class CommitLog {
@@ -27,6 +30,11 @@ export class CommitLog {
   #syncedSize: number;
   /** Bytes of the batches after the synced size. */
   #unsyncedBytes = 0;
+  /** Durable writes since the last call of {@link maintain}. */
+  #durableWrites = 0;
+  #isMarkBehind = false;
+  /** The pending writes of the high-water mark. No commit waits for them. */
+  #marking = Promise.resolve();
 
   private constructor(
     files: LogFiles,
@@ -66,7 +74,10 @@ export class CommitLog {
     const last = numbers.at(-1) as number;
     // The name of an empty file may not be durable yet.
     const handle = await (contents.sizes.get(last) === 0 ? files.create(last) : files.open(last));
-    return new CommitLog(files, handle, contents, lastBatches);
+    const log = new CommitLog(files, handle, contents, lastBatches);
+    // Otherwise every later start would report the same loss.
+    if (contents.interrupted?.lostBytes !== undefined) await log.#writeMark();
+    return log;
   }
 
   /** Size of all files. */
@@ -94,7 +105,19 @@ export class CommitLog {
     }
     this.#size = end;
     this.#unsyncedBytes += batch.length;
-    if (flush === "now") this.#markSynced();
+    if (flush === "later") return;
+    this.#markSynced();
+    if (batch.length === 0) return;
+    this.#isMarkBehind = true;
+    const count = ++this.#durableWrites;
+    const isPowerOfTwo = (count & (count - 1)) === 0;
+    if (isPowerOfTwo || count % writesPerMark === 0) void this.#writeMark();
+  }
+
+  /** Brings the high-water mark up to date. Call once a second; may run during another call. */
+  maintain(): void {
+    this.#durableWrites = 0;
+    if (this.#isMarkBehind) void this.#writeMark();
   }
 
   /** Syncs the current file and continues in a new file, unless the current file is empty. */
@@ -115,8 +138,20 @@ export class CommitLog {
     }
   }
 
-  close(): Promise<void> {
-    return this.#handle.close();
+  async close(): Promise<void> {
+    await this.#marking;
+    await this.#handle.close();
+  }
+
+  #writeMark(): Promise<void> {
+    const mark = highWaterMark({ file: this.file, offset: this.#syncedSize });
+    this.#isMarkBehind = false;
+    this.#marking = this.#marking
+      .then(() => this.#files.writeMark(mark))
+      .catch(() => {
+        // The earlier mark is still a lower bound, and the log's own writes report a failing disk.
+      });
+    return this.#marking;
   }
 
   #write(batch: Buffer, offset: number): Promise<void> {

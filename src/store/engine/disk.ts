@@ -20,6 +20,10 @@ export interface LogFiles {
   /** Creates a file unless an empty file exists, and makes its name durable. */
   create(file: number): Promise<LogFile>;
   remove(file: number): Promise<void>;
+  /** Returns the high-water mark as last written, an earlier one, or arbitrary bytes. Never rejects. */
+  readMark(): Promise<Buffer>;
+  /** Overwrites the high-water mark without an fsync. */
+  writeMark(mark: Buffer): Promise<void>;
 }
 
 /** The file system that a store is on, and the file that reserves space on it. */

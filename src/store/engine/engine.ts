@@ -19,7 +19,7 @@ export interface EngineParts {
   /** The engine closes the checkpoint, but not if {@link Engine.open} rejects. */
   readonly checkpoint: Checkpoint;
   readonly space: DiskSpace;
-  /** Called for a torn write from the previous run, which is ignored. */
+  /** Called for a torn write from the previous run, which is ignored, and for a log that has lost its end. */
   readonly onInterrupted: (write: InterruptedWrite) => void;
   /** Size of the table at which a checkpoint begins. Default: 6 MB, or less with little memory. */
   readonly tableBytesMax?: number;
@@ -161,6 +161,7 @@ export class Engine implements Database {
 
   async maintain(): Promise<void> {
     if (this.#closing !== null) return;
+    this.#log.maintain();
     const isQuiet = this.#writesSinceMaintenance === 0;
     this.#writesSinceMaintenance = 0;
     if (this.#checkpoint.status.bytes > cachedBytesMax) void this.#checkpoint.startThread();

@@ -1,11 +1,12 @@
 // The log files and the reserve of a store on a real file system.
-import { type FileHandle, open, readdir, readFile, rm, stat, statfs } from "node:fs/promises";
+import { constants, type FileHandle, open, readdir, readFile, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { syncDirectory } from "../../base/mod.ts";
 import { isOutOfSpace } from "./disk-space.ts";
 import type { LogFile, LogFiles, Volume } from "./disk.ts";
 
 const logName = /^log-(\d+)$/;
+const markFile = "SYNCED";
 
 /** Returns the free bytes of the file system that has a path; Infinity if they are unknown. */
 export async function freeBytes(path: string): Promise<number> {
@@ -51,6 +52,15 @@ export class FolderLogFiles implements LogFiles {
 
   remove(file: number): Promise<void> {
     return rm(this.pathOf(file), { force: true });
+  }
+
+  readMark(): Promise<Buffer> {
+    return readFile(join(this.#folder, markFile)).catch(() => Buffer.alloc(0));
+  }
+
+  writeMark(mark: Buffer): Promise<void> {
+    // Truncating the file would make ext4 flush it.
+    return writeFile(join(this.#folder, markFile), mark, { flag: constants.O_WRONLY | constants.O_CREAT, mode: 0o600 });
   }
 }
 

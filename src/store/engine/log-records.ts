@@ -5,6 +5,10 @@
 // The synced size is the part of the file that was durable when the record was written. It tells a torn write from
 // corruption: an invalid record is corrupt if a later record says that it had been synced. The header's checksum
 // includes the record's file and offset, so a record is not valid anywhere else, not even inside a payload.
+//
+// No record can reveal that the end of the log is missing. A separate file holds a high-water mark for that:
+//
+//     checksum (4), file (6), synced size (6)
 import { crc32 } from "node:zlib";
 import { damagedStore } from "../events/damaged-store.ts";
 import type { LogFiles } from "./disk.ts";
@@ -13,6 +17,7 @@ import type { LogFiles } from "./disk.ts";
 export const recordHead = 18;
 
 const layout = { length: 4, synced: 8, checksum: 14 } as const;
+const markLayout = { file: 4, offset: 10, end: 16 } as const;
 
 /** Where a record is. */
 export interface RecordPosition {
@@ -20,11 +25,13 @@ export interface RecordPosition {
   readonly offset: number;
 }
 
-/** The end of the log is incomplete, because the process or the machine crashed. Nothing in it was acknowledged. */
+/** The end of the log is incomplete. If only a crash has caused that, nothing in it was acknowledged. */
 export interface InterruptedWrite {
   readonly file: string;
   /** Size of the ignored part. */
   readonly bytes: number;
+  /** Present if the file was damaged or truncated: at least this much of the ignored or missing part was durable. */
+  readonly lostBytes?: number;
 }
 
 /** What reading a log has found. */
@@ -46,11 +53,30 @@ export function recordHeader(batch: Buffer, position: RecordPosition, syncedSize
   return header;
 }
 
+/** Encodes the position up to which the log is durable. */
+export function highWaterMark({ file, offset }: RecordPosition): Buffer {
+  const mark = Buffer.alloc(markLayout.end);
+  mark.writeUIntBE(file, markLayout.file, 6);
+  mark.writeUIntBE(offset, markLayout.offset, 6);
+  mark.writeUInt32BE(crc32(mark.subarray(markLayout.file)), 0);
+  return mark;
+}
+
+/** The mark is only a lower bound, so an invalid mark counts as the start of the log. */
+function positionIn(mark: Buffer): RecordPosition {
+  const isValid =
+    mark.length >= markLayout.end && mark.readUInt32BE(0) === crc32(mark.subarray(markLayout.file, markLayout.end));
+  if (!isValid) return { file: 0, offset: 0 };
+  return { file: mark.readUIntBE(markLayout.file, 6), offset: mark.readUIntBE(markLayout.offset, 6) };
+}
+
 /**
  * Passes the batches of all files from `firstLog` on to `apply`, in order. Changes nothing.
  * @throws AkasaError `store_damaged` if a file is missing, or a synced record is invalid
  */
 export async function readLog(files: LogFiles, firstLog: number, apply: (batch: Buffer) => void): Promise<LogContents> {
+  // Read first, because a running broker may advance the mark.
+  const mark = positionIn(await files.readMark());
   const last = Math.max(firstLog, (await files.list()).at(-1) ?? 0);
   const sizes = new Map<number, number>();
   let interrupted: InterruptedWrite | null = null;
@@ -73,6 +99,8 @@ export async function readLog(files: LogFiles, firstLog: number, apply: (batch: 
     if (wasSynced(bytes, { file, offset: size })) throw damagedStore(path, `the record at byte ${size} is corrupt`);
     interrupted = { file: path, bytes: bytes.length - size };
   }
+  const lostBytes = mark.file < firstLog ? 0 : mark.offset - (sizes.get(mark.file) ?? 0);
+  if (lostBytes > 0) interrupted = { file: files.pathOf(mark.file), bytes: interrupted?.bytes ?? 0, lostBytes };
   return { sizes, interrupted, tail };
 }
 

@@ -70,7 +70,12 @@ class History {
     Object.assign(disk, { failureOdds: Infinity, capacity: Infinity });
     const { volume, ...parts } = disk.open();
     const space = new DiskSpace(volume);
-    const engine = await Engine.open({ ...parts, space, onInterrupted: () => {}, tableBytesMax: 400 });
+    const engine = await Engine.open({
+      ...parts,
+      space,
+      onInterrupted: ({ lostBytes }) => assert.equal(lostBytes, undefined, "a crash is reported as lost data"),
+      tableBytesMax: 400,
+    });
     const found = await contentsOf(engine);
     const allowed = [...model.states.slice(this.#mayLoseUnsynced ? 0 : -1), ...model.doubtful];
     const recovered = allowed.find((state) => textOf(state) === textOf(found));

@@ -35,6 +35,8 @@ export class FaultyDisk {
   readonly #files = new Map<number, SimulatedFile>();
   #stored: { readonly entries: Entries; readonly firstLog: number } = { entries: new Map(), firstLog: 1 };
   #reserved = 0;
+  /** Always survives, which is the worst case for a false report of lost data. */
+  #mark: Buffer = Buffer.alloc(0);
   #crash = Promise.withResolvers<void>();
   /** Calls of an earlier process never return. */
   #process = 0;
@@ -104,6 +106,8 @@ export class FaultyDisk {
         if (await step()) throw ioError();
         Object.assign(this.#files.get(number) ?? {}, { isRemoved: true, isNameDurable: false });
       },
+      readMark: async () => this.#mark,
+      writeMark: async (mark) => void (this.#mark = mark),
     };
   }
 
