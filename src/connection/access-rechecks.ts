@@ -48,6 +48,12 @@ const passwordChanged: Problem = { reason: "the password or key has changed", is
 /** A queued disconnect. `local` is checked again when it is due, so that correcting a file stops the disconnects. */
 type Disconnect = { readonly kind: "local" } | { readonly kind: "external"; readonly problem: Problem };
 
+/** An offline client whose will is not due yet. */
+interface DepartedClient {
+  readonly connection: Connection;
+  queued: Disconnect | undefined;
+}
+
 /** Checks the connected clients of a shard again, and disconnects those that have lost their access. */
 export class AccessRechecks {
   readonly #context: ConnectionContext;
@@ -58,6 +64,8 @@ export class AccessRechecks {
   readonly #renewedFor = new WeakMap<Connection, ListenerContext>();
   /** The rounds of lookups, by database or service. A hanging server delays only its own round. */
   readonly #rounds = new Map<object, () => Promise<void>>();
+  /** The pending wills of clients of databases and services; null until there is one. */
+  #departed: WeakMap<ArmedWill, DepartedClient> | null = null;
   #disconnectsInBatch = 0;
   #batchTimer: Timer | null = null;
   #lookUpTimer: Timer | null = null;
@@ -96,13 +104,15 @@ export class AccessRechecks {
   guardWill(connection: Connection, will: ArmedWill): void {
     const queued = this.#queue.get(connection);
     if (queued === undefined && will.delaySeconds === 0) return;
-    will.isRevoked = () => this.#problemFor(connection, queued)?.isRevoked === true;
+    const departed: DepartedClient = { connection, queued };
+    will.isRevoked = () => this.#problemFor(connection, departed.queued)?.isRevoked === true;
+    if (credentialOf(connection)?.isExternal === true) (this.#departed ??= new WeakMap()).set(will, departed);
   }
 
-  /** Starts a round of lookups in each database and service that has connected clients. */
+  /** Starts a round of lookups in each database and service that has connected clients or pending wills. */
   async lookUpAll(): Promise<void> {
     const sources = new Set<object>();
-    await this.#visitAll((connection) => {
+    await this.#visitWithDeparted((connection) => {
       const credential = credentialOf(connection);
       if (credential?.isExternal === true) sources.add(credential.source);
     });
@@ -163,6 +173,15 @@ export class AccessRechecks {
     }
   }
 
+  async #visitWithDeparted(visit: (connection: Connection, departed?: DepartedClient) => void): Promise<void> {
+    await this.#visitAll(visit);
+    if (this.#departed === null || this.#isClosed) return;
+    for (const { will } of this.#context.dependencies.sessions.clients()) {
+      const departed = will === null ? undefined : this.#departed.get(will);
+      if (departed !== undefined) visit(departed.connection, departed);
+    }
+  }
+
   /** Checks one client against the data in memory. */
   recheck(connection: Connection): void {
     const successor = successorOf(connection);
@@ -211,22 +230,28 @@ export class AccessRechecks {
   }
 
   async #lookUpClientsOf(source: object): Promise<void> {
-    const waiting: (readonly [Connection, Credential])[] = [];
-    await this.#visitAll((connection) => {
+    const waiting: (readonly [Connection, Credential, DepartedClient | undefined])[] = [];
+    await this.#visitWithDeparted((connection, departed) => {
       const credential = credentialOf(connection);
-      if (credential?.source === source) waiting.push([connection, credential]);
+      if (credential?.source === source) waiting.push([connection, credential, departed]);
     });
     const round = {};
     const work = async (): Promise<void> => {
       for (let next = waiting.pop(); next !== undefined && !this.#isClosed; next = waiting.pop()) {
-        const [connection, credential] = next;
-        if (connection.isOver) continue;
+        const [connection, credential, departed] = next;
+        if (connection.isOver && departed === undefined) continue;
         const result = await credential.lookUp(principalOf(connection), round);
         if (result.kind === "unavailable") await pause(this.#clock, failurePauseMilliseconds);
+        else if (departed !== undefined) this.#applyToWill(departed, result);
         else if (result.kind !== "valid" || this.#queue.has(connection)) await this.#applyInTurn(connection, result);
       }
     };
     await Promise.all(Array.from({ length: lookupsMax }, work));
+  }
+
+  #applyToWill(departed: DepartedClient, result: Recheck): void {
+    const problem = this.#problemIn(result);
+    departed.queued = problem === null ? undefined : { kind: "external", problem };
   }
 
   #applyInTurn(connection: Connection, result: Recheck): Promise<void> {

@@ -243,6 +243,35 @@ scenario("a removed user's will is discarded, even a delayed one, but not after 
   await watcher.expectNothing();
 });
 
+scenario("the delayed will of an offline client is discarded when its service revokes it", async () => {
+  let lookupsOfAnn = 0;
+  await using service = await startHttpServer(({ path, body }) => {
+    const isRevoked = path === "/recheck" && body.includes('"ann"');
+    if (isRevoked) lookupsOfAnn++;
+    return { body: JSON.stringify({ result: isRevoked ? "deny" : "allow" }) };
+  });
+  const http = { url: service.url, recheck_url: `${service.url}recheck` };
+  const auth = { enable: true, recheck_seconds: 0 };
+  await using admin = await startTestAdmin({ auth, authenticators: [{ http }] }, { manualClock: true });
+  const watcher = await RawClient.connected(admin, 5, { userName: "watcher", password: "pw" });
+  await watcher.subscribe("will/#");
+  for (const userName of ["ann", "bob"]) {
+    const client = await RawClient.connected(admin, 5, {
+      userName,
+      password: "pw",
+      will: { topic: `will/${userName}`, payload: "x", properties: [[prop.willDelayInterval, 5]] },
+      properties: [[prop.sessionExpiryInterval, 100]],
+    });
+    await client.disconnect({ reasonCode: 0x04 });
+  }
+  // A second round of lookups begins only after the results of the first have been applied.
+  const isLookedUp = (): boolean => lookupsOfAnn >= 2;
+  while (!isLookedUp()) await admin.broker.reload().then(() => watcher.ping());
+  for (let second = 0; second < 7; second++) await admin.advance(1000);
+  assert.equal((await watcher.receive()).topic, "will/bob");
+  await watcher.expectNothing();
+});
+
 scenario("the last SCRAM user and the last pre-shared key are revoked if the file confirms it", async () => {
   const [scram, psk_file] = [file(""), file(`ann:${secret}\n`)];
   const credential = await newCredential("SCRAM-SHA-256", Buffer.from("pw"), 4096);
