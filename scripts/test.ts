@@ -1,6 +1,6 @@
 import { ChildProcess, spawnSync } from "node:child_process";
 import { subscribe } from "node:diagnostics_channel";
-import { rmSync } from "node:fs";
+import { globSync, rmSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
 import { run } from "node:test";
@@ -121,6 +121,18 @@ function endStuckFiles(seconds: number): void {
   });
 }
 
+/** True if no source has changed since the last build. bin/akasa.js decides in the same way. */
+function isBuildCurrent(): boolean {
+  const builtAt = statSync(join(root, "dist/built.txt"), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const sources = globSync("src/**", { cwd: root, exclude: ["**/*.test.ts"] });
+  return sources.every((file) => statSync(join(root, file)).ctimeMs <= builtAt);
+}
+
+function build(): void {
+  const { status } = spawnSync(process.execPath, ["scripts/build.ts"], { cwd: root, stdio: "inherit" });
+  if (status !== 0) throw new Error("the build failed");
+}
+
 async function main(): Promise<boolean> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
@@ -144,6 +156,8 @@ async function main(): Promise<boolean> {
   if (files.length === 0) throw new Error(`--without-quick needs --all\n\n${usage}`);
   if (values.all) provideDebianPrograms();
   provideNativeTransport();
+  if (values.all && !isBuildCurrent()) build();
+  if (!values.watch && isBuildCurrent()) process.env["TEST_PROGRAM"] ??= "build";
   // Building here saves each of the concurrent test files from building.
   if (files.some((file) => file.includes("system/dashboard"))) await buildDashboard();
   // Tests that start `akasa` and are not about durability leave no data folder behind.

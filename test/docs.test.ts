@@ -12,6 +12,7 @@ import { createConfig, loadConfig } from "../src/mod.ts";
 import { dropReasonNames, limitNames } from "../src/session/mod.ts";
 import { anchorsOf, type CodeBlock, codeBlocksOf, linksOf, proseOf } from "./tidy/markdown.ts";
 import { sourceFiles } from "./tidy/source-tree.ts";
+import { akasaMain } from "./kit/akasa-main.ts";
 import { temporaryFolder } from "./kit/temporary-folder.ts";
 
 const root = join(import.meta.dirname, "..");
@@ -19,7 +20,6 @@ const pages = sourceFiles().filter(({ path }) => path.endsWith(".md"));
 const blocks = pages.flatMap((page) => codeBlocksOf(page.path, page.text));
 /** Every key, as the generated reference names it. */
 const keys = Array.from(textOf("docs/reference/config.md").matchAll(/^\| `([\w.]+)` \|/gm), ([, key = ""]) => key);
-const main = join(root, "src/cli/main.ts");
 /** A call of the command: its name, and what follows. */
 const commandCall = /(?:^|[\s|`])(?:akasa|(?:npx )?node bin\/akasa\.js) ([a-z][a-z-]*)([^|>`\n]*)/g;
 
@@ -143,9 +143,9 @@ describe("commands in the documentation", () => {
   let overview = "";
 
   before(async () => {
-    overview = (await runNode([main, "--help"])).output;
+    overview = (await runNode([akasaMain, "--help"])).output;
     const names = new Set(used.filter(({ options }) => options.length > 0).map(({ path }) => path));
-    const helpOf = async (name: string) => (await runNode([main, ...name.split(" "), "--help"])).output;
+    const helpOf = async (name: string) => (await runNode([akasaMain, ...name.split(" "), "--help"])).output;
     await Promise.all([...names].map(async (name) => help.set(name, await helpOf(name))));
   });
 

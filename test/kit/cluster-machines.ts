@@ -4,6 +4,7 @@ import { closeSync, mkdirSync, openSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { akasaMain, sourceMain } from "./akasa-main.ts";
 import type { ConfigSettings } from "../../src/config/mod.ts";
 import { askEtcd, etcdArguments, etcdOf, needEtcd } from "./etcd.ts";
 import { freePort, freePortRow } from "./free-ports.ts";
@@ -63,7 +64,6 @@ export interface ProgramStart {
   readonly main?: string;
 }
 
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const installed = fileURLToPath(new URL("../../bin/akasa.js", import.meta.url));
 const nextRelease = new URL("next-release.ts", import.meta.url).href;
 const aheadClock = new URL("ahead-clock.ts", import.meta.url).href;
@@ -215,7 +215,7 @@ export class ClusterMachines implements AsyncDisposable {
 
   #nodeCommand(
     machine: number,
-    { aheadMilliseconds = 0, release, main: entry = main }: ProgramStart,
+    { aheadMilliseconds = 0, release, main: entry = release === undefined ? akasaMain : sourceMain }: ProgramStart,
   ): readonly string[] {
     const { machines } = this.site;
     const { node, mqtt } = machines[machine] as MachineAddresses;

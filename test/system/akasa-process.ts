@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { type Finished, run, shardsUnderTest, temporaryFolder, transportUnderTest } from "../kit/mod.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** A broker where clients that nobody here wrote connect to. */
 export interface Endpoint extends AsyncDisposable {
@@ -24,12 +22,12 @@ export interface AkasaProcess extends Endpoint {
 
 /** Runs one command of `akasa` to its end, or beside the test. */
 export function akasa(...argv: readonly string[]): ReturnType<typeof run> {
-  return run(process.execPath, [main, ...argv], { within: 60_000 });
+  return run(process.execPath, [akasaMain, ...argv], { within: 60_000 });
 }
 
 /** The same by way of a program that changes what the command may do. */
 function akasaBy(wrapper: readonly string[], ...argv: readonly string[]): ReturnType<typeof run> {
-  const [program = process.execPath, ...words] = [...wrapper, process.execPath, main, ...argv];
+  const [program = process.execPath, ...words] = [...wrapper, process.execPath, akasaMain, ...argv];
   return run(program, words, { within: 60_000 });
 }
 

@@ -3,17 +3,16 @@ import assert from "node:assert/strict";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { ConfigSettings } from "../../src/config/mod.ts";
 import { type ApiSchemas, makeApiKey } from "../../src/http/mod.ts";
 import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
 import { type Finished, freePorts, run, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { passwordLine } from "./password-file.ts";
 
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const all = [0, 1, 2, 3];
 const folder = temporaryFolder("cluster-configuration");
 const [admin, oldKey] = [makeApiKey("admin", "admin"), makeApiKey("old", "viewer")];
@@ -128,7 +127,7 @@ async function expectFlowOutput(machine: number, topic: string): Promise<void> {
 }
 
 function akasa(words: readonly string[], input = ""): Promise<Finished> {
-  const command = run(process.execPath, [main, ...words]);
+  const command = run(process.execPath, [akasaMain, ...words]);
   command.endInput(input);
   return command.finished;
 }

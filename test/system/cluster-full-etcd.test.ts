@@ -4,15 +4,14 @@ import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, it, type TestContext } from "node:test";
-import { fileURLToPath } from "node:url";
 import { makeApiKey } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import { freePorts, type RealClient, run, SkipTest, temporaryFolder, transportUnderTest } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const folder = temporaryFolder("full-etcd");
 const { key, line } = makeApiKey("test", "admin");
 const peerPorts = [await freePortRow(3), await freePortRow(3), await freePortRow(3)];
@@ -43,7 +42,7 @@ function launch(index: number): RealClient {
   };
   const file = join(folder, `${index}.yaml`);
   writeFileSync(file, JSON.stringify(config));
-  const node = run(process.execPath, [main, "start", "--config", file], { within: 500_000 });
+  const node = run(process.execPath, [akasaMain, "start", "--config", file], { within: 500_000 });
   nodes.set(index, node);
   launched.push(node);
   return node;
@@ -109,7 +108,7 @@ step("a node that waits for its peers is alive but not ready, and reports why", 
   assert.match(await get("/health/ready"), /^503 .*waiting for peers/);
   assert.equal(await get("/health/live"), "204 ");
   assert.match(await get("/api/v1/cluster"), /^401 /);
-  const { output } = await run(process.execPath, [main, "cluster", "status", "--key", key, "--url", url]).finished;
+  const { output } = await run(process.execPath, [akasaMain, "cluster", "status", "--key", key, "--url", url]).finished;
   assert.match(output, /waiting for peers[^]*no quorum; start a majority/);
 });
 

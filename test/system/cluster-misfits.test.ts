@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
+import { sourceMain } from "../kit/akasa-main.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 
@@ -21,7 +22,7 @@ describe("a node that does not fit to the others", () => {
 
   before(async () => {
     try {
-      cluster = await TestCluster.start({ ...(await oneMachine(3)), at }, 10);
+      cluster = await TestCluster.start({ ...(await oneMachine(3)), at, main: sourceMain }, 10);
       await using away = await cluster.client(0, { clientId: "away" });
       await away.client.subscribeAsync("news", { qos: 2 });
     } catch (error) {

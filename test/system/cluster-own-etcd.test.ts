@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, test, type TestContext } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { IClientOptions } from "mqtt";
 import { readPemFile, systemClock } from "../../src/base/mod.ts";
 import { EtcdClient, readClusterState } from "../../src/cluster/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
 import { DiskStore } from "../../src/store/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import {
@@ -22,8 +22,6 @@ import {
 import { TestAuthority } from "../kit/test-certificates.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** Milliseconds after which a program that still runs is stuck. */
 const within = 400_000;
@@ -89,7 +87,7 @@ class Machines {
   }
 
   launch(machine: number, file: string = this.config(machine)): RealClient {
-    const node = run(process.execPath, [main, "start", "--config", file], { within });
+    const node = run(process.execPath, [akasaMain, "start", "--config", file], { within });
     this.nodes.set(machine, node);
     this.#launched.push([machine, node]);
     return node;
@@ -126,7 +124,8 @@ class Machines {
 
   /** `akasa cluster`, asked of the node that only serves clients. */
   command(...words: readonly string[]): Promise<Finished> {
-    return run(process.execPath, [main, "cluster", ...words, "--key", this.#key.key, "--url", this.urlOf(3)]).finished;
+    return run(process.execPath, [akasaMain, "cluster", ...words, "--key", this.#key.key, "--url", this.urlOf(3)])
+      .finished;
   }
 
   get(path: string): Promise<Response> {
@@ -281,7 +280,15 @@ describe("nodes that run their etcd themselves", () => {
     await machines.kill(0, 3, 4);
     const withoutTls = await machines.launch(0, machines.config(0, { tls: null })).finished;
     assert.match(withoutTls.errors, /cluster\.tls: the data directory belongs to a cluster with TLS/);
-    const recover = [main, "cluster", "recover", "--config", machines.config(0), "--confirm", machines.names[0] ?? ""];
+    const recover = [
+      akasaMain,
+      "cluster",
+      "recover",
+      "--config",
+      machines.config(0),
+      "--confirm",
+      machines.names[0] ?? "",
+    ];
     const { output, errors } = await run(process.execPath, recover).finished;
     assert.match(output, /local etcd member are applied[^]*Done/, errors);
     await machines.start(0);
@@ -296,7 +303,7 @@ test("a node that is to run etcd and has none names the package", async () => {
   const config = { listeners: { mqtt: { addr: "127.0.0.1:0" } }, durability: "quorum", cluster, data_dir: folder };
   const file = join(temporaryFolder("no-etcd-file"), "akasa.yaml");
   writeFileSync(file, JSON.stringify(config));
-  const words = [`PATH=${folder}`, process.execPath, main, "start", "--config", file];
+  const words = [`PATH=${folder}`, process.execPath, akasaMain, "start", "--config", file];
   const { exitCode, errors } = await run("/usr/bin/env", words).finished;
   assert.equal(exitCode, 78);
   assert.match(errors, /etcd is not in the PATH.*etcd-server/);

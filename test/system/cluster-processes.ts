@@ -1,14 +1,12 @@
 import assert from "node:assert/strict";
 import { rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { IClientOptions } from "mqtt";
 import { makeApiKey } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, etcdArguments } from "../kit/etcd.ts";
 import { freePorts, type RealClient, run, temporaryFolder, transportUnderTest, uniqueName } from "../kit/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** Milliseconds that the start of a cluster may take, and each test with it. */
 const patienceMilliseconds = 80_000;
@@ -29,6 +27,8 @@ export interface ClusterSite {
   readonly http: string;
   readonly etcd: string;
   readonly etcdPeer: string;
+  /** The entry point of the nodes. Default: {@link akasaMain}. */
+  readonly main?: string;
   /** Has a program, which `argv` begins with, run where a node is; null: where etcd and the clients are. */
   at(node: number | null, argv: readonly string[]): readonly string[];
 }
@@ -160,7 +160,7 @@ export class TestCluster implements AsyncDisposable {
     const { site, files } = this.#parts;
     const process = start(site, index, [
       globalThis.process.execPath,
-      main,
+      site.main ?? akasaMain,
       "start",
       "--config",
       files[index] as string,
@@ -197,7 +197,7 @@ export class TestCluster implements AsyncDisposable {
   /** Runs a command against the node with the API, and returns its output. */
   async akasa(...words: readonly string[]): Promise<string> {
     const { site, key } = this.#parts;
-    const argv = [globalThis.process.execPath, main, ...words, "--key", key, "--url", `http://${site.http}`];
+    const argv = [globalThis.process.execPath, akasaMain, ...words, "--key", key, "--url", `http://${site.http}`];
     const { output, errors } = await start(site, null, argv).finished;
     assert.equal(errors, "");
     return output;

@@ -2,13 +2,11 @@ import assert from "node:assert/strict";
 import { chownSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { IClientOptions } from "mqtt";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { etcdArguments } from "../kit/etcd.ts";
 import { freePorts, type RealClient, run, SkipTest, temporaryFolder, transportUnderTest } from "../kit/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** Milliseconds after which a program that still runs is stuck. */
 const within = 240_000;
@@ -54,7 +52,7 @@ class Machines {
   }
 
   akasa(...words: readonly string[]): RealClient {
-    return this.#run([process.execPath, main, ...words]);
+    return this.#run([process.execPath, akasaMain, ...words]);
   }
 
   /** Connects a client. While the sessions of another machine are taken over it is told to come again, and does. */

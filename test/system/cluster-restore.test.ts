@@ -8,9 +8,9 @@ import type { AddressInfo } from "node:net";
 import { dirname, join } from "node:path";
 import { json } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { IClientOptions } from "mqtt";
 import { makeApiKey } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, etcdArguments, needEtcd } from "../kit/etcd.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import {
@@ -24,8 +24,6 @@ import {
 } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** Milliseconds after which a program that is still running is considered stuck. */
 const within = 400_000;
@@ -96,7 +94,7 @@ class Site implements AsyncDisposable {
   }
 
   akasa(...words: readonly string[]): RealClient {
-    return this.#run([process.execPath, main, ...words]);
+    return this.#run([process.execPath, akasaMain, ...words]);
   }
 
   async api(path: string): Promise<unknown> {

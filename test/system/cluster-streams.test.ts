@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, afterEach, before, describe, it, type TestContext } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { Packet } from "mqtt";
 import type { ConfigSettings } from "../../src/config/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
 import { askEtcd } from "../kit/etcd.ts";
 import { freePort, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
@@ -15,8 +15,6 @@ import { type Consumer, QueueWorker, StreamReader } from "./cluster-history/stre
 import { QueueJudge, StreamJudge } from "./cluster-history/stream-judge.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** So long that a busy machine evicts no node. The other nodes notice a killed process immediately. */
 const leaseSeconds = 60;
@@ -276,7 +274,8 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     assert.equal(await publish(publisher, "own", ""), 0);
     const words = ["cluster", "leave", machines.site.machines[victim]?.node ?? ""];
     const api = ["--key", apiKey.key, "--url", `http://${apiAddresses[1]}`];
-    const { exitCode, errors } = await run(process.execPath, [main, ...words, ...api], { within: 120_000 }).finished;
+    const { exitCode, errors } = await run(process.execPath, [akasaMain, ...words, ...api], { within: 120_000 })
+      .finished;
     assert.equal(exitCode, 0, errors);
     await eventually(async () => assert.equal(await publish(publisher, "own", ""), noMatchingSubscribers));
     assert.equal(await publish(publisher, "events/2", "0"), 0);

@@ -2,14 +2,12 @@ import assert from "node:assert/strict";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it, type TestContext } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { ArchiveLine } from "../../src/archive/mod.ts";
 import { makeApiKey } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, TestCluster } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** Times that a client may connect in a minute. */
 const connectsMax = 20;
@@ -200,7 +198,7 @@ describe("three nodes as a whole", () => {
     while (!stopping.isOver && sent < 5000) await publish();
     await stopped;
 
-    const { output, errors } = await run(process.execPath, [main, "export", join(folder, "data-0")]).finished;
+    const { output, errors } = await run(process.execPath, [akasaMain, "export", join(folder, "data-0")]).finished;
     assert.equal(errors, "");
     const lines = output
       .trimEnd()

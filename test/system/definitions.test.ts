@@ -2,15 +2,13 @@
 import assert from "node:assert/strict";
 import { chmodSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { ApiSchemas } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
 import { RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { until } from "./bridge-site.ts";
 import { scenario } from "./scenario.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 async function send<Result = ApiSchemas["Problem"]>(
   api: TestApi,
@@ -140,7 +138,7 @@ scenario("the command creates a connection, shows it without its secret, and rem
   writeFileSync(file, `http: { url: "${server.url}", signing_key: hunter2 }\n`);
   const akasa = async (...words: string[]): Promise<string> => {
     const options = ["--url", api.admin.url, "--key", api.keys.admin];
-    const { output, errors } = await run(process.execPath, [main, "connection", ...words, ...options]).finished;
+    const { output, errors } = await run(process.execPath, [akasaMain, "connection", ...words, ...options]).finished;
     return `${output}${errors}`;
   };
   assert.equal(await akasa("create", "shop", file), "shop created\n");

@@ -5,6 +5,7 @@ import { dirname, join } from "node:path";
 import type { TestContext } from "node:test";
 import { connectAsync, type MqttClient } from "mqtt";
 
+import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -38,7 +39,7 @@ export async function startExample(
   mkdirSync(dirname(join(cwd, "node_modules", packages)), { recursive: true });
   symlinkSync(installed, join(cwd, "node_modules", packages));
   const env = { ...process.env, AKASA_LISTENERS_MQTT_ADDR: "127.0.0.1:0" };
-  const words = [join(root, "src/cli/main.ts"), "start", "--config", "akasa.yaml"];
+  const words = [akasaMain, "start", "--config", "akasa.yaml"];
   const program = spawn(process.execPath, words, { cwd, env, stdio: ["ignore", "pipe", "inherit"] });
   t.after(async () => {
     program.kill();

@@ -3,7 +3,7 @@ import { mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import type { MqttClient } from "mqtt";
-import { fileURLToPath } from "node:url";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { Mariadb } from "../kit/mariadb.ts";
 import { MqttJs } from "./mqttjs-client.ts";
@@ -14,8 +14,6 @@ const table = `CREATE TABLE plant.readings (
   number INT NOT NULL,
   at DATETIME(3) NOT NULL
 )`;
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 /** A broker as a user starts it, on a folder with a flow to the database. */
 class FlowBroker {
@@ -46,7 +44,7 @@ class FlowBroker {
   }
 
   async start(): Promise<void> {
-    this.#process = run(process.execPath, [main, "start", "--config", join(this.folder, "akasa.yaml")], {
+    this.#process = run(process.execPath, [akasaMain, "start", "--config", join(this.folder, "akasa.yaml")], {
       within: 300_000,
     });
     const listening = await this.#process.line(/listening.*127\.0\.0\.1:\d+/);

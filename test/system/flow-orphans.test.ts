@@ -2,13 +2,11 @@ import assert from "node:assert/strict";
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import { makeApiKey } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { freePorts, type RealClient, run, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 interface Listed {
   readonly name: string;
@@ -61,7 +59,7 @@ class Site implements AsyncDisposable {
     writeFileSync(file, JSON.stringify(config));
     // The test runner turns the store off through the environment.
     delete process.env["AKASA_DURABILITY"];
-    this.#process = run(process.execPath, [main, "start", "--config", file], { within: 300_000 });
+    this.#process = run(process.execPath, [akasaMain, "start", "--config", file], { within: 300_000 });
     await this.logged(/listening/);
     await eventually(async () => assert.equal((await this.request("/flows")).status, 200));
   }
@@ -109,8 +107,9 @@ class Site implements AsyncDisposable {
 
   async cli(...words: readonly string[]): Promise<string> {
     const options = ["--url", this.#url, "--key", this.#keys.operator.key];
-    const { output, errors } = await run(process.execPath, [main, "flows", ...words, ...options], { within: 60_000 })
-      .finished;
+    const { output, errors } = await run(process.execPath, [akasaMain, "flows", ...words, ...options], {
+      within: 60_000,
+    }).finished;
     return output + errors;
   }
 

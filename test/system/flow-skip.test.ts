@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
 import { freePort, RawClient, run, temporaryFolder } from "../kit/mod.ts";
@@ -38,8 +39,7 @@ async function start(payloads: readonly string[], { status = 500, to = {}, more 
   return {
     sink,
     async command(): Promise<string> {
-      const main = join(import.meta.dirname, "../../src/cli/main.ts");
-      const args = [main, "flows", "skip", "orders", "--url", api.admin.url, "--key", api.keys.operator];
+      const args = [akasaMain, "flows", "skip", "orders", "--url", api.admin.url, "--key", api.keys.operator];
       return (await run(process.execPath, args).finished).output;
     },
     state,

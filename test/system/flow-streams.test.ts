@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { ApiSchemas } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { freePorts, type RealClient, run, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { numbers } from "../kit/streams-under-test.ts";
 import { type TenantFiles, tenantFiles } from "../kit/tenants-under-test.ts";
@@ -11,7 +11,6 @@ import { eventually } from "./cluster-processes.ts";
 import { FlowSink } from "./flow-sink.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 const folder = temporaryFolder("flow-streams");
 const sink = await FlowSink.start();
 let files: TenantFiles;
@@ -29,7 +28,7 @@ async function start(): Promise<void> {
   writeFileSync(file, JSON.stringify({ ...settings, shards: shardsUnderTest() }));
   // The test runner turns the store off through the environment.
   delete process.env["AKASA_DURABILITY"];
-  broker = run(process.execPath, [main, "start", "--config", file], { within: 300_000 });
+  broker = run(process.execPath, [akasaMain, "start", "--config", file], { within: 300_000 });
   await broker.line(/listening/);
   await eventually(() => api("GET /flows"));
 }

@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { parse } from "yaml";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { freePort, RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
 
@@ -45,7 +46,7 @@ async function startSupervisor() {
 }
 
 /** Creates the add-on's data folder with these options, and returns it with the environment for the scripts. */
-function install(options: object, program = `exec "${process.execPath}" "${join(root, "src/cli/main.ts")}" "$@"`) {
+function install(options: object, program = `exec "${process.execPath}" "${akasaMain}" "$@"`) {
   const folder = temporaryFolder("add-on");
   const data = join(folder, "data");
   for (const name of ["bin", "data"]) mkdirSync(join(folder, name));
@@ -96,7 +97,7 @@ scenario("a backup stops the add-on, and restores the messages that were not yet
   assert.equal(backup, "cold");
   // Only the broker is real. The other commands would each start another process.
   const program = `case $1 in
-    start) exec "${process.execPath}" "${join(root, "src/cli/main.ts")}" "$@" ;;
+    start) exec "${process.execPath}" "${akasaMain}" "$@" ;;
     insert-password) cat >/dev/null; : >"$4" ;;
   esac`;
   const withAddOn = async (env: readonly string[], use: (client: RawClient) => Promise<void>): Promise<void> => {

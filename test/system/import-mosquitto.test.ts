@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { akasaMain } from "../kit/akasa-main.ts";
 import {
   freePort,
   freePorts,
@@ -50,8 +51,7 @@ scenario("clients of a mosquitto that is replaced notice nothing but the reconne
   assert.match(taken.output, /2 sessions, 2 subscriptions, 2 queued and 1 retained messages/);
 
   // The runner of the tests asks for brokers that keep everything in memory.
-  const main = join(import.meta.dirname, "../../src/cli/main.ts");
-  const words = ["AKASA_DURABILITY=local", process.execPath, main, "start", "--config", config];
+  const words = ["AKASA_DURABILITY=local", process.execPath, akasaMain, "start", "--config", config];
   await using broker = run("/usr/bin/env", words);
   await broker.line(/listening/);
   const back = await RawClient.open(target, 4);

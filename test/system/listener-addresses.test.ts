@@ -2,11 +2,9 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 scenario("listeners on localhost are reached at 127.0.0.1, even if that name is an address of IPv6 first", async () => {
   if (spawnSync("unshare", ["--mount", "true"]).status !== 0) throw new SkipTest("unshare --mount is not allowed here");
@@ -18,7 +16,7 @@ scenario("listeners on localhost are reached at 127.0.0.1, even if that name is 
   const listeners = names.map((name) => `  ${name}: { addr: "localhost:0" }\n`).join("");
   writeFileSync(config, `listeners:\n${listeners}durability: memory\n`);
   const script = 'mount --bind "$0" /etc/hosts && exec "$@"';
-  const words = ["--mount", "sh", "-c", script, hosts, process.execPath, main, "start", "--config", config];
+  const words = ["--mount", "sh", "-c", script, hosts, process.execPath, akasaMain, "start", "--config", config];
   await using broker = run("unshare", words);
   for (const name of names)
     assert.match(await broker.line(new RegExp(`listener=${name} `)), /address=127\.0\.0\.1:\d+/);
@@ -46,7 +44,7 @@ scenario("listeners on every address serve IPv4 clients on a machine without IPv
     'listeners: { mqtt: { addr: "[::]:0" }, ws: { addr: "[::]:0" }, http: { addr: "[::]:0" } }\n' +
       "auth: { enable: false }\ndurability: memory\n",
   );
-  const start = [`LD_PRELOAD=${library}`, process.execPath, main, "start", "--config", config];
+  const start = [`LD_PRELOAD=${library}`, process.execPath, akasaMain, "start", "--config", config];
   await using broker = run("/usr/bin/env", start);
   for (const name of ["mqtt", "ws", "http"])
     assert.match(await broker.line(new RegExp(`listener=${name} `)), /=0\.0\.0\.0:\d+/);

@@ -9,6 +9,7 @@ import { mock } from "node:test";
 import { startBroker } from "../../src/broker/mod.ts";
 import { run as runCommand } from "../../src/cli/mod.ts";
 import { loadConfig } from "../../src/config/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { type Finished, freePorts, type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 
 const program = "/usr/sbin/mosquitto";
@@ -100,7 +101,7 @@ export async function runMosquitto(conf: string): Promise<RealClient> {
 async function runImported(file: string): Promise<Reloadable> {
   const { config } = loadConfig({ file, env: {} });
   if (!readFileSync(file, "utf8").includes("max_memory_bytes:")) return startBroker(config);
-  const akasa = run(process.execPath, [join(import.meta.dirname, "../../src/cli/main.ts"), "start", "--config", file]);
+  const akasa = run(process.execPath, [akasaMain, "start", "--config", file]);
   await akasa.line(/listening/);
   return { stop: () => akasa.stop(), reload: () => Promise.reject(new Error("a reload needs Akasa in this process")) };
 }

@@ -1,12 +1,10 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { run, temporaryFolder } from "../kit/mod.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { scenario } from "./scenario.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 const killer = `export function run(messages) {
   if (messages.some(({ payload }) => String(payload) === "poison")) process.kill(process.pid, "SIGKILL");
@@ -24,7 +22,9 @@ scenario(
     writeFileSync(join(flows, "killer.mjs"), killer);
     const flow = { from: ["in"], steps: [{ module: "./killer.mjs" }], to: { topic: "'out'" } };
     const start = () =>
-      run("env", ["AKASA_DURABILITY=local", process.execPath, main, "start", "--config", config], { within: 60_000 });
+      run("env", ["AKASA_DURABILITY=local", process.execPath, akasaMain, "start", "--config", config], {
+        within: 60_000,
+      });
     const endpointOf = async (broker: ReturnType<typeof start>) => {
       const line = await broker.line(/^(?=.*listening).*127\.0\.0\.1:\d+/);
       return { host: "127.0.0.1", port: Number(/127\.0\.0\.1:(\d+)/.exec(line)?.[1]) };

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { freePorts, run } from "../kit/mod.ts";
 import { Postgresql } from "../kit/postgresql.ts";
 import { codeBlocksOf } from "../tidy/markdown.ts";
@@ -22,7 +23,7 @@ function shellPrelude(folder: string, mqtt: number, mqtts: number): string {
         [ps]ub*--cafile*) set -- "$@" -p ${mqtts} ;;
         [ps]ub*) set -- "$@" -p ${mqtt} ;;
       esac
-      "${process.execPath}" "${join(root, "src/cli/main.ts")}" "$@"
+      "${process.execPath}" "${akasaMain}" "$@"
     }`;
 }
 

@@ -2,15 +2,13 @@
 // hold for any storage engine.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { releasedSnapshots } from "../../scripts/compatibility/snapshots.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { featuresOf } from "./released-data/features.ts";
 import { archiveOf, recordings, releases } from "./released-data/recordings.ts";
 import { Site } from "./released-data/site.ts";
-
-const main = join(import.meta.dirname, "../../src/cli/main.ts");
 
 it("every release with a compatibility snapshot has recorded data", () => {
   assert.deepEqual([...releasedSnapshots().keys()], releases.toSorted());
@@ -25,7 +23,7 @@ for (const recording of recordings) {
       const folder = temporaryFolder("released-data");
       execFileSync("tar", ["-xzf", archiveOf(recording), "--no-same-owner"], { cwd: folder });
       site = await Site.open(folder, { features, shards: recording.shards, isRecording: false });
-      await site.start(main);
+      await site.start(akasaMain);
     });
 
     after(() => site[Symbol.asyncDispose]());

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { packets, RawClient, run, temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "./scenario.ts";
-
-const main = join(import.meta.dirname, "../../src/cli/main.ts");
 
 for (const shards of [1, 2]) {
   const by = shards === 1 ? "" : ` with ${shards} shards`;
@@ -21,7 +20,7 @@ for (const shards of [1, 2]) {
         return RawClient.connected({ host: "127.0.0.1", port, adopt: (client) => void clients.push(client) }, 5);
       };
       write("  mqtt: { addr: '127.0.0.1:0', name: old }\n", "max_allowed_qos: 2\n");
-      await using broker = run(process.execPath, [main, "start", "--config", file]);
+      await using broker = run(process.execPath, [akasaMain, "start", "--config", file]);
       const before = await connect(await broker.line(/listening listener=old/));
 
       write("  mqtt: { addr: '127.0.0.1:0', name: new }\n", "max_allowed_qos: 1\nlog_level: debug\nnode_id: other\n");

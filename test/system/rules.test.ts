@@ -7,6 +7,7 @@ import { describe, it } from "node:test";
 import { promisify } from "node:util";
 
 import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -16,7 +17,7 @@ const run = promisify(execFile);
 const env = { ...process.env, NODE_COMPILE_CACHE: join(tmpdir(), "akasa-compile-cache") };
 
 function akasa(folder: string, ...words: string[]): Promise<{ stdout: string }> {
-  return run(process.execPath, [join(root, "src/cli/main.ts"), ...words], { cwd: folder, env, maxBuffer: 2 ** 27 });
+  return run(process.execPath, [akasaMain, ...words], { cwd: folder, env, maxBuffer: 2 ** 27 });
 }
 
 const messages = [

@@ -3,6 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
 import type { ApiSchemas } from "../../src/http/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { prop, RawClient } from "../kit/mod.ts";
 import { run } from "../kit/real-clients.ts";
@@ -10,10 +11,8 @@ import { shardsUnderTest } from "../kit/shards-under-test.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
 
-const main = join(import.meta.dirname, "../../src/cli/main.ts");
-
 async function status(api: TestApi, ...options: string[]): Promise<string> {
-  const words = [main, "status", "--url", api.admin.url, "--key", api.keys.viewer, ...options];
+  const words = [akasaMain, "status", "--url", api.admin.url, "--key", api.keys.viewer, ...options];
   const { exitCode, output, errors } = await run(process.execPath, words).finished;
   assert.equal(exitCode, 0, errors);
   return output;

@@ -1,9 +1,7 @@
 import { rmSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import assert from "node:assert/strict";
+import { akasaMain } from "../kit/akasa-main.ts";
 import { run, temporaryFolder } from "../kit/mod.ts";
-
-const main = fileURLToPath(new URL("../../src/cli/main.ts", import.meta.url));
 
 type Program = ReturnType<typeof run>;
 
@@ -31,7 +29,7 @@ export class UserFolder implements Disposable {
   readonly #command: readonly string[];
 
   /** @param command an installed `akasa`. Default: the sources. */
-  constructor(command: readonly string[] = [process.execPath, main]) {
+  constructor(command: readonly string[] = [process.execPath, akasaMain]) {
     this.#command = command;
   }
 

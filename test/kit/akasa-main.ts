@@ -1,0 +1,12 @@
+import { join } from "node:path";
+
+const root = join(import.meta.dirname, "../..");
+
+/** The entry point of the command line in the sources. For tests that change a module of the program. */
+export const sourceMain: string = join(root, "src/cli/main.ts");
+
+/**
+ * The entry point that tests run. The test runner selects the build in dist/ if it is up to date, because that is what
+ * users run, and it starts faster.
+ */
+export const akasaMain: string = process.env["TEST_PROGRAM"] === "build" ? join(root, "dist/cli/main.js") : sourceMain;
