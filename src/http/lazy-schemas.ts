@@ -1,4 +1,4 @@
-// Compiles the schemas of a route when the route is first used. Compiling all of them would delay the start by a second.
+// Compiles the schemas of a route on its first request. Compiling all of them would delay the start by a second.
 import { AjvCompiler, type BuildCompilerFromPool } from "@fastify/ajv-compiler";
 import { type Serializer, SerializerSelector } from "@fastify/fast-json-stringify-compiler";
 import type { FastifyServerOptions } from "fastify";
