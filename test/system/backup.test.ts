@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { createReadStream, existsSync, readdirSync, symlinkSync } from "node:fs";
+import { once } from "node:events";
+import { createReadStream, existsSync, readdirSync, symlinkSync, watch } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { exportText, importLines } from "../../src/archive/mod.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
@@ -70,6 +73,20 @@ scenario("a backup that does not fit on the disk reports that, and leaves nothin
   const { exitCode, errors } = await akasa("backup", file, "--url", api.admin.url, "--key", api.keys.admin).finished;
   assert.deepEqual([exitCode, errors], [1, "akasa: ENOSPC: no space left on device, write\n"]);
   assert.deepEqual(readdirSync(folder), ["data"]);
+});
+
+scenario("an interrupted backup leaves nothing behind", async () => {
+  const folder = temporaryFolder("backup");
+  await using server = createServer((_, response) => void response.write("{")).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const watcher = watch(folder);
+  const backup = akasa("backup", join(folder, "akasa.ndjson"), "--url", url, "--key", "key");
+  await once(watcher, "change");
+  watcher.close();
+  backup.signal("SIGINT");
+  assert.equal((await backup.finished).exitCode, null);
+  assert.deepEqual(readdirSync(folder), []);
 });
 
 scenario("a broker that stores nothing says so when it is asked for a backup", async () => {

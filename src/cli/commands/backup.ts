@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { createWriteStream, statSync } from "node:fs";
+import { createWriteStream, rmSync, statSync } from "node:fs";
 import { rename, rm } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
@@ -79,6 +79,7 @@ interface Output {
 
 /** Returns the number of characters. */
 async function save(chunks: AsyncIterable<string>, { file, unfinished, kind }: Output): Promise<number> {
+  using _ = removeOnSignal([unfinished, `${unfinished}.sqlite`]);
   using progress = new Progress("characters saved");
   // The backup is private to its owner, and is fsynced before it replaces an earlier backup.
   const output = createWriteStream(unfinished, { flags: kind === "store" ? "w" : "wx", mode: 0o600, flush: true });
@@ -117,6 +118,21 @@ async function save(chunks: AsyncIterable<string>, { file, unfinished, kind }: O
     throw error;
   }
   return characters;
+}
+
+/** Until disposed, deletes the files before a signal ends the process. A partial backup can hold secrets. */
+function removeOnSignal(files: readonly string[]): Disposable {
+  const signals = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
+  const stopListening = (): void => {
+    for (const signal of signals) process.off(signal, onSignal);
+  };
+  const onSignal = (signal: NodeJS.Signals): void => {
+    for (const file of files) rmSync(file, { force: true });
+    stopListening();
+    process.kill(process.pid, signal);
+  };
+  for (const signal of signals) process.on(signal, onSignal);
+  return { [Symbol.dispose]: stopListening };
 }
 
 function usage(message: string): CommandError {
