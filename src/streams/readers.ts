@@ -90,10 +90,7 @@ export class Readers {
     if (now - this.#warnedAt < warningMilliseconds) return;
     this.#warnedAt = now;
     const fields = { stream: localName(definition.name), ...clientFields(clientId), messages, nextOffset: offset };
-    this.#dependencies.logger.warn(
-      "stream reader fell behind the retention limits or met corrupt data; messages skipped",
-      fields,
-    );
+    this.#dependencies.logger.warn("stream reader fell behind the retention limits; messages skipped", fields);
   }
 
   #runAtTurnEnd(): void {
