@@ -235,6 +235,8 @@ export class AccessRechecks {
       const credential = credentialOf(connection);
       if (credential?.source === source) waiting.push([connection, credential, departed]);
     });
+    // The list is taken from its end. Connected clients go first, so that pending wills do not delay a disconnect.
+    waiting.reverse();
     const round = {};
     const work = async (): Promise<void> => {
       for (let next = waiting.pop(); next !== undefined && !this.#isClosed; next = waiting.pop()) {
