@@ -34,6 +34,8 @@ export class DiskSpace {
   freeBytes: number = Infinity;
   /** The size of the headroom. */
   headroomBytes: number = headroom.most;
+  /** The number of writes that have failed for lack of space. */
+  failedWrites = 0;
   readonly #volume: Volume;
   /** Never shrinks, or a released reserve would count as free space. */
   #reserveBytes = 0;
@@ -81,7 +83,10 @@ export class DiskSpace {
     this.isFull = spare < 0;
     this.isAlmostFull = spare < Math.max(this.headroomBytes, storeBytes / 4);
     this.#budget = this.isFull ? Infinity : spare / growthFactor;
-    if (missing > 0 && !this.isFull) await this.#resize(this.#reserveBytes);
+    // A full store also needs its reserve, because another program can take the free space at any time.
+    if (missing === 0 || (this.isFull && free - missing < this.#reserveBytes)) return;
+    this.freeBytes -= missing;
+    await this.#resize(this.#reserveBytes);
   }
 
   /**
@@ -90,6 +95,7 @@ export class DiskSpace {
    */
   async release(storeBytes: number | null): Promise<boolean> {
     this.isFull = true;
+    this.failedWrites++;
     const reserved = await this.#volume.reserved();
     const isQuota = storeBytes !== null && (await this.#volume.free()) > this.headroomBytes;
     if (isQuota) this.#quotaBytes = storeBytes + reserved;

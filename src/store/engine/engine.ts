@@ -235,7 +235,7 @@ export class Engine implements Database {
   /** Freezes the table. Call only between two writes. Never rejects. */
   async #startCheckpoint(unused: "keep" | "shrink"): Promise<void> {
     assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
-    const { isFull, freeBytes } = this.#space;
+    const { isFull, freeBytes, failedWrites } = this.#space;
     // Values that do not fit would use up the space that the log needs for further deletions.
     const fits = !isFull || valueBytesOf(this.#table) * pageFactor + this.#tableBytes * 2 <= freeBytes;
     const changes = fits ? "all" : "deletions";
@@ -249,30 +249,30 @@ export class Engine implements Database {
     }
     const frozen = this.#table;
     this.#layers.tables = [this.#spareTable, frozen];
-    const check = (): void => {
-      if (this.#space.isFull && !isFull) throw new Error("no space left on device");
-    };
+    // The values may no longer fit. A cancellation is not a failure, which would give the reserve away too early.
+    const isCancelled = (): boolean =>
+      fits && ((this.#space.isFull && !isFull) || this.#space.failedWrites > failedWrites);
     const firstLog = fits ? this.#log.file : this.#checkpoint.status.firstLog;
-    const options = { firstLog, changes, check, transactionBytes: this.#tableBytes } as const;
+    const options = { firstLog, changes, isCancelled, transactionBytes: this.#tableBytes } as const;
     this.#background = { phase: "checkpointing", done: this.#runCheckpoint(frozen, options, unused) };
   }
 
   async #runCheckpoint(frozen: RecentChanges, options: CheckpointOptions, unused: "keep" | "shrink"): Promise<void> {
-    let isComplete = false;
+    let outcome: "written" | "cancelled" | "failed" = "failed";
     try {
       // An older snapshot lacks this table, and must not see parts of it.
       await this.#snapshotsOpen;
       // A closing store has no clients left, so it may block its thread.
       if (this.#closing === null) await this.#checkpoint.startThread();
-      await writeCheckpoint(this.#checkpoint, frozen, options);
-      isComplete = options.changes === "all";
+      outcome = (await writeCheckpoint(this.#checkpoint, frozen, options)) ? "written" : "cancelled";
     } catch (error) {
       await this.#noteFailure(error);
     }
-    if (isComplete) await this.#dropTable(frozen, options.firstLog);
+    if (outcome === "written" && options.changes === "all") await this.#dropTable(frozen, options.firstLog);
     else this.#thaw(frozen);
     this.#background = { phase: "idle" };
-    if (unused === "shrink") this.#beginShrinking();
+    // Shrinking also rolls an abandoned transaction back, which returns its space.
+    if (unused === "shrink" || outcome === "cancelled") this.#beginShrinking();
   }
 
   /** Removes the table and the log files that the checkpoint now has. */

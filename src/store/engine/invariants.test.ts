@@ -68,6 +68,56 @@ test("a deletion succeeds on a disk that another program has filled", async () =
   assert.deepEqual([engine.problem, await readEntries(engine, allKeys)], [{ kind: "disk_full" }, []]);
 });
 
+/** Leaves this much free space on the disk, as another program would. */
+async function leaveFree(disk: FaultyDisk, bytes: number): Promise<void> {
+  disk.capacity = 2 ** 40;
+  disk.capacity -= (await disk.open().volume.free()) - bytes;
+}
+
+test("a store that reaches its headroom during a checkpoint keeps its reserve", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const slow = Promise.withResolvers<void>();
+  const engine = await open(disk, { startThread: () => slow.promise });
+  for (let number = 0; number < 12; number++) await engine.write(message(number), "now");
+  await leaveFree(disk, 100_000);
+  await engine.maintain();
+  slow.resolve();
+  await engine.settled();
+  await leaveFree(disk, 0);
+  await engine.write(new EntryList().delete(queuedKey(1, 1)), "now");
+  assert.equal((await readEntries(engine, allKeys)).length, 11);
+});
+
+test("a running checkpoint does not spend a released reserve on values", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const slow = Promise.withResolvers<void>();
+  const engine = await open(disk, { startThread: () => slow.promise });
+  await engine.write(message(1), "now");
+  await leaveFree(disk, 100_000);
+  await engine.maintain();
+  await leaveFree(disk, 0);
+  await engine.write(new EntryList().delete(queuedKey(1, 2)), "now");
+  slow.resolve();
+  await engine.settled();
+  assert.deepEqual(await disk.open().checkpoint.getMany([queuedKey(1, 1)]), [null]);
+  assert.equal((await readEntries(engine, allKeys)).length, 1);
+});
+
+test("a store that is still full restores its reserve, for the next time that the disk fills up", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const { volume } = disk.open();
+  const space = new DiskSpace(volume);
+  await space.measure(1e9);
+  const reserved = await volume.reserved();
+  await leaveFree(disk, 0);
+  await space.release(1e9);
+  await space.measure(1e9);
+  assert.equal(await volume.reserved(), 0);
+  await leaveFree(disk, reserved * 3);
+  await space.measure(1e9);
+  assert.deepEqual([space.isFull, await volume.reserved(), space.freeBytes], [true, reserved, reserved * 2]);
+});
+
 test("a checkpoint that is retried begins only when the log has its changes durably", async (context) => {
   for (let seed = 0; seed < 10; seed++) {
     const disk = new FaultyDisk(new SeededRandom(seed));

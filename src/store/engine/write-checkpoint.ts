@@ -10,28 +10,29 @@ export interface CheckpointOptions {
   readonly transactionBytes: number;
   /** With `deletions`, the other changes are left out. `firstLog` must then be the checkpoint's current value. */
   readonly changes: "all" | "deletions";
-  /** Called before each slice. It throws to end the update. */
-  readonly check: () => void;
+  /** Called before each slice. If it returns true, the update is abandoned. */
+  readonly isCancelled: () => boolean;
 }
 
 /** Reads wait for the current slice, so a slice is limited to a few milliseconds of work. */
 const sliceBytesMax = 256 * 1024;
 const sliceEntriesMax = 4096;
 
-/** Writes a table, which must not change meanwhile, to a checkpoint. */
+/** Writes a table, which must not change meanwhile, to a checkpoint. Returns false if that was cancelled. */
 export async function writeCheckpoint(
   checkpoint: Checkpoint,
   table: RecentChanges,
-  { firstLog, transactionBytes, changes, check }: CheckpointOptions,
-): Promise<void> {
+  { firstLog, transactionBytes, changes, isCancelled }: CheckpointOptions,
+): Promise<boolean> {
   await checkpoint.begin(transactionBytes);
   for (let node = table.next(noNode); node !== noNode;) {
-    check();
+    if (isCancelled()) return false;
     const slice = new EntryList(Math.min(table.length, sliceBytesMax + 4096));
     node = fillSlice(slice, table, node, changes);
     if (slice.count > 0) await checkpoint.apply(slice.bytes);
   }
   await checkpoint.finish(firstLog);
+  return true;
 }
 
 /** Returns the size of a table's entries, without its deletions. */
