@@ -95,6 +95,14 @@ export async function logIn(page: Page, key: string): Promise<void> {
   await page.locator(".shell").waitFor();
 }
 
+/**
+ * Resolves when the page's next event stream is open. A tab opens the stream some time after the login, and gets a 401
+ * if the session has ended by then.
+ */
+export async function eventStreamOpened(page: Page): Promise<void> {
+  await page.waitForResponse((response) => response.url().endsWith("/api/v1/events") && response.ok());
+}
+
 /** Opens a page through the sidebar. On a phone, it opens the menu first. */
 export async function goTo(page: Page, name: string): Promise<void> {
   await page.locator(".shell").waitFor();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { startTestApi } from "../kit/api-under-test.ts";
-import { dashboardBrowser } from "../kit/dashboard-page.ts";
+import { dashboardBrowser, eventStreamOpened } from "../kit/dashboard-page.ts";
 import { startNginx } from "../kit/nginx.ts";
 import { RawClient } from "../kit/raw-client.ts";
 import { akasa } from "./akasa-process.ts";
@@ -28,7 +28,7 @@ for (const [how, suffix] of [
     await using dashboard = await browser.open(`http://portal.test:${nginx.port}/akasa/#clients`);
     const { page } = dashboard;
     await page.getByLabel("API key").fill(api.keys.admin);
-    await page.getByRole("button", { name: "Log in" }).click();
+    await Promise.all([eventStreamOpened(page), page.getByRole("button", { name: "Log in" }).click()]);
 
     await page.getByRole("button", { name: "Disconnect hall/50%?" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Disconnect" }).click();

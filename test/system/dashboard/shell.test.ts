@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createConfig } from "../../../src/config/mod.ts";
 import { type Admin, startAdmin } from "../../../src/http/mod.ts";
 import { startTestApi, type TestApi } from "../../kit/api-under-test.ts";
-import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
+import { dashboardBrowser, eventStreamOpened, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { RawClient } from "../../kit/raw-client.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { scenario } from "../scenario.ts";
@@ -135,7 +135,7 @@ scenario("after a restart the dashboard asks for the key, or takes a new link in
   await using api = await startTestApi();
   await using dashboard = await browser.open(api.admin.url);
   const { page } = dashboard;
-  await logIn(page, api.keys.admin);
+  await Promise.all([eventStreamOpened(page), logIn(page, api.keys.admin)]);
   await page.getByRole("button", { name: "Log out" }).waitFor();
   const next = await restartWithLink(api);
   await page.getByLabel("API key").waitFor();
