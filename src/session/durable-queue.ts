@@ -56,6 +56,8 @@ export class DurableQueue implements Reader {
   hasWill = false;
   /** Incremented whenever the client disconnects or the session leaves this shard. */
   absences = 0;
+  /** The number of running redeliveries to other members of shared groups, which delete from the queue. */
+  redeliveries = 0;
   readonly log: EventLog;
   readonly #journal: Journal;
   #loading = false;
@@ -103,6 +105,11 @@ export class DurableQueue implements Reader {
     const { expirySeconds, hasWill } = this;
     const sums = { lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes };
     return { session, ...sums, expirySeconds, hasWill };
+  }
+
+  /** A count that grows whenever a message leaves the store-only part of the queue. */
+  get departures(): number {
+    return this.lastSequence - this.messages;
   }
 
   /** The sequence number after which a restarted process may continue. */

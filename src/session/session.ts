@@ -556,7 +556,7 @@ export class Session implements Receiver {
   /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
   takeOn(outbox: Outbox | null, received: readonly number[]): void {
     this.#outbox = outbox;
-    this.#discardNewest();
+    this.discardNewest();
     if (received.length > 0) this.#received = new ReceivedIds(received);
     this.accountQueuedBytes();
   }
@@ -576,12 +576,13 @@ export class Session implements Receiver {
   evict(kept: number = offlineMessagesMax): void {
     if (this.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
-    this.#discardNewest();
+    this.discardNewest();
     this.durable.evict(this.#outbox, kept);
     this.accountQueuedBytes();
   }
 
-  #discardNewest(): void {
+  /** Discards the index of newest values. The next message that needs the index rebuilds it. */
+  discardNewest(): void {
     this.#newest?.discard();
     this.#newest = null;
   }

@@ -33,6 +33,8 @@ export async function handOverStored(
   let handedOver = 0;
   let after = durable.loadedTo;
   let unsure = durable.unsureCount;
+  durable.redeliveries++;
+  using _ = { [Symbol.dispose]: () => void durable.redeliveries-- };
   await journal.settled();
   while (shouldContinue() && durable.messages > 0) {
     const request = { session: durable.session, after, messagesMax: pageMessages, bytesMax: pageBytes };

@@ -31,9 +31,9 @@ async function fill(publisher: RawClient, topicOf: (number: number) => string, r
   }
 }
 
-async function goOffline(running: RunningBroker, clientId: string): Promise<void> {
+async function goOffline(running: RunningBroker, clientId: string, filter = clientId): Promise<void> {
   const client = await RawClient.connected(running, 5, persistent(5, clientId));
-  await client.subscribe(clientId, { qos: 1 });
+  await client.subscribe(filter, { qos: 1 });
   await client.disconnect();
 }
 
@@ -98,6 +98,32 @@ for (const shards of [1, 2]) {
     await recovers(running);
     const small = await RawClient.connected(running, 5, persistent(5, "small"));
     for (let number = 0; number < 200; number++) assert.equal(String((await small.receive()).payload), String(number));
+  });
+}
+
+for (const [kind, filter] of [
+  ["a shared subscription", "$share/g/away/#"],
+  ["newest-value topics", "away/#"],
+] as const) {
+  scenario(`a full store recovers when the queued messages of ${kind} expire`, async () => {
+    const settings = { durability: "local", data_dir: temporaryFolder("full"), max_store_bytes } as const;
+    await using running = await startRunningBroker({ ...settings, newest_value_only: ["away/#"] });
+    await goOffline(running, "away", filter);
+    const publisher = await RawClient.connected(running, 5);
+    await publisher.publishAcked("away/lasting", "lasting");
+    const options = { qos: 1, properties: [[prop.messageExpiryInterval, 2]] } as const;
+    let count = 0;
+    while ((await publisher.publishAcked(`away/${count}`, randomBytes(100_000), options)).reasonCode !== 0x97) count++;
+    await recovers(running);
+    // A new value must not delete the expired value of its topic a second time.
+    for (let number = 0; number < count; number++) await publisher.publishAcked(`away/${number}`, String(number));
+    const back = await RawClient.connected(running, 5, persistent(5, "away"));
+    const received: string[] = [];
+    while (received.length <= count) {
+      const { payload } = await back.receive();
+      if (payload.length < 100_000) received.push(String(payload));
+    }
+    assert.deepEqual(received, ["lasting", ...Array.from({ length: count }, (_, number) => String(number))]);
   });
 }
 
