@@ -48,7 +48,7 @@ export async function untilReady(child: ChildProcess, port: number, name: string
   while (!(await accepts(port))) {
     if (child.exitCode !== null) throw new Error(`${name} ended with status ${child.exitCode} before it was ready`);
     if (performance.now() > deadline) throw new Error(`${name} did not listen within ${readyMilliseconds / 1000} s`);
-    await pause(50);
+    await pause(10);
   }
 }
 

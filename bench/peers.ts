@@ -212,10 +212,10 @@ export function findPeer(name: string): Peer | undefined {
 }
 
 /** Akasa as users start it, for measuring startup: the build from `npm ci`, with a warm compile cache. */
-export function asInstalled(peer: Peer): Peer {
+export function asInstalled(peer: Peer, checkout: string = join(import.meta.dirname, "..")): Peer {
   return {
     ...peer,
-    command: ["{node}", join(import.meta.dirname, "../bin/akasa.js"), "start", "--config", "{config}"],
+    command: ["{node}", join(checkout, "bin/akasa.js"), "start", "--config", "{config}"],
   };
 }
 
