@@ -140,6 +140,7 @@ export class BatchMesh implements Mesh {
       dispatcher,
       interest: this.#interest,
       source: this.#source,
+      newestValueFilters: dependencies.sessions.settings.newestValueFilters,
       onControl,
       pendingShards: () => this.pendingShards(),
       onBarrier,
@@ -383,7 +384,7 @@ export class BatchMesh implements Mesh {
   handOn(publication: Publication, shard: number, group: CrossShardGroup, progress: GroupProgress): void {
     const { forwarding } = this;
     const isTaken = progress.isNew === true ? forwarding?.takesNew(publication) : forwarding?.takes(publication);
-    if (forwarding !== null && isTaken === true) {
+    if (forwarding !== null && isTaken === true && publication.qos > 0) {
       forwarding.handOn(publication, shard, group, progress);
       return;
     }

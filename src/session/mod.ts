@@ -53,3 +53,4 @@ export {
 } from "./tenants.ts";
 export { shareLeft } from "./fair-share.ts";
 export { bytesOf as willBytesOf } from "./will.ts";
+export { isNewestValueTopic } from "./newest-values.ts";

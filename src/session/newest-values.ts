@@ -1,5 +1,5 @@
 // Keeps only the latest unsent message of each topic in a session's queue (`newest_value_only`).
-import { localName, type Qos, topicMatches } from "../protocol/mod.ts";
+import { localName, type Qos, type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
 import type { DeliveryOptions } from "../router/mod.ts";
 import type { Publication, StoredMessage } from "../store/mod.ts";
 import { durableHandle } from "../store/mod.ts";
@@ -23,18 +23,27 @@ export interface QueuedValue extends Readonly<StoredName> {
 /** Approximate memory of one index entry, without its key. */
 const entryBytes = 200;
 
+/** Returns true if a filter of `newest_value_only` matches the topic, in any tenant. */
+export function isNewestValueTopic(
+  { newestValueFilters }: { readonly newestValueFilters?: readonly TopicFilter[] | undefined },
+  topic: TopicName,
+): boolean {
+  if (newestValueFilters === undefined) return false;
+  const name = localName(topic);
+  for (const filter of newestValueFilters) if (topicMatches(filter, name)) return true;
+  return false;
+}
+
 /**
  * Returns the key under which messages replace each other, or null if this message is never replaced. The messages of
  * a shared subscription move between members, so their order in one queue does not tell which is the newest.
  */
 export function newestValueKey(
-  { newestValueFilters }: SessionSettings,
+  settings: SessionSettings,
   { topic }: Publication,
   { group, identifiers }: Pick<DeliveryOptions, "group" | "identifiers">,
 ): string | null {
-  if (newestValueFilters === undefined || group !== null) return null;
-  const name = localName(topic.name);
-  if (!newestValueFilters.some((filter) => topicMatches(filter, name))) return null;
+  if (group !== null || !isNewestValueTopic(settings, topic.name)) return null;
   // Each subscription may get its own copy of a message.
   return identifiers === null ? topic.name : `${topic.name}\0${identifiers.join()}`;
 }
@@ -53,6 +62,11 @@ export class NewestValues {
   /** The value of `Outbox.generation` for which the positions are valid. */
   #generation = -1;
   #isDiscarded = false;
+  /**
+   * Not null while the stored messages up to `lastSequence` are being indexed. `excess` has the keys of the messages
+   * that were queued beyond a limit, and have not replaced a stored message so far.
+   */
+  #indexing: { readonly lastSequence: number; readonly excess: Set<string> } | null = null;
 
   constructor(session: Session, outbox: Outbox, context: SessionContext) {
     this.#session = session;
@@ -61,9 +75,50 @@ export class NewestValues {
     const { durable } = session;
     if (durable === null || durable.messages === 0) return;
     const { lastSequence } = durable;
+    const excess = new Set<string>();
+    this.#indexing = { lastSequence, excess };
     context.readInTurn(session, async () => {
-      if (!this.#isDiscarded) await this.#indexStored(durable, lastSequence);
+      try {
+        if (!this.#isDiscarded) await this.#indexStored(durable, lastSequence);
+      } finally {
+        this.#indexing = null;
+      }
+      if (!this.#isDiscarded) this.#dropExcess(excess);
     });
+  }
+
+  /**
+   * Returns true if a message that exceeds a limit is queued anyway, because it may replace a stored message that is
+   * not indexed yet. At most half of a queue can be such messages, so the queue stays within twice its limits.
+   */
+  admitsExcess(key: string, moreBytes: number): boolean {
+    if (this.#indexing === null) return false;
+    const { queued, queuedBytes } = this.#session;
+    const isNew = !this.#values.has(key);
+    if (this.#limitAfter((Number(isNew) - queued) / 2, (moreBytes - queuedBytes) / 2) !== null) return false;
+    if (isNew) this.#indexing.excess.add(key);
+    return true;
+  }
+
+  /** Drops the messages from {@link admitsExcess} that have replaced nothing, latest first, until the queue fits. */
+  #dropExcess(excess: ReadonlySet<string>): void {
+    for (const key of [...excess].toReversed()) {
+      const limit = this.#limitAfter(0, 0);
+      if (limit === null) return;
+      const value = this.get(key);
+      if (value === null) continue;
+      this.#forget(key);
+      this.#remove(value, limit);
+      this.#session.accountQueuedBytes();
+    }
+  }
+
+  /** Returns the limit that the stored queue would exceed after a change of its size, or null. */
+  #limitAfter(moreMessages: number, moreBytes: number): DropReason | null {
+    const session = this.#session;
+    return session.queued + moreMessages > session.queuedMessagesMax
+      ? DropReason.queueFull
+      : session.limitFor(moreBytes);
   }
 
   /** Stops reading the store. */
@@ -107,7 +162,11 @@ export class NewestValues {
 
   /** Called before the message at `position` is sent or dropped. From then on, nothing replaces the message. */
   leaves(key: string, position: number): void {
-    if (this.get(key)?.position !== position) return;
+    if (this.get(key)?.position === position) this.#forget(key);
+  }
+
+  #forget(key: string): void {
+    this.#indexing?.excess.delete(key);
     this.#values.delete(key);
     this.bytes -= entryBytes + key.length;
   }
@@ -147,21 +206,25 @@ export class NewestValues {
     }
     const isNewest = known === undefined || known.sequence <= value.sequence;
     if (isNewest) this.#values.set(key, value);
-    if (known !== undefined && known.sequence !== value.sequence) this.#remove(isNewest ? known : value);
+    if (known === undefined || known.sequence === value.sequence) return;
+    const older = isNewest ? known : value;
+    if (this.#indexing !== null && older.sequence <= this.#indexing.lastSequence) this.#indexing.excess.delete(key);
+    this.#remove(older, DropReason.replaced);
   }
 
-  #remove(value: QueuedValue): void {
+  #remove(value: QueuedValue, reason: DropReason): void {
     const session = this.#session;
     if (value.position === null) {
       session.durable?.replaced(value);
-      countUnread(this.#context, DropReason.replaced, session.clientId, 1);
+      if (reason !== DropReason.replaced) session.lostMessages++;
+      countUnread(this.#context, reason, session.clientId, 1);
       session.writer?.pumpLater();
       return;
     }
     const publication = this.#outbox.publication(value.position) as Publication;
     session.durable?.finished(this.#outbox, value.position);
     this.#outbox.remove(value.position);
-    session.drop(DropReason.replaced, publication);
+    session.drop(reason, publication);
   }
 
   /** Indexes the messages that were already in the store. Later messages go through {@link added}. */

@@ -171,7 +171,7 @@ export class Session implements Receiver {
     }
     const { readiness } = this;
     if (writer !== null && readiness === Readiness.ready && this.queued === 0) return readiness;
-    const isFull = this.room === 0 || this.#limitFor(publication.queuedBytes(identifiers)) !== null;
+    const isFull = this.room === 0 || this.limitFor(publication.queuedBytes(identifiers)) !== null;
     return isFull ? Readiness.full : readiness;
   }
 
@@ -205,10 +205,10 @@ export class Session implements Receiver {
 
   /** Remaining queue capacity, in messages. */
   get room(): number {
-    return Math.max(0, this.#queuedMessagesMax - this.queued);
+    return Math.max(0, this.queuedMessagesMax - this.queued);
   }
 
-  get #queuedMessagesMax(): number {
+  get queuedMessagesMax(): number {
     const { queuedMessagesMax, storedMessagesMax } = this.queueLimits;
     return this.durable === null ? queuedMessagesMax : queuedMessagesMax + storedMessagesMax;
   }
@@ -742,9 +742,9 @@ export class Session implements Receiver {
     const key = this.#newestKey(publication, subscription);
     const newest = key === null ? null : (this.#newest ??= new NewestValues(this, outbox, this.#context));
     const replaced = key === null ? null : (newest?.get(key) ?? null);
-    if (replaced === null && this.room === 0) return this.drop(DropReason.queueFull, publication);
     const more = bytes - (replaced?.storedBytes ?? 0);
-    const limit = more > 0 ? this.#limitFor(more) : null;
+    let limit = replaced === null && this.room === 0 ? DropReason.queueFull : more > 0 ? this.limitFor(more) : null;
+    if (limit !== null && key !== null && newest?.admitsExcess(key, more) === true) limit = null;
     if (limit === DropReason.queueBytesFull && this.tenant !== null && this.hasRoomFor(more))
       this.tenant.quotaRejections++;
     if (limit !== null) return this.drop(limit, publication);
@@ -772,7 +772,7 @@ export class Session implements Receiver {
   }
 
   /** Returns the reason why the queue cannot grow by this many bytes, or null. */
-  #limitFor(moreBytes: number): DropReason | null {
+  limitFor(moreBytes: number): DropReason | null {
     const account = (this.#account ??= new QueueAccount(this, this.#context));
     if (!this.hasRoomFor(moreBytes) || !account.fitsQuota(moreBytes)) return DropReason.queueBytesFull;
     // A stored session keeps the message on disk instead.

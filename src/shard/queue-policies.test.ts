@@ -5,6 +5,7 @@ import { type ConnectPacket, type PublishPacket, type Qos, qualified } from "../
 import { DropReason } from "../session/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { DurableBroker } from "./fuzz/durable-broker.ts";
+import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import { MemoryBroker } from "./fuzz/memory-broker.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
 import { MemoryCluster } from "./fuzz/memory-cluster.ts";
@@ -122,6 +123,43 @@ describe("newest_value_only", () => {
     const received = await drain(broker, await connect(broker, "c", kept), "c");
     assert.deepEqual(received, [...numbered("x", 20), "a24", "b2"]);
   });
+
+  for (const retain of [false, true]) {
+    it(`keeps values of mixed QoS in order between shards (retain: ${retain})`, async () => {
+      using folder = testFolder();
+      await using broker = await DurableCluster.start({ folder: folder.path, shards: 2, seed: 1, settings });
+      const client = await connect(broker, "c", { ...slow, filter: "s/#" });
+      await publish(broker, ["x1", "x2"]);
+      const publisher = await connect(broker, "remote", { shard: 1 });
+      for (const [at, qos] of ([1, 0, 1, 0] as const).entries()) publisher.publish("s/a", `a${at}`, { qos, retain });
+      await broker.settled();
+      assert.deepEqual(await drain(broker, client, "c"), ["x1", "x2", "a3"]);
+    });
+  }
+
+  for (const [limit, reason] of [
+    [{ max_in_mem_pending_messages: 1, max_in_db_pending_messages: 1 }, DropReason.queueFull],
+    [{ max_queued_bytes_per_session: 25_000 }, DropReason.queueBytesFull],
+  ] as const) {
+    it(`replaces a value in a full queue right after a restart (${Object.keys(limit)[0]})`, async () => {
+      using folder = testFolder();
+      const large = (...texts: string[]): string[] => texts.map((text) => text.padEnd(10_000));
+      {
+        await using broker = await DurableBroker.start(folder.path, 0, { ...settings, ...limit });
+        await leave(broker, await connect(broker, "c", { ...kept, filter: "s/#" }));
+        await publish(broker, large("a1", "x1"));
+      }
+      await using broker = await DurableBroker.start(folder.path, 1, { ...settings, ...limit });
+      await publish(broker, large("b1", "a2"));
+      while (dropped(broker) < 2) await broker.stored();
+      const received = await drain(broker, await connect(broker, "c", kept), "c");
+      assert.deepEqual(
+        received.map((text) => text.trim()),
+        ["x1", "a2"],
+      );
+      assert.deepEqual([dropped(broker, DropReason.replaced), dropped(broker, reason)], [1, 1]);
+    });
+  }
 
   for (const seed of [1, 2, 3]) {
     it(`delivers or counts each value of a stored session, and ends with the latest (seed ${seed})`, async () => {

@@ -1,6 +1,7 @@
+import { hashOf } from "../../base/mod.ts";
 import type { TopicFilter, TopicName } from "../../protocol/mod.ts";
 import type { RemoteInterest, Router, Subscriber } from "../../router/mod.ts";
-import { type Dispatcher, type GroupProgress, Session } from "../../session/mod.ts";
+import { type Dispatcher, type GroupProgress, isNewestValueTopic, Session } from "../../session/mod.ts";
 import {
   type ForwardedContentKind,
   type ForwardedMessage,
@@ -51,6 +52,8 @@ export interface DurableForwardingDependencies {
   readonly dispatcher: Dispatcher;
   readonly interest: RemoteInterest;
   readonly source: MessageSource;
+  /** The filters of `newest_value_only`; undefined if there are none. */
+  readonly newestValueFilters: readonly TopicFilter[] | undefined;
   /** Called for `redirect` and all later kinds. The entry stays in the inbox until it is removed. */
   readonly onControl: (entry: ForwardedMessage) => void;
   /** See `SessionClaims.pendingShards`. */
@@ -63,6 +66,9 @@ export interface DurableForwardingDependencies {
 
 /** Maximum attempts to deliver a message to a shared group in which no member can take it. */
 const triesMax = 100;
+
+/** Size of the table of ordered topics; a power of two. A collision only sends more QoS 0 values through the store. */
+const orderedSlots = 0x1_0000;
 
 /** Identifies an entry in a slot's inbox. */
 export type InboxKey = Pick<ForwardedMessage, "shardIndex" | "number">;
@@ -97,6 +103,10 @@ function takesRedirected(subscriber: Subscriber): boolean {
   return subscriber instanceof Session ? subscriber.durable?.begunAt === 0 : subscriber.persistent === true;
 }
 
+function orderedSlotOf(topic: TopicName): number {
+  return hashOf(topic) & (orderedSlots - 1);
+}
+
 function firstProgress(): GroupProgress {
   return { kind: "online", position: -1, tried: [], rounds: 0 };
 }
@@ -122,6 +132,8 @@ export class DurableForwarding {
   #barriers = 0;
   /** Slots to which something was sent since their last barrier. */
   readonly #needsBarrier = new Set<number>();
+  /** Marks, by hash, the `newest_value_only` topics that have used the store. Null until there is such a topic. */
+  #orderedTopics: Uint8Array | null = null;
 
   constructor(dependencies: DurableForwardingDependencies) {
     this.#dependencies = dependencies;
@@ -152,13 +164,26 @@ export class DurableForwarding {
   /**
    * Like {@link takes}, for a message that is being published here. While the store rejects writes, only messages that
    * cannot be resent get this far, such as wills. They go over the mesh, and the receiving shards record them.
+   *
+   * Also true for a QoS 0 value that could overtake an earlier value in the store, which would then replace it.
    */
   takesNew(publication: Publication): boolean {
-    return this.takes(publication) && !this.#dependencies.journal.refuses;
+    return (this.takes(publication) || this.#isOrdered(publication)) && !this.#dependencies.journal.refuses;
+  }
+
+  #isOrdered({ topic, durable }: Publication): boolean {
+    if (this.#orderedTopics === null || !durable || this.#orderedTopics[orderedSlotOf(topic.name)] === 0) return false;
+    return isNewestValueTopic(this.#dependencies, topic.name);
   }
 
   forward(publication: Publication, shards: readonly number[]): void {
-    if (shards.length > 0) this.#send(shards, ForwardedKind.forward, publication);
+    if (shards.length === 0) return;
+    const { name } = publication.topic;
+    if (isNewestValueTopic(this.#dependencies, name)) {
+      this.#orderedTopics ??= new Uint8Array(orderedSlots);
+      this.#orderedTopics[orderedSlotOf(name)] = 1;
+    }
+    this.#send(shards, ForwardedKind.forward, publication);
   }
 
   handOn(publication: Publication, shard: number, group: GroupName, progress: GroupProgress): void {
