@@ -33,6 +33,10 @@ export class AnonymousAuthenticator implements Authenticator {
     return this.#anonymity !== "nameless" || userName === "";
   }
 
+  lacksUser(): boolean {
+    return this.#anonymity !== "trusted";
+  }
+
   close(): void {
     // No resources to release.
   }

@@ -45,6 +45,7 @@ export function whileAllowed(file: WatchedFile<boolean>, anonymous: AnonymousAut
     },
     recheck: () => (file.content ? rechecks.valid : revoked("anonymous access has been turned off")),
     mayKnowUser: () => file.content,
+    lacksUser: () => !file.content || anonymous.lacksUser(),
     close: () => anonymous.close(),
   };
   const credential = new Credential(link, null);

@@ -83,6 +83,11 @@ export interface Authenticator {
    * cannot look up a user without credentials.
    */
   assume?(request: AuthenticationRequest): Verdict | Promise<Verdict>;
+  /**
+   * Returns true if no client can log in as this user any more; false if that is uncertain, as during an outage. Never
+   * rejects. Absent if the authenticator cannot look up a user by name.
+   */
+  lacksUser?(userName: string, tenant: string | undefined): boolean | Promise<boolean>;
   /** Where a client's own access rights come from: a `lookup` that {@link assume} can repeat, or only its `login`. */
   readonly rulesFrom?: "lookup" | "login" | undefined;
   /** For a chain: true if the authenticator is one of its links. */

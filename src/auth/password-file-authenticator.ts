@@ -152,6 +152,12 @@ export class PasswordFileAuthenticator implements Authenticator {
     return markOfHash(entry.hash) === mark ? rechecks.valid : rechecks.passwordChanged;
   }
 
+  lacksUser(userName: string, tenant: string | undefined): boolean {
+    const { users, mayBeTruncated } = this.#file.content;
+    // A user without a tenant gets the tenant of the listener.
+    return !mayBeTruncated && (users.get(userName, tenant) ?? users.get(userName, undefined)) === null;
+  }
+
   mayKnowUser(userName: string): boolean {
     return this.#file.content.users.has(userName);
   }

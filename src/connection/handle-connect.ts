@@ -95,7 +95,9 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   connection.permissions = permissionsOf(connection, terms.clientId, identity);
   connection.identity = identity;
   connection.context.rechecks?.checkLogin(connection);
-  if (terms.will !== null && dispatcher.recordsUserNames) terms.will.publication.userName = identity.userName ?? "";
+  // After a restart, only the user name shows whether the will's client still has access.
+  if (terms.will !== null)
+    terms.will.publication.userName = identity.userName ?? (dispatcher.recordsUserNames ? "" : null);
   if (terms.will?.publication.retain === true && connection.context.settings.checksRetainedSource) {
     terms.will.publication.author = connection.context.retainedAuthors.of(connection);
   }

@@ -46,7 +46,7 @@ export class AwaitedClients {
       if (this.#placeholders.get(clientId) === placeholder) this.#placeholders.delete(clientId);
       log?.lastWillGone({ shardIndex, number });
     };
-    placeholder.will = { publication, delaySeconds: 0, forget };
+    placeholder.will = { publication, delaySeconds: 0, forget, restoredConnection: "" };
     placeholder.waitFor(Infinity, context.now() + graceMilliseconds);
     this.#placeholders.set(clientId, placeholder);
     placeholder.schedule(wheel);

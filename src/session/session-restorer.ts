@@ -338,6 +338,7 @@ export class SessionRestorer implements StoreVisitor {
       this.find(session)?.durable?.log.stateRecord(session, record, "recorded");
     }
     for (const { session, offlineSince } of this.#sessions.values()) {
+      if (session.will !== null) session.will.restoredConnection = session.lastConnection;
       this.#dependencies.registry.resume(session, offlineSince);
     }
   }

@@ -3,9 +3,9 @@
 import { allowed, type Decision, type Permissions } from "../auth/mod.ts";
 import type { Loop } from "../base/mod.ts";
 import { HookMessage, type HookRunner } from "../hooks/mod.ts";
-import { clientFields } from "../protocol/mod.ts";
+import { clientFields, tenantOf } from "../protocol/mod.ts";
 import type { Router } from "../router/mod.ts";
-import type { Journal, Publication } from "../store/mod.ts";
+import { decodeLastConnection, type Journal, type Publication } from "../store/mod.ts";
 import { type Dispatcher, PublishOutcome } from "./dispatcher.ts";
 import { recordNoWill } from "./session-records.ts";
 import type { Session } from "./session.ts";
@@ -24,9 +24,16 @@ export interface WillPublisherDependencies {
   readonly journal: Journal;
 }
 
+/** Returns true if a user has been removed. Never rejects. `listener` is null if it is unknown. */
+type RemovedUserCheck = (
+  userName: string,
+  tenant: string | undefined,
+  listener: string | null,
+) => boolean | Promise<boolean>;
+
 /**
  * * `announced`: waits for objections from other shards.
- * * `authorizing`: waits for the access rules, which may have changed since the CONNECT.
+ * * `authorizing`: waits for the user database or the access rules, which may have changed since the CONNECT.
  * * `held`: a QoS 2 will that waits until this node can commit again. Published now, it would reach subscribers
  *   although its removal from the store may never be committed, and the slot's next owner would publish it again.
  * * `ended`: published or discarded.
@@ -38,6 +45,8 @@ interface PendingWill extends DueWill {
   readonly permissions: Permissions | null;
   /** See `ArmedWill.isRevoked`. */
   readonly isRevoked: (() => boolean) | null;
+  /** See `ArmedWill.restoredConnection`. */
+  readonly restoredConnection: string | null;
   /** Null unless the will was announced to other shards. */
   peers: WillPeers | null;
   /** True if the will was stored as part of its session. */
@@ -57,6 +66,7 @@ export class WillPublisher {
   readonly #pending = new Map<string, PendingWill[]>();
   readonly #held = new Set<PendingWill>();
   #isStopping = false;
+  #isRemoved: RemovedUserCheck | null = null;
 
   constructor(dependencies: WillPublisherDependencies) {
     this.#dependencies = dependencies;
@@ -65,6 +75,11 @@ export class WillPublisher {
   /** Enables ordering across shards. */
   extend(peers: WillPeers): void {
     this.#peers = peers;
+  }
+
+  /** Enables the check of wills from the store, whose clients' credentials are not in memory. */
+  guardRestored(isRemoved: RemovedUserCheck): void {
+    this.#isRemoved = isRemoved;
   }
 
   /** [MQTT-3.1.2-10] Removes the session's will, if it has one, and publishes it. */
@@ -90,7 +105,7 @@ export class WillPublisher {
     const armed = session.takeWill();
     if (armed === null) return null;
     recordNoWill(session);
-    const { publication, forget = null, isRevoked = null } = armed;
+    const { publication, forget = null, isRevoked = null, restoredConnection = null } = armed;
     const state = "announced";
     const will: PendingWill = {
       clientId,
@@ -99,6 +114,7 @@ export class WillPublisher {
       state,
       permissions,
       isRevoked,
+      restoredConnection,
       peers: null,
       wasStored,
       forget,
@@ -168,7 +184,26 @@ export class WillPublisher {
   #authorize(will: PendingWill): void {
     if (will.state !== "announced") return;
     will.state = "authorizing";
-    if (will.isRevoked?.() === true) return this.#authorized(will, revoked);
+    const isRevoked = will.isRevoked?.() ?? this.#isOfRemovedUser(will);
+    if (isRevoked === true) return this.#authorized(will, revoked);
+    if (isRevoked === false) return this.#checkRules(will);
+    this.#keepStored(will);
+    return void isRevoked.then((isRemoved) => {
+      // The journal may be closed. The will stays stored, and is checked at the next start.
+      if (this.#isStopping || will.state !== "authorizing") return;
+      if (isRemoved) this.#authorized(will, revoked);
+      else this.#checkRules(will);
+    });
+  }
+
+  #isOfRemovedUser({ restoredConnection, publication, clientId }: PendingWill): boolean | Promise<boolean> {
+    if (restoredConnection === null || this.#isRemoved === null) return false;
+    const last = decodeLastConnection(restoredConnection);
+    const userName = publication.userName ?? last.userName ?? "";
+    return userName !== "" && this.#isRemoved(userName, tenantOf(clientId), last.listener);
+  }
+
+  #checkRules(will: PendingWill): void {
     const decision = will.permissions === null ? allowed : will.permissions.mayPublish(will.publication.topic.name);
     if (decision instanceof Promise) {
       this.#keepStored(will);

@@ -9,6 +9,8 @@ export interface ArmedWill {
   forget?: () => void;
   /** Returns true if the will's client, which is offline, has lost its access. */
   isRevoked?: () => boolean;
+  /** Only for a will from the store: the encoded last connection of its session, or empty if that is unknown. */
+  restoredConnection?: string;
 }
 
 /** Returns the memory that a pending will uses, in bytes. */

@@ -118,7 +118,29 @@ export class Authenticators {
   }
 
   /** Returns a listener's authenticator chain. */
-  chain({ settings }: ClientListener): Authenticator {
+  chain(listener: ClientListener): Authenticator {
+    return new AuthenticatorChain(this.#linksOf(listener));
+  }
+
+  /** Returns true if the user can log in on none of the listeners; see `Authenticator.lacksUser`. */
+  lackUser(
+    listeners: readonly ClientListener[],
+    userName: string,
+    tenant: string | undefined,
+  ): boolean | Promise<boolean> {
+    const links = [...new Set(listeners.flatMap((listener) => this.#linksOf(listener)))];
+    if (this.#links.size === 0 || links.length === 0 || links.some((link) => link.lacksUser === undefined))
+      return false;
+    const lookups: Promise<boolean>[] = [];
+    for (const link of links) {
+      const lacks = link.lacksUser?.(userName, tenant) ?? false;
+      if (lacks === false) return false;
+      if (lacks !== true) lookups.push(lacks);
+    }
+    return lookups.length === 0 || Promise.all(lookups).then((results) => !results.includes(false));
+  }
+
+  #linksOf({ settings }: ClientListener): Authenticator[] {
     const { enable, allow_anonymous } = this.#config.auth;
     const chain = settings.authenticators.map((name) => {
       const link = this.#links.get(name);
@@ -141,7 +163,7 @@ export class Authenticators {
       this.#whileAllowed.set(everyone, link);
       chain.push(link);
     }
-    return new AuthenticatorChain(chain);
+    return chain;
   }
 
   /** Estimates how long the users of each password file need to log in after a restart. */

@@ -10,7 +10,7 @@ import {
   systemClock,
   unpredictableRandom,
 } from "../base/mod.ts";
-import { acmeFilesOf, type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
+import { acmeFilesOf, clientListeners, type Config, type ChangedConfig, type HookReference } from "../config/mod.ts";
 import { AuthenticationCounters } from "../auth/mod.ts";
 import { AccessRechecks, type RecheckSettings } from "../connection/mod.ts";
 import type { Carrier, CreateMesh } from "../mesh/mod.ts";
@@ -248,6 +248,7 @@ export async function startShard(config: Config, services: OneShardDependencies 
   shard.context.rechecks = rechecks = new AccessRechecks(shard.context, recheckSettingsOf(config, services), clock);
   shard.dispatcher.recordsUserNames = config.flows_dir !== null;
   let applied = config;
+  const hooksStarted = guardRestoredWills(shard, authenticators, () => applied);
   // All shards have the same configuration, so one of them logs its warnings. In a cluster, each node does.
   const warns = config.cluster !== null || shard.mesh === null || shard.mesh.shard % Number(config.shards) === 0;
   const hookSet = new HookSet(hooks, services.hooks, logger, () => {
@@ -285,10 +286,9 @@ export async function startShard(config: Config, services: OneShardDependencies 
     await streams.start(config);
     stopFlows = await openFlows(config, shard, services.node ?? null, { clock, logger });
     await hookSet.start(config, clock);
-    requireAuthentication(
-      config,
-      hooks.modules.map((module) => module.hooks),
-    );
+    hooksStarted(hooks);
+    const allHooks = hooks.modules.map((module) => module.hooks);
+    requireAuthentication(config, allHooks);
     if (warns) {
       warnOfUnboundIssuers(config, logger);
       await warnOfUncheckedFlows(config, hooks.modules, logger).catch(() => {
@@ -445,4 +445,20 @@ async function openFlows(
   // Commit the message numbers that the flows reserve. While the disk is full, flows get no messages.
   await settledUnlessFull(shard.journal);
   return stop;
+}
+
+/** Returns a function to call once the hook modules are loaded. A will can be due before that. */
+function guardRestoredWills(
+  shard: Shard,
+  authenticators: Authenticators,
+  config: () => Config,
+): (hooks: HookRunner) => void {
+  const started = Promise.withResolvers<HookRunner>();
+  shard.sessions.wills.guardRestored((userName, tenant, listener) => {
+    const listeners = clientListeners(config().listeners).filter(({ name }) => listener === null || name === listener);
+    const isUnknown = authenticators.lackUser(listeners, userName, tenant);
+    // A hook may accept a user that no authenticator knows.
+    return isUnknown !== false && started.promise.then((hooks) => hooks.authenticate === null && isUnknown);
+  });
+  return started.resolve;
 }

@@ -68,8 +68,8 @@ export class Publication implements PublishBody {
   receivedAt: number;
   publisherId: string;
   /**
-   * The publisher's user name, for flows; it is never sent to subscribers. Empty: the publisher has none. Null:
-   * unknown, because a broker without flows does not record it, and neither did storage formats 1 and 2.
+   * The publisher's user name, for flows and stored wills; never sent to subscribers. Empty: there is none. Null:
+   * unknown, because a broker without flows records it only for wills, and storage formats 1 and 2 never did.
    */
   userName: string | null;
   /** True if the topic's durability level requires the message to survive a restart. */

@@ -61,6 +61,9 @@ const refusedUser: Refused = {
 /** Verified passwords are bound to their hashes, so they need no expiry. This many take about 20 MB. */
 const verifiedMin = 100_000;
 
+/** How long a call of `lacksUser` waits for its turn before its result counts as uncertain. */
+const userSearchMilliseconds = 10_000;
+
 /**
  * Authenticates and authorizes clients with SQL queries. The cache can only accept a login, so a new user or a new
  * password works immediately. A lookup that fails refuses the client with 0x88 Server unavailable.
@@ -84,6 +87,8 @@ export class DatabaseAuthenticator implements Authenticator {
     hash: Buffer.alloc(32),
   };
   #closed = false;
+  /** Calls of {@link lacksUser} take turns. They come in a burst after a restart, when logins need the connections. */
+  #lastSearch = Promise.resolve(false);
 
   private constructor({ kind, settings }: UserDatabase, database: OpenDatabase, services: DatabaseDependencies) {
     this.#settings = settings;
@@ -125,6 +130,18 @@ export class DatabaseAuthenticator implements Authenticator {
     if (found === null) return refusedUnavailable;
     if (found.row === null) return unknown;
     return typeof found.row === "string" ? { ...refusedUser, reason: found.row } : this.#accept(clientId, found.row);
+  }
+
+  lacksUser(userName: string, tenant: string | undefined): Promise<boolean> {
+    const { clock } = this.#services;
+    const deadline = clock.now() + userSearchMilliseconds;
+    this.#lastSearch = this.#lastSearch.then(async () => {
+      const found = this.#closed || clock.now() > deadline ? null : await this.#find(userName);
+      if (found === null) return false;
+      const { row } = found;
+      return row === null || typeof row === "string" || (row.attributes.tenant ?? tenant) !== tenant;
+    });
+    return this.#lastSearch;
   }
 
   async lookUp({ clientId, identity }: Principal, mark: LoginMark, round: object): Promise<Recheck> {

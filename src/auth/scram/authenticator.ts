@@ -122,6 +122,14 @@ export class ScramAuthenticator implements Authenticator {
     return unknown;
   }
 
+  lacksUser(userName: string, tenant: string | undefined): boolean {
+    if (this.#file?.content.mayBeTruncated === true) return false;
+    return [...this.#lists().values()].every((list) => {
+      const stored = list.get(userName) ?? null;
+      return stored === null || (stored.tenant ?? tenant) !== tenant;
+    });
+  }
+
   recheck({ identity }: Principal, { mechanism, key }: Login): Recheck {
     if (this.#file?.content.mayBeTruncated === true) return rechecks.unavailable;
     const stored =
