@@ -97,10 +97,9 @@ export class LiveMessages {
       if (acknowledged) this.#acknowledged--;
       const { name } = publication.topic;
       if (this.#retained?.get(name) === publication) this.#retained.delete(name);
-      // QoS 0 messages are not queued for offline clients.
-      if (!acknowledged && this.state === "over") continue;
       // [MQTT-3.3.2-5]
       if (publication.secondsLeft(this.#now()) === 0) session.drop(DropReason.expired, publication);
+      else if (!acknowledged && this.state === "over") session.drop(DropReason.slowConsumer, publication);
       else session.deliverAdmitted(publication, subscription, retain);
     }
     if (this.isEmpty) this.isFull = false;

@@ -343,3 +343,20 @@ for (const end of ["cut", "take-over"] as const) {
     assert.equal(new Set(payloads).size, 50);
   });
 }
+
+test("QoS 0 messages that wait behind a replay are counted as dropped when the connection ends", async () => {
+  const { broker, publisher } = await prepared(5, 1);
+  await using _ = broker;
+  const client = await connected(broker, "slow", { receiveMaximum: 1, sessionExpiryInterval: 100 });
+  client.subscribe("t/#");
+  await manyTurns(broker);
+  for (const payload of ["a", "b", "c"]) publisher.publish("t/live", payload);
+  await broker.settled();
+  client.disconnect();
+  await broker.settled();
+  assert.deepEqual(
+    client.words().filter((word) => word.includes("qos0")),
+    [],
+  );
+  assert.equal(broker.shard.statistics.droppedOfAll, 3);
+});
