@@ -55,6 +55,7 @@ export type TenantQuotaName =
   | "max_retained_messages"
   | "max_flow_bytes"
   | "max_dead_letters"
+  | "max_dead_letter_bytes"
   | "max_streams"
   | "messages_per_second"
   | "bytes_per_second"
@@ -82,6 +83,7 @@ export const tenantQuotaKeys: Readonly<Record<TenantQuotaName, TenantQuota>> = {
   max_delayed_messages: quota("Delayed messages of the tenant.", {}),
   max_flow_bytes: quota("Size of the tenant's messages in the queues of all flows.", inBytes),
   max_dead_letters: quota("Messages of the tenant among the dead letters of all flows.", {}),
+  max_dead_letter_bytes: quota("Size of the tenant's messages among the dead letters of all flows.", inBytes),
   max_streams: quota("Streams and queues of the tenant. Even without this quota, a tenant can create at most 100.", {}),
 };
 

@@ -394,6 +394,7 @@ export interface ApiSchemas {
     readonly delayedMessages?: number;
     readonly flowBytes?: number;
     readonly deadLetters?: number;
+    readonly deadLetterBytes?: number;
     readonly streams?: number;
     readonly retainedMessages: number;
     readonly retainedBytes: number;
@@ -415,6 +416,7 @@ export interface ApiSchemas {
       readonly delayedMessages?: number | null;
       readonly flowBytes?: number | null;
       readonly deadLetters?: number | null;
+      readonly deadLetterBytes?: number | null;
       readonly streams?: number | null;
     };
   };

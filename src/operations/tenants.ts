@@ -67,6 +67,7 @@ export const tenantSums = [
   "delayedMessages",
   "flowBytes",
   "deadLetters",
+  "deadLetterBytes",
   "messagesReceived",
   "payloadBytesReceived",
   "messagesSent",
@@ -106,6 +107,7 @@ const quotaFields = {
   retainedBytes: "retainedBytesMax",
   flowBytes: "flowBytesMax",
   deadLetters: "deadLettersMax",
+  deadLetterBytes: "deadLetterBytesMax",
   streams: "destinationsMax",
 } as const;
 

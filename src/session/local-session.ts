@@ -177,7 +177,10 @@ export class LocalSession extends Session {
     const tenant = shares.tenantOf(publication);
     const own = tenant === null ? load - shares.total.messages : (shares.all.get(tenant)?.messages ?? 0);
     if (shareLeft(own, load, messagesMax) <= 0) return false;
-    return tenant === null || tenant.admits("deadLetters", 1, quotasOf(this.#settings, tenant.name).deadLettersMax);
+    if (tenant === null) return true;
+    const { deadLettersMax, deadLetterBytesMax } = quotasOf(this.#settings, tenant.name);
+    // The size is known only once the reason is attached, so one free byte admits the message.
+    return tenant.admits("deadLetters", 1, deadLettersMax) && tenant.admits("deadLetterBytes", 1, deadLetterBytesMax);
   }
 
   #hasCapacityAfter(arriving: number): boolean {

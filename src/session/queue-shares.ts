@@ -136,6 +136,7 @@ export class QueueShares {
     this.total.messages += messages;
     this.total.bytes += bytes;
     tenant[this.#gauge] += this.#gauge === "flowBytes" ? bytes : messages;
+    if (this.#gauge === "deadLetters") tenant.deadLetterBytes += bytes;
     if (share.messages === 0) this.#shares.delete(tenant);
   }
 }

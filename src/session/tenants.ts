@@ -16,6 +16,7 @@ export interface TenantQuotas {
   readonly flowBytesMax: number;
   /** Dead letters of all flows. */
   readonly deadLettersMax: number;
+  readonly deadLetterBytesMax: number;
   /** Streams and queues. */
   readonly destinationsMax: number;
 }
@@ -44,6 +45,7 @@ export const tenantGauges = [
   "delayedMessages",
   "flowBytes",
   "deadLetters",
+  "deadLetterBytes",
 ] as const;
 
 /** One of {@link tenantGauges}. */
@@ -81,6 +83,7 @@ export class Tenant {
   delayedBytes = 0;
   flowBytes = 0;
   deadLetters = 0;
+  deadLetterBytes = 0;
   readonly otherShards: Record<TenantGauge, number> = noUsage();
   /** The values that the other shards last got from this shard. */
   readonly reported: Record<TenantGauge, number> = noUsage();
@@ -170,6 +173,7 @@ const unlimited: TenantQuotas = {
   delayedMessagesMax: Infinity,
   flowBytesMax: Infinity,
   deadLettersMax: Infinity,
+  deadLetterBytesMax: Infinity,
   destinationsMax: Infinity,
 };
 

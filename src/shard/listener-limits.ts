@@ -100,6 +100,7 @@ export function tenantSettingsOf({
       delayedMessagesMax: max("max_delayed_messages"),
       flowBytesMax: max("max_flow_bytes"),
       deadLettersMax: max("max_dead_letters"),
+      deadLetterBytesMax: max("max_dead_letter_bytes"),
       destinationsMax: max("max_streams"),
       sessionsMax: max("max_sessions"),
       queuedBytesMax: max("max_queued_bytes"),

@@ -109,6 +109,13 @@ const rows: readonly Row[] = [
     held: gauge("deadLetters"),
     drops: true,
   },
+  {
+    name: "max_dead_letter_bytes",
+    quotas: { max_dead_letter_bytes: 1000 },
+    use: publishing("letters"),
+    held: gauge("deadLetters"),
+    drops: true,
+  },
   { name: "the dead letters of a flow", quotas: {}, use: publishing("few"), held: gauge("deadLetters"), drops: true },
   {
     name: "max_streams",

@@ -36,6 +36,7 @@ export const tenantMetrics: readonly ReadMetric[] = [
   metric("delayed_messages", "delayedMessages", "messages", "Delayed messages of the tenant."),
   metric("flow_bytes", "flowBytes", "bytes", "Size of the tenant's messages in the queues of flows."),
   metric("dead_letters", "deadLetters", "messages", "Messages of the tenant among the dead letters of flows."),
+  metric("dead_letter_bytes", "deadLetterBytes", "bytes", "Size of the tenant's dead letters in flows."),
   metric("streams", "streams", "streams", "Streams and queues of the tenant."),
   metric("retained_messages", "retainedMessages", "messages", "Retained messages of the tenant."),
   metric("retained_bytes", "retainedBytes", "bytes", "Size of the tenant's retained messages."),
