@@ -360,3 +360,17 @@ test("QoS 0 messages that wait behind a replay are counted as dropped when the c
   );
   assert.equal(broker.shard.statistics.droppedOfAll, 3);
 });
+
+test("a dropped QoS 0 message does not make a replay repeat a QoS 2 message", async () => {
+  const { broker, publisher } = await prepared(5, 2);
+  await using _ = broker;
+  const client = await connected(broker, "slow", { receiveMaximum: 1, sessionExpiryInterval: 100 });
+  client.subscribe("t/#");
+  await manyTurns(broker);
+  publisher.publish("t/live", "lost");
+  publisher.publish("t/4", "new", { qos: 2, retain: true });
+  await broker.settled();
+  client.disconnect();
+  await manyTurns(broker);
+  assert.equal(broker.shard.sessions.get("slow")?.load, 5);
+});

@@ -1,5 +1,5 @@
 import type { Subscription } from "../router/mod.ts";
-import type { Session, Statistics } from "../session/mod.ts";
+import { DropReason, type Session, type Statistics } from "../session/mod.ts";
 import type { Publication, RetainedCursor } from "../store/mod.ts";
 import type { Connection } from "./connection.ts";
 import { LiveMessages } from "./live-messages.ts";
@@ -32,7 +32,7 @@ export class PendingRetained {
     this.subscription = subscription;
     this.#cursor = cursor;
     this.#statistics = statistics;
-    this.#droppedBefore = statistics.droppedOfAll;
+    this.#droppedBefore = possibleLosses(statistics);
   }
 
   /** True once all messages are delivered. */
@@ -70,10 +70,15 @@ export class PendingRetained {
     return message.qos === 2 && this.subscription.qos === 2 && this.#isLive(message);
   }
 
-  /** Returns true if the client gets the message live. After any drop since the replay began, that is uncertain. */
+  /** Returns true if the client gets the message live. After a drop since the replay began, that is uncertain. */
   #isLive({ qos }: Publication): boolean {
-    return qos > 0 && this.subscription.qos > 0 && this.#statistics.droppedOfAll === this.#droppedBefore;
+    return qos > 0 && this.subscription.qos > 0 && possibleLosses(this.#statistics) === this.#droppedBefore;
   }
+}
+
+/** Counts the drops that may have been QoS 1 or 2 deliveries. A slow consumer loses only QoS 0 messages. */
+function possibleLosses(statistics: Statistics): number {
+  return statistics.droppedOfAll - (statistics.messagesDropped[DropReason.slowConsumer] as number);
 }
 
 /** Continues a client's replays. Returns true if more messages could be sent right now. */
