@@ -320,6 +320,12 @@ export const webSocketKeys = {
 /** Additional keys of `http`. */
 export const httpKeys = {
   prometheus: { type: "boolean", default: true, description: "Serve metrics at /metrics, in addition to /health." },
+  metrics_require_key: {
+    type: "boolean",
+    default: false,
+    description:
+      "Serve /metrics only with an API key or a dashboard login of any role that is not limited to a tenant.",
+  },
   keys_file: {
     type: ["string", "null"],
     default: null,

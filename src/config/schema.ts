@@ -60,7 +60,7 @@ function kind(description: string, keys: KeySchemas): KeySchema {
 }
 
 const httpListener: KeySchema = {
-  ...section("HTTP listener for the admin API and the dashboard. /health and /metrics need no authentication.", {
+  ...section("HTTP listener for the admin API and the dashboard. By default, /health and /metrics need no login.", {
     ...socketAddressKeys,
     ...listenerKeys,
     ...httpKeys,

@@ -106,7 +106,7 @@ const stopMilliseconds = 1000;
 const noKeys: ApiKeys = new Map();
 
 /**
- * Starts the HTTP listener of a running broker. /health and /metrics (unless `listener.prometheus` is false) need no
+ * Starts the HTTP listener of a running broker. /health and /metrics (unless `metrics_require_key` is set) need no
  * authentication, so bind the listener to loopback or a private network.
  * @throws AkasaError `address_in_use`, `address_not_available`, `permission_denied`, and for certificates
  * `file_missing`, `file_unreadable`, `file_malformed`. Nothing is left running.
@@ -160,11 +160,13 @@ function brokerRoutes(options: AdminOptions): (readListener: () => ListenerStats
   return (readListener) => {
     const readNow = (): Promise<Reading> => read(broker, build, readListener());
     const api = { broker, build, read: readNow, uptime, log, control, hasEmqxRoutes: listener.emqx_routes };
+    const metrics = listener.prometheus ? new Metrics({ read: readNow, clock }) : null;
+    const guardedMetrics = listener.metrics_require_key ? metrics : null;
     return {
       health: () => healthOf(broker, build, uptime(), readListener()),
-      metrics: listener.prometheus ? new Metrics({ read: readNow, clock }) : null,
+      metrics,
       async addApi(server, callers, reloadAccounts) {
-        await addApi(server, { ...api, ...callers, reloadAccounts, valuesMax: listener.max_values });
+        await addApi(server, { ...api, ...callers, reloadAccounts, guardedMetrics, valuesMax: listener.max_values });
         await addDashboard(server, listener.frame_ancestors);
       },
     };
@@ -222,7 +224,7 @@ async function serve(
   const basePath = listener.base_path.replace(/\/$/, "");
   const sessions = new BrowserSessions(clock, { secure: isSecure, path: `${basePath}/` });
   const isTrustedProxy = addressMatcher(listener.trusted_proxies ?? []);
-  const { max_values: valuesMax } = listener;
+  const { max_values: valuesMax, metrics_require_key: metricsRequireKey } = listener;
   const local = new LocalCommands();
   const hasApi = keys !== null || users !== null || listener.proxy_user_header !== null || offersLink;
   const newLink = (): string => {
@@ -250,7 +252,17 @@ async function serve(
   // DNS rebinding cannot reach the listener through a proxy or over TLS.
   const isExposed = isLoopback && !isSecure && listener.proxy_mode === null;
   const isForeign = (request: IncomingMessage): boolean => isExposed && isRebound(request, listener.allowed_hosts);
-  const app = await createHttpApp({ health, metrics, logger, clock, basePath, valuesMax, isForeign, extend });
+  const app = await createHttpApp({
+    health,
+    metrics,
+    metricsRequireKey,
+    logger,
+    clock,
+    basePath,
+    valuesMax,
+    isForeign,
+    extend,
+  });
   const close = async (timeoutMilliseconds: number): Promise<void> => {
     const deadline = clock.after(timeoutMilliseconds, () => app.server.closeAllConnections());
     handshakes?.close();
@@ -266,7 +278,7 @@ async function serve(
     await replaces?.stop();
     const { address, port, local: isLocalOnly } = await listen(app.server, listener);
     const isOpen = !isLocalOnly && listener.tls?.fail_if_no_peer_cert !== true;
-    if (isOpen && replaces === null)
+    if (isOpen && !metricsRequireKey && replaces === null)
       logger.warn("HTTP listener exposes health and metrics without authentication", { address });
     return {
       address,

@@ -32,6 +32,7 @@ import { addFlowFileRoutes } from "./routes/flow-file-routes.ts";
 import { addFlowRoutes } from "./routes/flow-routes.ts";
 import { type Build, MetricHistory, type Reading, StatusMonitor } from "../telemetry/mod.ts";
 import { offerListFiles } from "./files/list-export.ts";
+import { addScrapeRoute, type HttpAppDependencies } from "./http-app.ts";
 import { addLogRoutes } from "./routes/log-routes.ts";
 import { writeLongPages } from "./long-pages.ts";
 import { addMessageRoutes, addOneRetainedRoutes } from "./routes/message-routes.ts";
@@ -75,6 +76,8 @@ export interface ApiDependencies extends Omit<AccessDependencies, "audit"> {
   readonly valuesMax?: number | null;
   /** Returns a new login link. Absent if no listener serves the dashboard. */
   readonly newLink?: () => string;
+  /** The metrics to serve at /metrics to authenticated callers. Null or absent: the API does not add that route. */
+  readonly guardedMetrics?: HttpAppDependencies["metrics"];
   /** Whether to also serve the EMQX-compatible routes. */
   readonly hasEmqxRoutes: boolean;
   /** Returns true if the address belongs to an HTTP proxy whose X-Forwarded-For header is trusted. */
@@ -200,6 +203,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
     },
     { prefix: "/api/v1" },
   );
+  await addGuardedMetrics(app, access, dependencies);
   await warmUp(broker);
   if (!dependencies.hasEmqxRoutes) return;
   const { uptime } = dependencies;
@@ -211,6 +215,19 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
     },
     { prefix: "/api/v5" },
   );
+}
+
+async function addGuardedMetrics(
+  app: FastifyInstance,
+  access: ApiAccess,
+  { guardedMetrics = null, logger }: ApiDependencies,
+): Promise<void> {
+  if (guardedMetrics === null) return;
+  await app.register(async (guarded) => {
+    guarded.addHook("onRequest", async (request) => access.check(request));
+    guarded.setErrorHandler(async (error, _, reply) => sendProblem(problemOf(error, logger), reply));
+    addScrapeRoute(guarded, guardedMetrics);
+  });
 }
 
 /** Registers GET /api/v1/cluster for a node that is still joining. All other API requests get status 503. */

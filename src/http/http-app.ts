@@ -13,6 +13,8 @@ export interface HttpAppDependencies {
   readonly health: () => Promise<Health>;
   /** Null if /metrics is disabled. */
   readonly metrics: Metrics | null;
+  /** True if `extend` adds /metrics behind its access control. Default: false. */
+  readonly metricsRequireKey?: boolean;
   readonly logger: Logger;
   readonly clock: Clock;
   /** A prefix such as `/akasa` that is removed from the paths that have it. Default: none. */
@@ -41,6 +43,7 @@ const keepAliveMilliseconds = 75_000;
 export async function createHttpApp({
   health,
   metrics,
+  metricsRequireKey = false,
   logger,
   clock,
   basePath = "",
@@ -95,13 +98,7 @@ export async function createHttpApp({
   });
   // The liveness probe. A broker that is not ready may still be serving clients and must not be restarted.
   app.get("/health/live", async (_request, reply) => reply.code(204).send());
-  if (metrics !== null) {
-    app.get<{ Querystring: { tenant?: unknown } }>("/metrics", async ({ query }, reply) => {
-      if (query.tenant === undefined) return reply.type(metrics.contentType).send(await metrics.scrape());
-      const message = "the metrics cover all tenants; remove the query parameter tenant";
-      return reply.code(400).send({ statusCode: 400, error: "Bad Request", message });
-    });
-  }
+  if (metrics !== null && !metricsRequireKey) addScrapeRoute(app, metrics);
   const paths = metrics === null ? "available: GET /health" : "available: GET /health and GET /metrics";
   app.setNotFoundHandler(async (_request, reply) => {
     return reply.code(404).send({ statusCode: 404, error: "Not Found", message: paths });
@@ -116,6 +113,16 @@ export async function createHttpApp({
   await extend?.(app);
   await app.ready();
   return app;
+}
+
+/** Registers /metrics. The role applies only if `app` has access control. */
+export function addScrapeRoute(app: FastifyInstance, metrics: Metrics): void {
+  const options = { config: { role: "viewer" }, schema: { hide: true } } as const;
+  app.get<{ Querystring: { tenant?: unknown } }>("/metrics", options, async ({ query }, reply) => {
+    if (query.tenant === undefined) return reply.type(metrics.contentType).send(await metrics.scrape());
+    const message = "the metrics cover all tenants; remove the query parameter tenant";
+    return reply.code(400).send({ statusCode: 400, error: "Bad Request", message });
+  });
 }
 
 /** Responds to a request whose URL is malformed and therefore matches no route. */

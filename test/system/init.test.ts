@@ -66,6 +66,9 @@ scenario(
       });
       assert.match(body.toString(), /"role":"admin"/);
     }
+    const connection = { ca: readFileSync(caFile), agent: false } as const;
+    const scrape = await sendHttpRequest({ url: new URL("/metrics", link), method: "GET", connection });
+    assert.equal(scrape.status, 401);
 
     // New devices need the CA, whose key does not exist any more.
     using fresh = new UserFolder();

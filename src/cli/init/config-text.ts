@@ -29,10 +29,10 @@ export function configText({ bind, ports, tls, dataDirectory }: InitPlan): strin
     ...entries({ addr: `127.0.0.1:${ports.mqtt}` }, 4),
     ...listener("mqtts", "MQTT over TLS."),
     ...listener("wss", "MQTT over WebSocket and TLS, for browsers."),
-    "  # The dashboard and the HTTP API. With prometheus: true, /metrics is served without a login.",
+    "  # The dashboard, the HTTP API and /metrics. For a scraper: akasa api-key create prometheus --role viewer",
     "  http:",
     ...entries({ addr: `${bind}:${ports.http}` }, 4),
-    "    prometheus: false",
+    "    metrics_require_key: true",
     ...(tls.kind === "files" ? ["    tls:", ...entries(pair, 6)] : ["    tls: {}"]),
     "",
     ...(tls.kind === "acme"
