@@ -253,6 +253,7 @@ function openSession(
     expirySeconds: terms.expirySeconds,
     writer: connection,
     permissions: connection.permissions,
+    userName: connection.identity.userName,
     queueLimits: connection.limits,
     will: terms.will,
     claimedAt: terms.claimedAt,

@@ -12,6 +12,8 @@ export interface OpenRequest {
   readonly writer: ClientWriter;
   /** The client's permissions; null if unrestricted. */
   readonly permissions: Permissions | null;
+  /** The authenticated user. Default: none. */
+  readonly userName?: string | null;
   /** Defaults to the limits in the settings. */
   readonly queueLimits?: QueueLimits;
   readonly will: ArmedWill | null;

@@ -1,8 +1,8 @@
 import { assert, type Loop, StripedMap, type StripedPage } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import { hasAffinity, type Router, type Subscription } from "../router/mod.ts";
-import type { Journal } from "../store/mod.ts";
-import { clientFields } from "../protocol/mod.ts";
+import { decodeLastConnection, type Journal } from "../store/mod.ts";
+import { clientFields, localName } from "../protocol/mod.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
 import { AwaitedClients } from "./awaited-clients.ts";
@@ -173,6 +173,7 @@ export class SessionRegistry {
     const { hooks } = this.#dependencies;
     this.awaited.returned(clientId);
     let session = this.#takeOver(clientId, cleanStart);
+    if (session !== null && !mayResume(session, request)) session = this.#takeOver(clientId, true);
     this.wills.returned(clientId);
     const present = session !== null;
     if (session === null) {
@@ -600,4 +601,24 @@ export class SessionRegistry {
   #isPartitioned({ durable }: Session): boolean {
     return durable !== null && this.#dependencies.journal.isCutOff;
   }
+}
+
+/**
+ * Returns false if the session is another user's, and has a subscription that the client may not make. `deny subscribe`
+ * does not stop deliveries, so a client identifier would be enough to read the queue. Rights that need a lookup are
+ * checked by their receive gate.
+ */
+function mayResume(session: Session, { permissions, userName = null }: OpenRequest): boolean {
+  if (permissions === null) return true;
+  const last = decodeLastConnection(session.lastConnection);
+  // The user of an imported session is unknown.
+  if (last.listener === null || last.userName === userName) return true;
+  for (const { node, group } of session.subscriptions) {
+    const filter = localName(node.filter);
+    // A stream's reader checks its filter, without the position, before each delivery.
+    if (filter.startsWith("$stream/")) continue;
+    const decision = permissions.maySubscribe({ filter, shareName: group?.shareName ?? null });
+    if (!(decision instanceof Promise) && !decision.allowed && decision.isTemporary !== true) return false;
+  }
+  return true;
 }

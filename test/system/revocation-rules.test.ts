@@ -329,3 +329,27 @@ scenario("explain connect --config agrees with the broker on bans, unknown users
     assert.equal(code === 0, output.startsWith("allowed"));
   }
 });
+
+for (const isOnline of [false, true]) {
+  scenario(`a user does not inherit a denied subscription with another's session (online: ${isOnline})`, async () => {
+    const password_file = file(["ann", "bob", "eve"].map((user) => `${passwordLine(user, "pw", "sha256")}\n`).join(""));
+    await using running = await startRunningBroker({
+      listeners: { mqtt: { addr: "127.0.0.1:0", tenant: "acme" } },
+      auth: { enable: true, password_file },
+      acl: { file: file("deny subscribe secret/# user=eve\nallow all secret/#\n") },
+    });
+    const session: ConnectOptions = {
+      clientId: "c",
+      cleanStart: false,
+      properties: [[prop.sessionExpiryInterval, 1000]],
+    };
+    const resumed: string[] = [];
+    for (const userName of ["ann", "bob", "eve"]) {
+      const client = await RawClient.open(running, 5);
+      if ((await client.connect({ ...session, userName, password: "pw" })).sessionPresent) resumed.push(userName);
+      if (userName === "ann") await client.subscribe("secret/#", { qos: 1 });
+      if (!isOnline) await client.disconnect();
+    }
+    assert.deepEqual(resumed, ["bob"]);
+  });
+}
