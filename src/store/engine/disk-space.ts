@@ -62,6 +62,11 @@ export class DiskSpace {
     return (expected - this.headroomBytes / 4) / 2;
   }
 
+  /** The space for the log and for a checkpoint's transactions: the headroom, or what is left of it. */
+  get workingBytes(): number {
+    return Math.min(this.headroomBytes, Math.max(headroom.least, this.freeBytes));
+  }
+
   /** Counts written bytes. Returns true if {@link measure} is due. */
   spend(bytes: number): boolean {
     this.#spent += bytes;
@@ -70,8 +75,13 @@ export class DiskSpace {
 
   /** Updates the state, and restores the reserve if there is space for it. @param storeBytes the size of the store */
   async measure(storeBytes: number): Promise<void> {
+    if (this.isFull && this.#quotaBytes < Infinity) await this.#testQuota(storeBytes + (this.#reserved ?? 0));
+    await this.refresh(storeBytes);
+  }
+
+  /** Like {@link measure}, but without the large temporary write that tests a quota. */
+  async refresh(storeBytes: number): Promise<void> {
     const reserved = (this.#reserved ??= await this.#volume.reserved());
-    if (this.isFull && this.#quotaBytes < Infinity) await this.#testQuota(storeBytes + reserved);
     const free = Math.min(await this.#volume.free(), Math.max(0, this.#quotaBytes - storeBytes - reserved));
     this.freeBytes = free;
     this.#spent = 0;

@@ -32,7 +32,7 @@ type Background =
 
 const megabyte = 1024 * 1024;
 
-/** A table is at most this part of the size limit and of the headroom, so that the log fills neither. */
+/** A table is at most this part of the size limit and of the working space, so that the log fills neither. */
 const tableDivisor = 8;
 
 /** Writes wait for the running checkpoint once the next table has this multiple of its usual size. */
@@ -74,6 +74,8 @@ export class Engine implements Database {
   /** Resolves when the checkpoint has opened all snapshots that were requested so far. */
   #snapshotsOpen: Promise<unknown> = Promise.resolve();
   #bytesMax = Infinity;
+  /** Bytes written since the last checkpoint began. After an incomplete checkpoint, the table has more. */
+  #bytesSinceCheckpoint: number;
   #writesSinceMaintenance = 0;
   #secondsWithGarbage = 0;
   #quietSeconds = 0;
@@ -85,6 +87,7 @@ export class Engine implements Database {
     this.#tableBytesMax = parts.tableBytesMax ?? memoryFraction(128, 6 * megabyte);
     this.#log = log;
     this.#layers = layers;
+    this.#bytesSinceCheckpoint = this.#table.length;
     this.#reader = new Overlay(parts.checkpoint, layers);
   }
 
@@ -127,7 +130,7 @@ export class Engine implements Database {
 
   /** The size of the table at which a checkpoint is due. */
   get #tableBytes(): number {
-    return Math.min(this.#tableBytesMax, this.#bytesMax / tableDivisor, this.#space.headroomBytes / tableDivisor);
+    return Math.min(this.#tableBytesMax, this.#bytesMax / tableDivisor, this.#space.workingBytes / tableDivisor);
   }
 
   read(request: ReadRequest): Promise<Page> {
@@ -208,7 +211,8 @@ export class Engine implements Database {
   }
 
   async #write(batch: Buffer, flush: Flush): Promise<void> {
-    if (this.#table.length >= this.#tableBytes) await this.#makeRoom();
+    if (this.#space.isFull) await this.#reclaimSpace();
+    else if (this.#table.length >= this.#tableBytes) await this.#makeRoom();
     try {
       await this.#log.append(batch, flush);
     } catch (error) {
@@ -216,16 +220,29 @@ export class Engine implements Database {
       await this.#log.append(batch, flush);
     }
     this.#table.apply(batch);
+    this.#bytesSinceCheckpoint += batch.length;
     if (this.#space.spend(batch.length)) await this.#space.measure(this.bytes);
   }
 
   /** Begins a checkpoint for a full table. Writes wait if they are faster than the checkpoints. */
   async #makeRoom(): Promise<void> {
     if (this.#table.length >= this.#tableBytes * waitFactor) await this.settled();
-    // On a full disk, `maintain` begins the checkpoints.
     if (this.#space.isFull) return;
     if (this.#failure === null) await this.#beginCheckpoint("keep");
     else if (this.#table.length >= this.#tableBytesMax * backlogFactor) throw this.#failure.error;
+  }
+
+  /**
+   * On a full disk, writes wait for each checkpoint. Even changes that add no data make the log longer, and the log
+   * must not take the space of the checkpoint that removes it.
+   */
+  async #reclaimSpace(): Promise<void> {
+    if (this.#bytesSinceCheckpoint < this.#tableBytes) return;
+    await this.settled();
+    await this.#space.refresh(this.bytes);
+    await this.#beginCheckpoint("shrink");
+    await this.settled();
+    await this.#space.refresh(this.bytes);
   }
 
   async #beginCheckpoint(unused: "keep" | "shrink"): Promise<void> {
@@ -235,6 +252,7 @@ export class Engine implements Database {
   /** Freezes the table. Call only between two writes. Never rejects. */
   async #startCheckpoint(unused: "keep" | "shrink"): Promise<void> {
     assert(this.#background.phase === "idle" && this.#layers.tables.length === 1, "one checkpoint runs at a time");
+    this.#bytesSinceCheckpoint = 0;
     const { isFull, freeBytes, failedWrites } = this.#space;
     // Values that do not fit would use up the space that the log needs for further deletions.
     const fits = !isFull || valueBytesOf(this.#table) * pageFactor + this.#tableBytes * 2 <= freeBytes;

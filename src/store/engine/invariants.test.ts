@@ -118,6 +118,38 @@ test("a store that is still full restores its reserve, for the next time that th
   assert.deepEqual([space.isFull, await volume.reserved(), space.freeBytes], [true, reserved, reserved * 2]);
 });
 
+for (const [cause, freeBytes] of [
+  ["its own data", 500_000],
+  ["another program", 0],
+] as const) {
+  test(`changes that add no data never use up a disk that ${cause} has filled`, async () => {
+    const disk = new FaultyDisk(new SeededRandom(1));
+    const { files, volume, checkpoint } = disk.open();
+    disk.capacity = 4_000_000;
+    const engine = await Engine.open({ files, checkpoint, space: new DiskSpace(volume), onInterrupted: () => {} });
+    const put = (number: number): Promise<void> =>
+      engine.write(new EntryList().put(queuedKey(1, number), Buffer.alloc(20_000)), "now");
+    for (let number = 0; number < 100; number++) await put(number).then(() => engine.settled());
+    await leaveFree(disk, freeBytes);
+    await engine.maintain().then(() => engine.settled());
+    assert.deepEqual(engine.problem, { kind: "disk_full" });
+    for (let number = 0; number < 100; number++) await put(number);
+    assert.equal((await readEntries(engine, allKeys)).length, 100);
+  });
+}
+
+test("a large store removes its log although only the reserve is free", async () => {
+  const disk = new FaultyDisk(new SeededRandom(1));
+  const { files, volume, checkpoint } = disk.open();
+  const space = new DiskSpace(volume);
+  const engine = await Engine.open({ files, checkpoint, space, onInterrupted: () => {} });
+  Object.defineProperty(engine, "bytes", { value: 1e9 });
+  await leaveFree(disk, 0);
+  await engine.write(message(1), "now");
+  await engine.maintain().then(() => engine.settled());
+  assert.deepEqual(await files.list(), [2]);
+});
+
 test("a checkpoint that is retried begins only when the log has its changes durably", async (context) => {
   for (let seed = 0; seed < 10; seed++) {
     const disk = new FaultyDisk(new SeededRandom(seed));
