@@ -8,7 +8,7 @@ import { salvage, type StoreLoss } from "../engine/salvage.ts";
 import { isDamage } from "../events/damaged.ts";
 import { formatVersion } from "../events/event-type.ts";
 import type { DestinationDefinition } from "../streams/destination.ts";
-import { repairCatalog } from "../streams/repair-catalog.ts";
+import { repairCatalog, repairCursors } from "../streams/repair-catalog.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
 import { corruptFolder, formatFile, levelFolder, prepareDataFolder, storeFolder, writeFormat } from "./data-folder.ts";
 import { DiskStore, openingError } from "./disk-store.ts";
@@ -114,6 +114,7 @@ async function rebuild(
       throw new AkasaError("usage", `${path}: belongs to a cluster node; ${advice}, use --force`);
     }
     const renamed = await repairCatalog(store.database);
+    await repairCursors(store.database);
     // This proves that a broker can start on the result.
     const { orphans } = await writer.restore();
     await store.flush();

@@ -6,7 +6,7 @@ import { KeySpace, spaceRange } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
 import type { CatalogHead, CatalogValue, DefinitionCopy } from "./catalog.ts";
 import { countQueue } from "./count-queue.ts";
-import type { DestinationDefinition } from "./destination.ts";
+import type { DestinationDefinition, StreamCursor } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters } from "./stored-queue.ts";
 import type { RetentionRecord } from "./stored-stream.ts";
 import { positionRange, readSummary, recordEnd, timestampOf } from "./stream-block.ts";
@@ -66,6 +66,23 @@ export async function repairCatalog(database: Database): Promise<readonly Destin
   put(0, { ...oldHead, version, definedAt: version, lastId });
   await database.write(batch, "later");
   return madeUp;
+}
+
+/**
+ * Rewinds the cursors that are beyond the end of their stream, and deletes the cursors of lost streams. New messages
+ * reuse the lost offsets, so these readers would skip them. Call after {@link repairCatalog}.
+ */
+export async function repairCursors(database: Database): Promise<void> {
+  const batch = new EntryList();
+  for (const [key, stored] of await readEntries(database, spaceRange(KeySpace.cursor))) {
+    const cursor = readJson(key, stored) as StreamCursor;
+    const stream = (await readIntact(database, idKey(KeySpace.destination, cursor.id))) as CatalogValue | null;
+    if (stream === null || "isDeleted" in stream) batch.delete(key);
+    else if (cursor.offset > stream.counters.next) {
+      batch.put(key, sealValue(key, jsonValue({ ...cursor, offset: stream.counters.next })));
+    }
+  }
+  await database.write(batch, "later");
 }
 
 async function idsWithData(database: Database): Promise<number[]> {

@@ -8,7 +8,8 @@ import { clockStepsMax, initialSteps, timestampAt, withStep } from "../clock-ste
 import { noVisitor } from "../contract/journal-kind.ts";
 import { setValue } from "../contract/stored-entries.ts";
 import { type Database, getValue } from "../engine/database.ts";
-import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { deleteRange } from "../engine/delete-range.ts";
+import { KeySpace, spaceRange, spaceStart } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
 import { DiskStore } from "../folder/disk-store.ts";
 import { repairStore } from "../folder/repair-store.ts";
@@ -22,7 +23,7 @@ import { StoreWriter } from "../writer/store-writer.ts";
 import type { DestinationDefinition, QueueStatus } from "./destination.ts";
 import type { Retention } from "./stored-stream.ts";
 import type { StreamCommand } from "./stream-command.ts";
-import { definitionCopyKey, idKey, jsonValue, offsetKey, readJson } from "./stream-values.ts";
+import { dataSpaces, definitionCopyKey, idKey, jsonValue, offsetKey, readJson } from "./stream-values.ts";
 
 const hour = 3_600_000;
 const id = 1;
@@ -286,6 +287,22 @@ describe("lost entries", () => {
     assert.deepEqual(await site.range(), [3, 11]);
     const page = await site.journal.readStreams({ kind: "read", id, from: 8, filter: null });
     assert.deepEqual([page?.lost, page?.timestamps.length], [0, 3]);
+  });
+
+  it("leave no reader beyond the end of its stream after a repair", async () => {
+    await using site = await Site.with(streamOf());
+    await site.append(5);
+    for (const offset of [3, 9]) {
+      await site.run({ kind: "cursor", cursor: { id, session: offset, filter: "$stream/a", clientId: "c", offset } });
+    }
+    const positions = async (): Promise<number[]> => {
+      await site.repair();
+      const { cursors } = await site.journal.readStreams({ kind: "cursorsOfStream", id, limit: 10 });
+      return cursors.map(({ offset }) => offset);
+    };
+    assert.deepEqual(await positions(), [3, 5]);
+    for (const space of [KeySpace.destination, ...dataSpaces]) await deleteRange(site.database, spaceRange(space));
+    assert.deepEqual(await positions(), []);
   });
 
   it("cost only the name and settings if they are both copies of a definition", async () => {
