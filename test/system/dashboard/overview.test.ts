@@ -75,7 +75,12 @@ scenario("events are sentences in both languages, which can be paused and filter
   const clientId = "<b>{topic}</b>";
   const takeover = page.getByText(/^The connection of <b>\{topic\}<\/b> from 127\S+ ended because another connection/);
   // The stream reports only the events after the broker has begun to watch.
-  while ((await takeover.count()) === 0) await RawClient.connected(api.admin, 5, { clientId });
+  await RawClient.connected(api.admin, 5, { clientId });
+  const firstTakeover = takeover.first();
+  while ((await takeover.count()) === 0) {
+    await RawClient.connected(api.admin, 5, { clientId });
+    await firstTakeover.waitFor({ timeout: 1000 }).catch(() => {});
+  }
   const href = await takeover.first().getByRole("link").getAttribute("href");
   assert.equal(href, `#/clients/${encodeURIComponent(clientId)}`);
   assert.deepEqual(await dashboard.faults(), []);
