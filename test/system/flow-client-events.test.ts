@@ -132,20 +132,27 @@ describe("userName in a flow", () => {
     });
   });
 
-  it("makes a dead letter of a message that was stored without it", async () => {
+  /** Stores a delayed will in a broker without flows, and publishes it in a broker with a flow. */
+  async function restoredWill(login: IClientOptions, status: Readonly<Record<string, unknown>>): Promise<void> {
     const files = new FlowFiles({ log: { from: ["t"], steps: [{ where: 'userName != "guest"' }] } });
     const start = starter(files);
     {
       await using running = await start({ flows_dir: null });
       const will = { topic: "t", payload: Buffer.from("{}"), qos: 1, properties: { willDelayInterval: 3600 } } as const;
       const session = { clientId: "guest", properties: { sessionExpiryInterval: 3600 } };
-      await using _ = await MqttJs.connected(running, 5, { ...session, username: "guest", will });
+      await using _ = await MqttJs.connected(running, 5, { ...session, ...login, will });
     }
     await using running = await start();
     // Clean Start ends the stored session, which publishes its will.
     await using _ = await MqttJs.connected(running, 5, { clientId: "guest" });
-    await flowStatus(running, { deadLetters: 1, written: 0, filtered: 0 });
-  });
+    await flowStatus(running, status);
+  }
+
+  it("makes a dead letter of a message that was stored without it", () =>
+    restoredWill({}, { deadLetters: 1, written: 0, filtered: 0 }));
+
+  it("is stored with the will of a user, also by a broker without flows", () =>
+    restoredWill({ username: "guest" }, { deadLetters: 0, written: 0, filtered: 1 }));
 });
 
 describe("client events in a flow", () => {
