@@ -195,7 +195,7 @@ export class Session implements Receiver {
 
   /** Returns a form of the message that stays valid until the client acknowledges it. */
   protected keep(publication: Publication): Publication {
-    return publication.keep();
+    return this.durable === null ? publication.keep() : publication.keepPooled();
   }
 
   /** Like {@link keep}, for a message that is sent immediately. A network client needs it again only for a resend. */

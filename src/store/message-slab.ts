@@ -8,13 +8,18 @@ export const slabMessageBytesMax: number = slabBytes / 8;
  * cost more than all other processing. In exchange, one surviving message keeps its whole slab alive.
  */
 export class MessageSlab {
+  readonly #slabBytes: number;
   #bytes: Buffer = Buffer.alloc(0);
   #end = 0;
 
-  /** Allocates `length` bytes, at most {@link slabMessageBytesMax}. Returns their offset in {@link bytes}. */
+  constructor(bytes: number = slabBytes) {
+    this.#slabBytes = bytes;
+  }
+
+  /** Allocates `length` bytes, at most the size of a slab. Returns their offset in {@link bytes}. */
   take(length: number): number {
     if (this.#end + length > this.#bytes.length) {
-      this.#bytes = Buffer.allocUnsafeSlow(slabBytes);
+      this.#bytes = Buffer.allocUnsafeSlow(this.#slabBytes);
       this.#end = 0;
     }
     const start = this.#end;

@@ -232,3 +232,22 @@ test("a kept message has every property but alias and expiry, in order, wherever
     { numRuns: 500 },
   );
 });
+
+test("pooled messages equal kept messages, and each keeps at most a kilobyte alive", () => {
+  const publication = new LivePublication(topic);
+  const pairs = Array.from({ length: 400 }, (_, size) => {
+    const properties = { contentType: `type ${size}`, messageExpiryInterval: 9, topicAlias: 1 };
+    const { frame, bytes } = received({ payload: Buffer.alloc(size, size), properties });
+    publication.fill(frame, topic, "publisher", 1000);
+    const pair = [publication.keepPooled(), publication.keep()] as const;
+    assert.equal(publication.keepPooled(), pair[0]);
+    bytes.fill(0xee);
+    return pair;
+  });
+  for (const [pooled, kept] of pairs) {
+    assert.deepEqual([stored(pooled), pooled.storedBytes], [stored(kept), kept.storedBytes]);
+    assert.equal(pooled.topic.bytes.buffer, pooled.bytes.buffer);
+    assert.ok(pooled.bytes.buffer.byteLength <= 1024);
+  }
+  assert.equal(pairs[0]?.[0].bytes, pairs[1]?.[0].bytes);
+});

@@ -1,7 +1,7 @@
 import { copyBytes, type SpareBuffers } from "../base/mod.ts";
 import { copyForwarded, type PublishBody, type PublishFrame } from "../codec/mod.ts";
 import type { Qos, TopicName } from "../protocol/mod.ts";
-import { type MessageSlab, slabMessageBytesMax } from "./message-slab.ts";
+import { MessageSlab, slabMessageBytesMax } from "./message-slab.ts";
 
 /** A publication's topic: its name and its encoded bytes. */
 export interface PublicationTopic {
@@ -127,6 +127,11 @@ export class Publication implements PublishBody {
 
   /** Like {@link keep}, for a caller that releases messages soon and in FIFO order. */
   keepBriefly(_slab: MessageSlab): Publication {
+    return this;
+  }
+
+  /** Like {@link keep}, but a small message shares its buffer with a few others, which saves most allocations. */
+  keepPooled(): Publication {
     return this;
   }
 
@@ -262,6 +267,9 @@ const copiedBytesMax = 256 * 1024;
 /** Minimum fraction of the receive buffer that the payload must fill, because limits count only the payload. */
 const usedPartMin = 0.75;
 
+/** A pooled message can keep its slab alive, so a slab is about as small as the overhead that limits count for it. */
+const pool = { slabBytes: 1024, messageBytesMax: 340 } as const;
+
 /**
  * The message being processed: one object per shard, refilled for each PUBLISH and pointing into the receive buffer. To
  * use the message after the call, call `keep()`, which copies it once for all callers.
@@ -274,6 +282,8 @@ export class LivePublication extends Publication {
   #received: PublishFrame | null = null;
   /** Collects the forwarded properties for {@link pack}. */
   #properties: Buffer | null = null;
+  #pool: MessageSlab | null = null;
+  #pooled: Publication | null = null;
 
   /** @param source a view of the first message, or the topic of an empty placeholder */
   constructor(source: PublicationTopic | PublicationView) {
@@ -288,6 +298,7 @@ export class LivePublication extends Publication {
   fill(frame: PublishFrame, topic: PublicationTopic, publisherId: string, now: number): void {
     this.#kept = null;
     this.#packed = null;
+    this.#pooled = null;
     this.#received = frame;
     this.serial++;
     this.topic = topic;
@@ -312,6 +323,7 @@ export class LivePublication extends Publication {
   redirect(topic: PublicationTopic, qos: Qos, retain: boolean): void {
     this.#kept = null;
     this.#packed = null;
+    this.#pooled = null;
     this.#received = null;
     this.serial++;
     // The publisher's rights were checked for the old topic.
@@ -328,6 +340,7 @@ export class LivePublication extends Publication {
   replaceBody(bytes: Buffer, payloadStart: number, messageExpiryInterval: number): void {
     this.#kept = null;
     this.#packed = null;
+    this.#pooled = null;
     this.#received = null;
     this.serial++;
     this.bytes = bytes;
@@ -350,7 +363,7 @@ export class LivePublication extends Publication {
   override keep(): Publication {
     if (this.#kept !== null) return this.#kept;
     if (this.#takesOver()) {
-      this.#kept = this.#viewOf(this.bytes, this);
+      this.#kept = this.#viewOf(this.bytes, this, this.topic.bytes);
       return this.#kept;
     }
     const { propertiesStart, propertiesEnd } = this;
@@ -377,11 +390,27 @@ export class LivePublication extends Publication {
   override keepBriefly(slab: MessageSlab): Publication {
     const bytesMax = this.propertiesEnd - this.propertiesStart + this.payloadEnd - this.payloadStart;
     if (this.#kept !== null || bytesMax > slabMessageBytesMax) return this.keep();
-    const propertiesStart = slab.take(bytesMax);
-    const { bytes } = slab;
+    const start = slab.take(bytesMax);
+    return this.#copyTo(slab.bytes, start, this.topic.bytes);
+  }
+
+  override keepPooled(): Publication {
+    if (this.#pooled !== null) return this.#pooled;
+    const name = this.topic.bytes;
+    const bytesMax = name.length + this.propertiesEnd - this.propertiesStart + this.payloadEnd - this.payloadStart;
+    // An object that is never refilled has no other messages to share a slab with.
+    if (this.#kept !== null || bytesMax > pool.messageBytesMax || this.serial === 0) return this.keep();
+    const slab = (this.#pool ??= new MessageSlab(pool.slabBytes));
+    const start = slab.take(bytesMax);
+    // A reference to the name would keep a large buffer of the topic table alive.
+    const nameEnd = copyBytes(slab.bytes, start, name, 0, name.length);
+    return (this.#pooled = this.#copyTo(slab.bytes, nameEnd, slab.bytes.subarray(start, nameEnd)));
+  }
+
+  #copyTo(bytes: Buffer, propertiesStart: number, topicBytes: Buffer): Publication {
     const propertiesEnd = copyForwarded(bytes, propertiesStart, this);
     const payloadEnd = copyBytes(bytes, propertiesEnd, this.bytes, this.payloadStart, this.payloadEnd);
-    return this.#viewOf(bytes, { propertiesStart, propertiesEnd, payloadEnd });
+    return this.#viewOf(bytes, { propertiesStart, propertiesEnd, payloadEnd }, topicBytes);
   }
 
   override pack(): KeptMessage {
@@ -407,12 +436,12 @@ export class LivePublication extends Publication {
   #viewOf(
     bytes: Buffer,
     offsets: Pick<PublicationView, "propertiesStart" | "propertiesEnd" | "payloadEnd">,
+    topicBytes: Buffer,
   ): Publication {
     const { propertiesStart, propertiesEnd, payloadEnd } = offsets;
-    const { name, bytes: topicBytes } = this.topic;
     const kept = new Publication({
       // Omit the route of the topic table's entry.
-      topic: { name, bytes: topicBytes },
+      topic: { name: this.topic.name, bytes: topicBytes },
       payload: null,
       bytes,
       propertiesStart,
