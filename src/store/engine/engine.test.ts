@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdirSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { type Random, SeededRandom } from "../../base/mod.ts";
@@ -9,6 +9,7 @@ import { createStore } from "../folder/create-store.ts";
 import { crashAtEveryCall } from "../fuzz/engine-history.ts";
 import { applyChanges, changesOf, type Entries, pageOf, valuesOf } from "../fuzz/simulated-disk.ts";
 import { offsetKey } from "../streams/stream-values.ts";
+import { checkpointFile } from "./checkpoint-database.ts";
 import { CheckpointHost } from "./checkpoint-host.ts";
 import { allKeys, type DatabaseReader, entriesOf, readEntries } from "./database.ts";
 import { deleteRange } from "./delete-range.ts";
@@ -185,6 +186,29 @@ test("a snapshot can still read the blocks that retention has deleted", async ()
   await idle(engine);
   assert.ok(![...filesIn(folder.path).keys()].some((name) => name.startsWith("segment")));
   await engine.close();
+});
+
+test("a corrupt block pointer does not keep its segment from being deleted", async () => {
+  using folder = testFolder();
+  await createStore(folder.path);
+  const keys = [0, 1, 2].map((number) => offsetKey(KeySpace.block, 1, 77 + number)) as [Buffer, Buffer, Buffer];
+  const bystander = offsetKey(KeySpace.block, 2, 1);
+  const block = Buffer.alloc(1000, 1);
+  const update = async (changes: EntryList): Promise<(Buffer | null)[]> => {
+    const checkpoint = new CheckpointHost(folder.path, () => {});
+    await checkpoint.begin(1e6);
+    await checkpoint.apply(changes.bytes);
+    await checkpoint.finish(1);
+    return checkpoint.getMany([keys[2], bystander]).finally(() => checkpoint.close());
+  };
+  await update([...keys, bystander].reduce((list, key) => list.put(key, block), new EntryList()));
+  const path = join(folder.path, checkpointFile);
+  const bytes = readFileSync(path);
+  bytes[bytes.indexOf(keys[1]) + keys[1].length + 4] = 2;
+  writeFileSync(path, bytes);
+  assert.deepEqual(await update(new EntryList().delete(keys[0])), [block, block]);
+  assert.deepEqual(await update(new EntryList().delete(keys[1]).delete(keys[2])), [null, block]);
+  assert.equal([...filesIn(folder.path).keys()].filter((name) => name.startsWith("segment")).length, 1);
 });
 
 test("a store with few writes only appends to its log", async () => {

@@ -4,7 +4,7 @@ import { crc32 } from "node:zlib";
 import { damaged } from "../events/damaged.ts";
 import { KeySpace, spaceName, spaceStart } from "../events/store-keys.ts";
 import { corruptValue, isCorrupt } from "../events/value-checksum.ts";
-import type { Page, ReadRequest } from "./database.ts";
+import type { Entry, Page, ReadRequest } from "./database.ts";
 import { asBuffer, compareKey, entryEnd, EntryList, keyAfter, keyAt, ownCopy, valueAt } from "./entries.ts";
 import { groupOf, type OnCorrupt, runBytesMax, runChecksum, salvageRun } from "./runs.ts";
 import { readBlock, type SegmentTotals } from "./segment-files.ts";
@@ -83,6 +83,16 @@ export class RunReader {
     const salvaged = salvageRun(last, entries);
     this.#options.onCorrupt(last, salvaged.omitted);
     return salvaged.entries;
+  }
+
+  /** Yields the entries of a group, like {@link entriesOf}. */
+  *entriesOfGroup(group: Buffer): Generator<Entry> {
+    let run = this.runFrom(group);
+    for (; run !== null && groupOf(run.last).equals(group); run = this.runFrom(keyAfter(run.last))) {
+      const entries = this.entriesOf(run);
+      for (let at = 0; at < entries.length; at = entryEnd(entries, at))
+        yield [keyAt(entries, at), valueAt(entries, at)];
+    }
   }
 
   read(request: ReadRequest): Page {

@@ -59,6 +59,10 @@ export class RunWriter {
     const stored = isTarget && run.bytes !== null ? this.#reader.entriesOf(run) : noEntries;
     const isChanged = this.#merge(stored, changes.subarray(start, end), header) || (isTarget && run.bytes === null);
     if (isChanged) this.#replace(isTarget ? run : null, key[0] as number, header);
+    // The entries of an intact run are its own bytes.
+    if (isChanged && isTarget && key[0] === KeySpace.block && stored !== run.bytes) {
+      this.#segments.recount(group.readUInt32BE(1), this.#reader.entriesOfGroup(group));
+    }
     this.#following = isTarget && isChanged ? "unknown" : run;
     this.#merged.clear(stepBytesMax * 4);
     return end;

@@ -10,6 +10,7 @@ import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { syncDirectorySync } from "../../base/mod.ts";
 import { openIfIntact, sealValue } from "../events/value-checksum.ts";
+import type { Entry } from "./database.ts";
 
 const pointerTag = 0x42;
 const pointerBytes = 13;
@@ -69,7 +70,7 @@ export function readBlock(folder: string, key: Buffer, stored: Buffer): Buffer |
 /** Writes and deletes segments, as part of the transactions of the checkpoint database. */
 export class SegmentWriter {
   readonly #folder: string;
-  readonly #sql: Readonly<Record<"insert" | "grow" | "release" | "size" | "unused" | "delete", StatementSync>>;
+  readonly #sql: Readonly<Record<"insert" | "grow" | "count" | "reset" | "size" | "unused" | "delete", StatementSync>>;
   /** By stream. */
   readonly #open = new Map<number, OpenSegment>();
   /** The descriptors of the files with unsynced blocks, by segment. */
@@ -81,7 +82,8 @@ export class SegmentWriter {
     this.#sql = {
       insert: database.prepare("INSERT INTO segments VALUES (?, ?, 0, 0)"),
       grow: database.prepare("UPDATE segments SET bytes = ?, blocks = blocks + 1 WHERE id = ?"),
-      release: database.prepare("UPDATE segments SET blocks = blocks - 1 WHERE id = ?"),
+      count: database.prepare("UPDATE segments SET blocks = blocks + ? WHERE id = ?"),
+      reset: database.prepare("UPDATE segments SET blocks = 0 WHERE stream = ?"),
       size: database.prepare("SELECT total(bytes) AS bytes FROM segments WHERE stream = ?"),
       unused: database.prepare("SELECT id, stream, bytes FROM segments WHERE blocks = 0"),
       delete: database.prepare("DELETE FROM segments WHERE id = ?"),
@@ -108,7 +110,16 @@ export class SegmentWriter {
   /** Notes that a stored pointer is being deleted. */
   release(key: Buffer, stored: Buffer): void {
     const pointer = openPointer(key, stored);
-    if (pointer !== null) this.#sql.release.run(pointer.readUInt32BE(1));
+    if (pointer !== null) this.#sql.count.run(-1, pointer.readUInt32BE(1));
+  }
+
+  /** Replaces the block counts of a stream's segments. A corrupt pointer can never be released, so it is left out. */
+  recount(stream: number, entries: Iterable<Entry>): void {
+    this.#sql.reset.run(stream);
+    for (const [key, stored] of entries) {
+      const pointer = openPointer(key, stored);
+      if (pointer !== null) this.#sql.count.run(1, pointer.readUInt32BE(1));
+    }
   }
 
   /** Makes the appended blocks durable. Call before each commit. */
