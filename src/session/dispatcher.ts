@@ -367,9 +367,10 @@ export class Dispatcher {
     return otherShards || route.shared.some(mayRecord) || route.direct.some(recorded);
   }
 
-  /** Returns true if a retained message does not make a full store larger. */
-  #fitsFullStore({ topic, keptBytes, isEmpty }: Publication): boolean {
-    if (this.#journal.onlyDeletes !== true) return false;
+  /** Returns true if a retained message does not make a full store larger, and its log record fits on the disk. */
+  #fitsFullStore(publication: Publication): boolean {
+    if (this.#journal.onlyDeletes !== true || this.#journal.lacksRoomFor(publication, 1)) return false;
+    const { topic, keptBytes, isEmpty } = publication;
     return isEmpty || keptBytes <= (this.#retained.get(topic.name)?.storedBytes ?? 0);
   }
 

@@ -85,6 +85,9 @@ const lingerMilliseconds = 1000;
 /** Milliseconds between two sweeps for expired retained messages. */
 const sweepMilliseconds = 60_000;
 
+/** The pause between two sweeps while the store is full. */
+const fullSweepMilliseconds = 2000;
+
 /** Time budget per turn for background work, which adds to the latency of all clients. */
 const backgroundMilliseconds = 2;
 
@@ -121,7 +124,8 @@ export class Shard {
   readonly #ticker: Ticker;
   /** Steps of the embedding application and of hooks. Each runs once per turn until it returns true. */
   #steps: (() => boolean)[] = [];
-  #nextSweep = 0;
+  /** When the last sweep ended; infinite while a sweep runs. */
+  #sweptAt = -Infinity;
   /** The locks whose clients have been disconnected. */
   #lockedTenants: RetainedStore["lockedTenants"] | null = null;
   #accepting = true;
@@ -420,11 +424,15 @@ export class Shard {
   /** Removes expired retained messages, which would otherwise count towards the limits until they are requested. */
   #sweepRetained(): void {
     const now = this.#clock.now();
-    if (now < this.#nextSweep) return;
-    this.#nextSweep = now + sweepMilliseconds;
+    if (now < this.#sweptAt + (this.journal.refuses ? fullSweepMilliseconds : sweepMilliseconds)) return;
     const step = this.retained.sweep(now);
+    this.#sweptAt = step === null ? now : Infinity;
     if (step === null) return;
-    this.#background.add(step);
+    this.#background.add(() => {
+      const isDone = step();
+      if (isDone) this.#sweptAt = this.#clock.now();
+      return isDone;
+    });
     this.turn.begin();
   }
 

@@ -81,6 +81,15 @@ for (const shards of [1, 2]) {
     assert.equal(String((await back.receive()).payload), "lasting");
   });
 
+  scenario(`a full store recovers within seconds when retained messages expire (shards: ${shards})`, async () => {
+    await using running = await start();
+    const publisher = await RawClient.connected(running, 5);
+    const options = { qos: 1, retain: true, properties: [[prop.messageExpiryInterval, 3]] } as const;
+    let count = 0;
+    while ((await publisher.publishAcked(`kept/${count}`, randomBytes(100_000), options)).reasonCode !== 0x97) count++;
+    await recovers(running);
+  });
+
   scenario(`a full store recovers when the large one of two queues is fetched (shards: ${shards})`, async () => {
     await using running = await start();
     for (const clientId of ["small", "large", "idle"]) await goOffline(running, clientId);
@@ -161,6 +170,19 @@ scenario(
 );
 
 for (const shards of [1, 2]) {
+  scenario(`a burst of retained replacements does not block a full disk (shards: ${shards})`, async () => {
+    using disk = new SmallDisk(8);
+    await using running = await startRunningBroker({ durability: "local", data_dir: join(disk.path, "data"), shards });
+    const publisher = await RawClient.connected(running, 5);
+    const count = await fill(publisher, (number) => `kept/${number}`, true);
+    const payload = randomBytes(99_000);
+    for (let number = 0; number < 250; number++) publisher.publish(`kept/${number % count}`, payload, { retain: true });
+    for (let number = 0; number < count; number++) {
+      assert.equal((await publisher.publishAcked(`kept/${number}`, "", { qos: 1, retain: true })).reasonCode, 0x10);
+    }
+    await recovers(running);
+  });
+
   scenario(`messages that are larger than the free space do not block the store (shards: ${shards})`, async () => {
     using disk = new SmallDisk(12);
     const settings = { durability: "local", data_dir: join(disk.path, "data"), shards } as const;

@@ -121,7 +121,9 @@ export class Engine implements Database {
   }
 
   get roomBytes(): number {
-    return this.#space.roomBytes;
+    if (!this.#space.isFull) return this.#space.roomBytes;
+    // The next checkpoint must still fit, or the log could never be removed.
+    return Math.max(0, this.#space.freeBytes - this.#table.length * (1 + pageFactor)) / 4;
   }
 
   get #table(): RecentChanges {
