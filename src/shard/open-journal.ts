@@ -27,8 +27,8 @@ function flushPolicyOf(config: Config): FlushPolicy | null {
   return {
     fsyncsAcknowledged: false,
     intervalMilliseconds: config.flush_interval_seconds * 1000,
-    // Write early rather than pause the publishers.
-    bufferedBytesMax: storeWaitingBytesMax() / 2,
+    // Write early rather than pause the publishers, or let them exceed the size limit unnoticed.
+    bufferedBytesMax: Math.min(storeWaitingBytesMax() / 2, config.max_store_bytes / 8),
   };
 }
 

@@ -187,9 +187,7 @@ export class EventJournal implements Journal {
   commit(): void {
     if (this.#writing !== null || this.#closing) return;
     const { log } = this;
-    const isFull =
-      log.bytes > Math.min(this.#policy?.bufferedBytesMax ?? 0, (this.#sink.roomBytes ?? roomBytesMax) >> 2);
-    const isAwaited = this.#buffers ? isFull || log.isUrgent || log.isPrompt : log.awaited > 0;
+    const isAwaited = this.#buffers ? this.#isBufferFull || log.isUrgent || log.isPrompt : log.awaited > 0;
     if (isAwaited || this.#isFlushDue || (this.#settling.length > 0 && log.bytes > 0)) {
       this.#write();
       return;
@@ -200,6 +198,12 @@ export class EventJournal implements Journal {
     }
     if (log.promised > this.committed) this.#skipCancelled();
     this.#writeWhenDue();
+  }
+
+  /** A full store buffers nothing, because only written deletions free space. */
+  get #isBufferFull(): boolean {
+    const { refuses, roomBytes = roomBytesMax } = this.#sink;
+    return this.log.bytes > (refuses ? 0 : Math.min(this.#policy?.bufferedBytesMax ?? 0, roomBytes >> 2));
   }
 
   #writeWhenDue(): void {

@@ -136,6 +136,17 @@ for (const [kind, filter] of [
   });
 }
 
+scenario("with durability interval, deletions from a full store do not wait for the interval", async () => {
+  const settings = { durability: "interval", flush_interval_seconds: 3600, max_store_bytes, shards: 1 } as const;
+  await using running = await startRunningBroker({ ...settings, data_dir: temporaryFolder("full") });
+  const publisher = await RawClient.connected(running, 5);
+  const count = await fill(publisher, (number) => `kept/${number}`, true);
+  for (let number = 0; number < count; number++) {
+    await publisher.publishAcked(`kept/${number}`, "", { qos: 1, retain: true });
+  }
+  await recovers(running);
+});
+
 scenario("a full store serves a shared subscription whose members have no persistent session", async () => {
   const settings = { durability: "local", data_dir: temporaryFolder("full"), max_store_bytes, shards: 1 } as const;
   await using running = await startRunningBroker(settings);
