@@ -47,7 +47,7 @@ export type DelayOutcome = (typeof DelayOutcome)[keyof typeof DelayOutcome];
 /** Messages published per step when many are due together, for example after a long downtime. */
 const messagesPerStep = 64;
 
-/** Milliseconds before retrying a due message while the store rejects writes. */
+/** Milliseconds before retrying a due message that the store could not record. */
 const retryMilliseconds = 1000;
 
 /**
@@ -66,6 +66,8 @@ export class DelayedMessages implements WheelEntry {
   /** False until all sessions and subscriptions are restored. */
   #isStarted = false;
   #publishing = false;
+  /** Stored messages wait until this time, so that none overtakes a message that could not be recorded. */
+  #retryAt = -Infinity;
 
   constructor(dependencies: DelayedDependencies) {
     this.#dependencies = dependencies;
@@ -177,12 +179,21 @@ export class DelayedMessages implements WheelEntry {
     return false;
   }
 
+  /** A full store is no reason to wait: publishing only moves the message, and is the only way to free its space. */
+  #mustWait({ publication, due }: DelayedMessage, now: number): boolean {
+    const { journal } = this.#dependencies;
+    if (due < this.#retryAt) return true;
+    const waits = (journal.refuses && journal.onlyDeletes !== true) || journal.lacksRoomFor(publication, 1);
+    if (waits) this.#retryAt = now + retryMilliseconds;
+    return waits;
+  }
+
   #publish(message: DelayedMessage, now: number): void {
     const { dispatcher, journal, router } = this.#dependencies;
     const { publication, stored } = message;
-    if (stored !== null && journal.refuses) {
+    if (stored !== null && this.#mustWait(message, now)) {
       // Neither the deliveries nor the removal can be recorded, so keep the message, as the store does.
-      this.#queue.add({ ...message, due: now + retryMilliseconds });
+      this.#queue.add({ ...message, due: this.#retryAt });
       return;
     }
     this.#count(publication, -1);

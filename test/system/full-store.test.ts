@@ -90,6 +90,19 @@ for (const shards of [1, 2]) {
     await recovers(running);
   });
 
+  scenario(`delayed messages that have filled the disk are published in order (shards: ${shards})`, async () => {
+    using disk = new SmallDisk(8);
+    const settings = { durability: "local", data_dir: join(disk.path, "data"), shards } as const;
+    await using running = await startRunningBroker({ ...settings, hooks: [{ module: "akasa:delayed-publish" }] });
+    const subscriber = await RawClient.connected(running, 5, persistent(5, "subscriber"));
+    await subscriber.subscribe("due/#", { qos: 1 });
+    const count = await fill(await RawClient.connected(running, 5), (number) => `$delayed/2/due/${number}`, false);
+    for (let number = 0; number < count; number++) {
+      assert.equal((await subscriber.receive({ within: 30_000 })).topic, `due/${number}`);
+    }
+    await recovers(running);
+  });
+
   scenario(`a full store recovers when the large one of two queues is fetched (shards: ${shards})`, async () => {
     await using running = await start();
     for (const clientId of ["small", "large", "idle"]) await goOffline(running, clientId);

@@ -163,12 +163,15 @@ export class DurableForwarding {
 
   /**
    * Like {@link takes}, for a message that is being published here. While the store rejects writes, only messages that
-   * cannot be resent get this far, such as wills. They go over the mesh, and the receiving shards record them.
+   * cannot be resent get this far, such as wills. If commits fail, they go over the mesh, and the receiving shards
+   * record them.
    *
    * Also true for a QoS 0 value that could overtake an earlier value in the store, which would then replace it.
    */
   takesNew(publication: Publication): boolean {
-    return (this.takes(publication) || this.#isOrdered(publication)) && !this.#dependencies.journal.refuses;
+    const { journal } = this.#dependencies;
+    if (this.takes(publication)) return !journal.refuses || journal.onlyDeletes === true;
+    return this.#isOrdered(publication) && !journal.refuses;
   }
 
   #isOrdered({ topic, durable }: Publication): boolean {
