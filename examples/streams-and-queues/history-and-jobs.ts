@@ -6,7 +6,7 @@ await using broker = createBroker({
   durability: "local",
   data_dir: process.argv[2] ?? "akasa-data",
   streams: { telemetry: { filter: "plant/#", max_messages: 1000 } },
-  queues: { jobs: { filter: "jobs/#" } },
+  queues: { jobs: { filter: "jobs/#", min_worker_qos: 1 } },
 });
 await broker.start();
 

@@ -173,6 +173,6 @@ function definitionOf(line: StreamLine | QueueLine): DestinationDefinition {
   if (ofFilter !== null) throw new Error(`invalid ${line.kind} filter: ${ofFilter}`);
   const common = { name, filter: line.filter as TopicFilter, messagesMax, bytesMax };
   if (line.kind === "stream") return { kind: "stream", ...common, ageSecondsMax: line.ageSecondsMax };
-  const { attemptsMax, ackTimeoutSeconds, whenFull } = line;
-  return { kind: "queue", ...common, attemptsMax, ackTimeoutSeconds, whenFull };
+  const { source: _source, nextOffset: _nextOffset, totals: _totals, ...settings } = line;
+  return { ...settings, ...common };
 }

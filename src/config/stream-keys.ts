@@ -54,6 +54,43 @@ export const queueKeys = {
     unit: "seconds",
     description: "Time for a worker to acknowledge a message before it is redelivered.",
   },
+  retry_delay_seconds: {
+    type: "integer",
+    minimum: 0,
+    maximum: 604_800,
+    default: 1,
+    unit: "seconds",
+    description: "Delay after the first failed attempt. Each further delay is four times as long. 0: no backoff.",
+  },
+  max_retry_delay_seconds: {
+    type: "integer",
+    minimum: 1,
+    maximum: 604_800,
+    default: 300,
+    unit: "seconds",
+    description: "Retry delays stop growing at this value. Jitter adds up to a quarter.",
+  },
+  order_by: {
+    type: ["string", "null"],
+    pattern: "^(?:topic|levels:[0-9]{1,3}(?:,[0-9]{1,3}){0,15})$",
+    default: null,
+    description: "Messages with the same key run one at a time, in order: topic, or levels:1,2 (from 0). null: no key.",
+  },
+  min_worker_qos: {
+    type: "integer",
+    minimum: 0,
+    maximum: 1,
+    default: 0,
+    description: "1 refuses workers that subscribe at QoS 0, whose messages are deleted when they are sent.",
+  },
+  max_dead_letter_age_seconds: {
+    type: ["integer", "null"],
+    minimum: 1,
+    maximum: 3_153_600_000,
+    default: null,
+    unit: "seconds",
+    description: "Dead letters are deleted this long after their last attempt. null: no limit.",
+  },
   max_messages: {
     type: "integer",
     minimum: 1,
@@ -91,6 +128,11 @@ export type DeclaredDestination =
       readonly attemptsMax: number;
       readonly ackTimeoutSeconds: number;
       readonly whenFull: "refuse" | "drop_newest";
+      readonly retryDelaySeconds?: number;
+      readonly retryDelaySecondsMax?: number;
+      readonly orderBy?: string;
+      readonly workerQosMin?: number;
+      readonly deadLetterAgeSecondsMax?: number;
     });
 
 /** Returns why a text cannot name a stream or queue, or null. */
@@ -152,6 +194,9 @@ export function streamDefinition(name: DestinationName, settings: StreamConfig):
 
 /** Converts valid settings. */
 export function queueDefinition(name: DestinationName, settings: QueueConfig): DeclaredDestination {
+  // Defaults are left out, so that a definition equals the definition that Akasa 0.2.0 stores for the same keys.
+  const optional = (field: string, key: keyof Omit<QueueConfig, "filter">): object =>
+    settings[key] === undefined || settings[key] === queueKeys[key].default ? {} : { [field]: settings[key] };
   return {
     kind: "queue",
     ...namesOf(name, settings),
@@ -160,6 +205,11 @@ export function queueDefinition(name: DestinationName, settings: QueueConfig): D
     attemptsMax: settings.max_attempts ?? queueKeys.max_attempts.default,
     ackTimeoutSeconds: settings.ack_timeout_seconds ?? queueKeys.ack_timeout_seconds.default,
     whenFull: settings.when_full ?? queueKeys.when_full.default,
+    ...optional("retryDelaySeconds", "retry_delay_seconds"),
+    ...optional("retryDelaySecondsMax", "max_retry_delay_seconds"),
+    ...optional("orderBy", "order_by"),
+    ...optional("workerQosMin", "min_worker_qos"),
+    ...optional("deadLetterAgeSecondsMax", "max_dead_letter_age_seconds"),
   };
 }
 

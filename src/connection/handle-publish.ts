@@ -66,6 +66,8 @@ export function beginPublish(
   }
   if (qos > 0) checkReceiveMaximum(connection, session, qos);
   const refusal = refusalOf(connection, topic);
+  // An extension needs no permission, because it concerns only the jobs that this connection holds.
+  if (refusal === streamRefusal && qos === 0 && context.streams?.extend(connection, topic.name) === true) return null;
   if (refusal !== null) {
     refuseTopic(connection, frame, topic, refusal);
     return null;

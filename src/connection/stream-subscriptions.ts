@@ -14,6 +14,8 @@ export type PreparedFilter =
 export interface StreamSubscriptions {
   /** Returns true if the filter or topic names an existing stream or queue of the client's tenant. */
   addresses(connection: Connection, filter: TopicFilter | TopicName): boolean;
+  /** Returns true for `$queue/NAME@extend`, and then restarts the timeouts of the client's messages of that queue. */
+  extend(connection: Connection, topic: TopicName): boolean;
   /** Returns the filter that access rules are checked against, so that a position cannot bypass a rule. */
   withoutPosition(connection: Connection, target: FilterTarget): FilterTarget;
   /** Resolves the positions in a SUBSCRIBE, by filter index. Returns null if no filter needs it. */

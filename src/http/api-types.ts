@@ -262,6 +262,11 @@ export interface ApiSchemas {
     readonly filter: string;
     readonly maxAttempts?: number;
     readonly ackTimeoutSeconds?: number;
+    readonly retryDelaySeconds?: number;
+    readonly maxRetryDelaySeconds?: number;
+    readonly orderBy?: string | null;
+    readonly minWorkerQos?: number;
+    readonly maxDeadLetterAgeSeconds?: number | null;
     readonly maxMessages?: number;
     readonly maxBytes?: number;
     readonly whenFull?: "refuse" | "drop_newest";
@@ -315,6 +320,11 @@ export interface ApiSchemas {
     readonly filter: string;
     readonly maxAttempts: number;
     readonly ackTimeoutSeconds: number;
+    readonly retryDelaySeconds: number;
+    readonly maxRetryDelaySeconds: number;
+    readonly orderBy: string | null;
+    readonly minWorkerQos: number;
+    readonly maxDeadLetterAgeSeconds: number | null;
     readonly maxMessages: number;
     readonly maxBytes: number;
     readonly whenFull: "refuse" | "drop_newest";

@@ -1,5 +1,5 @@
 /** Subscription matching: filters, shared groups and a cached route per topic. */
-export { filterBytes } from "./filter-trie.ts";
+export { filterBytes, FilterTrie, type TrieNode } from "./filter-trie.ts";
 export { type OwnInterest, RemoteInterest } from "./remote-interest.ts";
 export type { MatchingFilters } from "./matching-filters.ts";
 export { emptyRoute, type RemoteRoute, type Route } from "./route.ts";

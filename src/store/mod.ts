@@ -92,6 +92,7 @@ export type {
   QueueTotals,
   StreamCursor,
   StreamDefinition,
+  QueueNotice,
 } from "./streams/destination.ts";
 export type { DeliveryFailure, Release, StreamCommand } from "./streams/stream-command.ts";
 export type {

@@ -86,7 +86,18 @@ export class ClientConsumers implements Consumers {
     if (sent === undefined) return;
     this.#sent.delete(packetId);
     sent.consumer.reader?.acknowledge(sent.offset);
+    // The jobs of the connection's other subscriptions have waited in the same buffer.
+    const sentAt = this.all.size > 1 ? sent.consumer.worker?.held.get(sent.offset)?.sentAt : undefined;
+    if (sentAt !== undefined) {
+      for (const other of this.all.values()) if (other !== sent.consumer) other.worker?.extend(sentAt);
+    }
     sent.consumer.worker?.settle(sent, isFailure(reasonCode) ? "rejected" : null);
+  }
+
+  /** Restarts the timeouts of the messages that the connection holds of a queue. */
+  extend(id: number): void {
+    const holders = new Set(Array.from(this.#sent.values(), ({ consumer }) => consumer));
+    for (const consumer of holders) if (consumer.id === id) consumer.worker?.extend();
   }
 
   unsubscribe(subscription: Subscription): void {

@@ -1,6 +1,7 @@
 import type { Connection, PreparedFilter, StreamSubscriptions } from "../connection/mod.ts";
 import {
   type Address,
+  clientFields,
   type FilterTarget,
   filterText,
   localName,
@@ -23,6 +24,9 @@ import type { Streams } from "./streams.ts";
 import { SubscriptionOutput } from "./subscription-output.ts";
 import { SubscriptionRight } from "./subscription-right.ts";
 
+/** Minimum interval between two equal warnings about a destination. */
+const warningMilliseconds = 60_000;
+
 /** A filter that addresses an existing destination. */
 interface Resolved {
   readonly address: Address;
@@ -37,6 +41,8 @@ interface Resolved {
  */
 export class ClientSubscriptions implements StreamSubscriptions {
   readonly #streams: Streams;
+  /** When each warning was last logged for a destination. */
+  readonly #warnedAt = new WeakMap<KnownDestination, Map<string, number>>();
 
   constructor(streams: Streams) {
     this.#streams = streams;
@@ -55,6 +61,13 @@ export class ClientSubscriptions implements StreamSubscriptions {
     return this.#resolve(connection, filter) !== null;
   }
 
+  extend(connection: Connection, topic: TopicName): boolean {
+    const resolved = this.#resolve(connection, topic);
+    if (resolved?.address.kind !== "queue" || resolved.address.position !== "extend") return false;
+    if (connection.consumers instanceof ClientConsumers) connection.consumers.extend(resolved.known.destination.id);
+    return true;
+  }
+
   withoutPosition(connection: Connection, target: FilterTarget): FilterTarget {
     const position = this.#resolve(connection, target.filter)?.address.position ?? null;
     if (position === null) return target;
@@ -70,16 +83,22 @@ export class ClientSubscriptions implements StreamSubscriptions {
     { entries, properties }: SubscribePacket,
     isAllowed: (index: number) => boolean,
   ): Promise<ReadonlyMap<number, PreparedFilter>> | null {
-    const wanted = entries.flatMap(({ filter }, index) => {
+    const wanted = entries.flatMap(({ filter, qos }, index) => {
       const target = isAllowed(index) ? parseFilter(filter) : null;
       const resolved = target === null ? null : this.#resolve(connection, target.filter);
-      return target === null || resolved === null ? [] : [{ index, target, resolved }];
+      return target === null || resolved === null ? [] : [{ index, target, resolved, qos }];
     });
     if (wanted.length === 0) return null;
     const property = properties.userProperties?.find(([name]) => name === "stream-offset")?.[1] ?? null;
     const prepareAll = async (): Promise<ReadonlyMap<number, PreparedFilter>> => {
       const prepared = new Map<number, PreparedFilter>();
-      for (const { index, target, resolved } of wanted) {
+      for (const { index, target, resolved, qos } of wanted) {
+        if (Math.min(qos, connection.limits.maximumQos) < qosMinOf(resolved.known)) {
+          const reason = "this queue requires QoS 1, because QoS 0 deletes jobs when they are sent (min_worker_qos)";
+          this.#warn("queue worker refused because it subscribed at QoS 0", connection, resolved);
+          prepared.set(index, { ok: false, code: ReasonCode.implementationSpecificError, reason });
+          continue;
+        }
         const routed = { ...target, filter: qualified(connection.namespace?.tenant, target.filter) };
         const isNew = connection.session?.subscriptions.get(routed) === null;
         prepared.set(index, await this.#prepareOne(resolved, { target, property, isNew }));
@@ -105,6 +124,14 @@ export class ClientSubscriptions implements StreamSubscriptions {
 
   onCommitted(): void {
     this.#streams.access.onCommitted();
+  }
+
+  #warn(message: string, { context, clientId }: Connection, { address, known }: Resolved): void {
+    const { loop, logger } = context.dependencies;
+    const times = this.#warnedAt.get(known) ?? new Map<string, number>();
+    if (loop.now() - (times.get(message) ?? -Infinity) < warningMilliseconds) return;
+    this.#warnedAt.set(known, times.set(message, loop.now()));
+    logger.warn(message, { [address.kind]: address.name, ...clientFields(clientId) });
   }
 
   /** @param text with the client's mount point, and with or without its tenant */
@@ -171,6 +198,10 @@ export class ClientSubscriptions implements StreamSubscriptions {
     const consumers =
       connection.consumers instanceof ClientConsumers ? connection.consumers : new ClientConsumers(connection, session);
     connection.consumers = consumers;
+    if (resolved.address.kind === "queue" && subscription.qos === 0) {
+      const effect = qosMinOf(resolved.known) > 0 ? "it gets no jobs" : "jobs are deleted when they are sent";
+      this.#warn(`queue worker subscribed at QoS 0; ${effect}`, connection, resolved);
+    }
     if (consumers.all.has(subscription)) return;
     const { access } = this.#streams;
     const { id, definition } = resolved.known.destination;
@@ -180,6 +211,7 @@ export class ClientSubscriptions implements StreamSubscriptions {
       session,
       subscription,
       filter: definition.kind === "queue" ? resolved.filter : null,
+      qosMin: () => qosMinOf(resolved.known),
       right: new SubscriptionRight(connection, target),
       room: () => consumers.roomOf(consumer),
       onRoundEnd: () => consumers.wakeYielded(),
@@ -192,6 +224,11 @@ export class ClientSubscriptions implements StreamSubscriptions {
       const sibling = [...consumers.all.values()].find((other) => other.id === id)?.worker;
       consumer.worker = this.#streams.pumpOf(resolved.known).open(session.clientId, output, sibling);
       return;
+    }
+    const isTwin = ([{ node }, other]: readonly [Subscription, Consumer]): boolean =>
+      other !== consumer && other.id === id && this.#resolve(connection, node.filter)?.filter === resolved.filter;
+    if (start !== "resume" && [...consumers.all].some(isTwin)) {
+      this.#warn("session subscribed to a stream at a second position; it gets messages twice", connection, resolved);
     }
     const open = (from: number): void => {
       if (consumers.all.get(subscription) !== consumer) return;
@@ -232,6 +269,10 @@ export class ClientSubscriptions implements StreamSubscriptions {
     const found = await this.#streams.seek(id, position, resolved.filter);
     return Math.min(found?.offset ?? 0, found?.next ?? 0);
   }
+}
+
+function qosMinOf({ destination: { definition } }: KnownDestination): number {
+  return definition.kind === "queue" ? (definition.workerQosMin ?? 0) : 0;
 }
 
 function invalid(reason: string): PreparedFilter {

@@ -40,13 +40,13 @@ export class Destinations {
 
   /** Loads the state that includes this shard's commits, or with `all` the commits of all nodes. */
   async refresh(consistency: "own" | "all"): Promise<void> {
-    this.#apply(await this.#access.read({ kind: "watch", after: -1, consistency }));
+    this.#apply(await this.#access.read({ kind: "watch", after: -1, noticesAfter: this.#version, consistency }));
   }
 
   /** Follows all further changes, until the shard stops. */
   follow(): void {
     this.#access
-      .read({ kind: "watch", after: this.#version })
+      .read({ kind: "watch", after: this.#version, noticesAfter: this.#version })
       .then((changes) => {
         if (this.#access.isStopped) return;
         this.#apply(changes);

@@ -1,6 +1,7 @@
 import { type TopicName, topicMatches } from "../protocol/mod.ts";
 import type { SlotWorkers } from "../store/mod.ts";
 import type { KnownDestination } from "./destinations.ts";
+import type { FilterGroups } from "./filter-groups.ts";
 import type { QueueWorker } from "./queue-worker.ts";
 import type { StreamAccess } from "./stream-access.ts";
 
@@ -34,12 +35,9 @@ export class QueueRivals {
   }
 
   /** Records this slot's workers if they have changed. */
-  announce(own: ReadonlySet<QueueWorker>): void {
+  announce(count: number, own: FilterGroups<QueueWorker>): void {
     if (this.#access.log.shardIndex === null || this.#access.isStopped) return;
-    const distinct = new Set(Array.from(own, ({ output }) => output.filter));
-    const narrowed = [...distinct].filter((filter) => filter !== null);
-    const filters = distinct.has(null) || distinct.size > filtersMax ? null : narrowed;
-    const workers: SlotWorkers = { count: own.size, filters };
+    const workers: SlotWorkers = { count, filters: own.filters(filtersMax) };
     if (JSON.stringify(workers) === this.#recorded) return;
     this.#recorded = JSON.stringify(workers);
     this.#access.record({ kind: "workers", id: this.#queue.destination.id, workers });

@@ -1,5 +1,6 @@
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { DeliveryFailure, Publication } from "../store/mod.ts";
+import { QueueCursor } from "./queue-cursor.ts";
 import type { QueuePump } from "./queue-pump.ts";
 
 /** A message that a worker holds. */
@@ -30,6 +31,16 @@ export interface QueueOutput {
   onRoundEnd?(): void;
 }
 
+/** A message in flight. Times are monotonic milliseconds. */
+interface Held {
+  readonly claim: number;
+  readonly sentAt: number;
+  /** The timeouts of this message and of all later messages start no earlier. */
+  startedAt: number;
+  /** The latest timeout that the claim in the store covers. */
+  claimedUntil: number;
+}
+
 /** A consumer of a queue. */
 export class QueueWorker {
   /** Qualified if the worker has a tenant. */
@@ -37,19 +48,18 @@ export class QueueWorker {
   /** Differs for each connection of a client. */
   readonly key: string;
   readonly output: QueueOutput;
-  /** The messages in flight by offset, oldest first. `due` is their timeout in monotonic milliseconds. */
-  readonly held: Map<number, { readonly claim: number; readonly due: number }> = new Map();
+  /** The messages in flight by offset, oldest first. */
+  readonly held: Map<number, Held> = new Map();
   /** The offset of the suspect in flight; null if there is none. See {@link QueuePump}. */
   suspect: number | null = null;
   /** Offsets that the output has refused. */
   readonly refused: Set<number> = new Set();
-  /** No message before this offset is available to the worker. */
-  cursor = 0;
-  /** True if another search would find nothing, until the queue or the worker changes. */
-  isStalled = false;
-  /** When the worker last got a message, and when it last started a search, as values of the pump's counter. */
+  readonly cursor: QueueCursor = new QueueCursor();
+  /** The lowest offsets that were skipped because of another suspect, and because the output did not admit them. */
+  skippedSuspect: number = Infinity;
+  skippedDenied: number = Infinity;
+  /** When the worker last got a message, as a value of the pump's counter. */
   servedAt = 0;
-  searchedAt = 0;
   readonly #pump: QueuePump;
   #isRetired = false;
 
@@ -67,13 +77,20 @@ export class QueueWorker {
 
   /** Continues, because the output has room. */
   wake(): void {
-    this.isStalled = false;
-    this.#pump.wake();
+    this.#pump.wake(this);
+  }
+
+  /** Restarts the timeouts of the messages in flight, or only of those that were sent from a monotonic time on. */
+  extend(sentFrom: number = -Infinity): void {
+    for (const held of this.held.values()) {
+      if (held.sentAt >= sentFrom) return void (held.startedAt = this.#pump.now());
+    }
   }
 
   /** Acknowledges a delivery, or with a failure returns its message to the queue. */
   settle({ offset, claim }: Pick<QueueDelivery, "offset" | "claim">, failure: DeliveryFailure | null): void {
     const isHeld = this.held.get(offset)?.claim === claim;
+    if (isHeld && failure !== "timeout") this.#extendAfter(offset);
     // An acknowledgement that arrives after the timeout still counts.
     if (isHeld || failure === null) this.held.delete(offset);
     if (failure === null && isHeld) this.#pump.acknowledge(offset);
@@ -81,8 +98,10 @@ export class QueueWorker {
     else if (isHeld) this.#pump.release({ offset, claim, failure, worker: this.key });
     if (this.suspect === offset && !this.held.has(offset)) {
       this.suspect = null;
-      this.#pump.searchReturned();
+      this.#pump.rewind(this, this.skippedSuspect);
+      this.skippedSuspect = Infinity;
     }
+    this.wake();
     if (this.#isRetired && this.held.size === 0) this.#pump.remove(this);
   }
 
@@ -94,8 +113,18 @@ export class QueueWorker {
 
   /** Leaves the queue and returns all messages in flight. Without a failure, their attempts do not count. */
   close(failure: DeliveryFailure | null): void {
-    for (const [offset, { claim }] of this.held) this.#pump.release({ offset, claim, failure, worker: this.key });
+    const worker = failure === null ? "" : this.key;
+    for (const [offset, { claim }] of this.held) this.#pump.release({ offset, claim, failure, worker });
     this.held.clear();
     this.#pump.remove(this);
+  }
+
+  /** Later messages may have waited in the worker's buffer. An earlier message is stuck, and must still time out. */
+  #extendAfter(settled: number): void {
+    let isLater = false;
+    for (const [offset, held] of this.held) {
+      if (isLater) return void (held.startedAt = this.#pump.now());
+      isLater = offset === settled;
+    }
   }
 }

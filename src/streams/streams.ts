@@ -25,7 +25,7 @@ export interface StreamsDependencies {
 /** Interval of the sweep for expired messages. */
 const tickMilliseconds = 1000;
 
-/** Ticks between searches of a whole queue, and between warnings about dead letters. */
+/** Ticks between searches for lapsed claims and newly allowed messages, and between warnings about dead letters. */
 const ticksPerRescan = 5;
 
 /** A long queue is searched less often, so that this many messages are read per tick on average. */
@@ -254,10 +254,15 @@ export class Streams {
     this.#ticks++;
     for (const known of queues) {
       const { queue } = known.status;
-      if (queue === null || queue.messages === 0 || !this.destinations.all.has(known.destination.id)) continue;
-      if (queue.mayExpire && this.access.slot === 0) void this.pumpOf(known).sweep();
+      if (
+        queue === null ||
+        queue.messages + queue.deadLetters === 0 ||
+        !this.destinations.all.has(known.destination.id)
+      )
+        continue;
+      if (this.access.slot === 0) void this.pumpOf(known).expiry.run();
       const interval = Math.max(ticksPerRescan, Math.floor(queue.messages / rescannedPerTick));
-      if (this.#ticks % interval === 0) this.pumps.get(known.destination.id)?.rescan();
+      if (this.#ticks % interval === 0) this.pumps.get(known.destination.id)?.recheck();
     }
     if (this.#ticks % ticksPerRescan === 0) this.#logDeadLetters();
     this.#tick();

@@ -19,6 +19,8 @@ export interface OutputOptions {
   readonly subscription: Subscription;
   /** Narrows the messages of a queue; null for all. */
   readonly filter: TopicFilter | null;
+  /** Returns the lowest QoS at which the subscription gets messages. */
+  readonly qosMin: () => number;
   readonly right: SubscriptionRight;
   /** Returns how many QoS 1 messages the client can take. */
   readonly room: () => number;
@@ -51,7 +53,8 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
 
   /** Returns true if the subscription may get messages. */
   isActive(): boolean {
-    const { connection, session, right } = this.#options;
+    const { connection, session, right, subscription, qosMin } = this.#options;
+    if (subscription.qos < qosMin()) return false;
     return this.isStarted && connection.phase === "open" && session.writer === connection && right.isAllowed();
   }
 

@@ -85,7 +85,9 @@ describe("a queue", () => {
   });
 
   it("keeps rejected jobs for a busy worker, and gives new jobs to the worker that rejected them", async () => {
-    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 2 } } })();
+    await using broker = await durableBrokers({
+      queues: { jobs: { filter: "jobs/#", max_attempts: 2, retry_delay_seconds: 0 } },
+    })();
     const publisher = await submit(broker, ["slow"]);
     const busy = await worker(broker);
     const slow = await take(busy);
@@ -127,7 +129,9 @@ describe("a queue", () => {
   });
 
   it("does not make dead letters of the jobs that are queued after a job that crashes its worker", async () => {
-    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 2 } } })();
+    await using broker = await durableBrokers({
+      queues: { jobs: { filter: "jobs/#", max_attempts: 2, retry_delay_seconds: 0 } },
+    })();
     const publisher = await submit(broker, ["poison", "a", "b"]);
     const crashing = await worker(broker, 3);
     for (const job of ["poison#1", "a#1", "b#1"]) assert.equal((await take(crashing)).job, job);

@@ -17,7 +17,7 @@ for (const seed of [1, 2]) {
     const random = new SeededRandom(seed);
     const start = durableBrokers({
       streams: { all: { filter: "t/#" } },
-      queues: { jobs: { filter: "t/#", max_attempts: 1000 } },
+      queues: { jobs: { filter: "t/#", max_attempts: 1000, retry_delay_seconds: 0 } },
     });
     const readers = [
       { id: "every", filter: "$stream/all@earliest", step: 1, next: 0 },

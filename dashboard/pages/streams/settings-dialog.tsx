@@ -11,7 +11,14 @@ import { texts } from "./texts.ts";
 /** A new stream starts with limits, because a stream without limits eventually fills the disk. */
 const suggestions: Readonly<Record<Kind, Values>> = {
   stream: { maxAgeSeconds: 604_800, maxBytes: 1_000_000_000 },
-  queue: { maxAttempts: 5, ackTimeoutSeconds: 60, maxMessages: 1_000_000, maxBytes: 1_000_000_000, whenFull: "refuse" },
+  queue: {
+    maxAttempts: 5,
+    ackTimeoutSeconds: 60,
+    maxMessages: 1_000_000,
+    maxBytes: 1_000_000_000,
+    whenFull: "refuse",
+    minWorkerQos: 1,
+  },
 };
 
 interface SettingsDialogProps {
@@ -66,7 +73,18 @@ function settingFields(kind: Kind, values: Values): Record<string, RequestField>
   const limits = { ...number("maxBytes", bytes), ...number("maxMessages") };
   if (kind === "stream") return { filter, ...number("maxAgeSeconds", duration), ...limits };
   const whenFull = { title: labels.settings.whenFull, enumTitles: labels.whenFull, isRequired: true };
-  return { filter, ...number("maxAttempts"), ...number("ackTimeoutSeconds", duration), ...limits, whenFull };
+  return {
+    filter,
+    ...number("maxAttempts"),
+    ...number("ackTimeoutSeconds", duration),
+    ...number("retryDelaySeconds", duration),
+    ...number("maxRetryDelaySeconds", duration),
+    orderBy: { title: labels.settings.orderBy, description: labels.orderHelp },
+    minWorkerQos: { title: labels.settings.minWorkerQos, description: labels.qosHelp },
+    ...number("maxDeadLetterAgeSeconds", duration),
+    ...limits,
+    whenFull,
+  };
 }
 
 /** Names an invalid field by its label instead of its key in the API. */

@@ -136,6 +136,7 @@ function optionOf(name: string, key: Key, action: "create" | "update"): Option {
   const help = action === "create" && key.default !== undefined ? `${text} Default: ${key.default ?? none}.` : text;
   if (key.enum !== undefined) return new Option(`${flag} <choice>`, help).choices(key.enum);
   if (key.type === "string") return new Option(`${flag} <${name}>`, help).makeOptionMandatory(action === "create");
+  if (key.type?.includes("string") === true) return new Option(`${flag} <key>`, help);
   const mayBeNone = key.type?.includes("null") === true;
   return new Option(`${flag} <number>`, help).argParser((value) =>
     mayBeNone && value === none ? none : parseCount(value),

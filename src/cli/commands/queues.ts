@@ -30,7 +30,7 @@ const offsetsMax = 500;
 const more = `
 Examples:
   akasa queues                                 list the queues, with backlog and workers
-  akasa queues create jobs --filter "jobs/#" --max-attempts 3
+  akasa queues create jobs --filter "jobs/#" --min-worker-qos 1
   akasa queues dead-letters jobs               list the messages that have used up their attempts
   akasa queues dead-letters jobs --retry       move them back into the queue
   akasa queues dead-letters jobs --delete --offsets 17,20

@@ -257,7 +257,7 @@ function addQueueRoutes(api: FastifyInstance, broker: Broker): void {
 function coercionProblem(body: unknown): Problem | undefined {
   const entries = typeof body === "object" && body !== null ? Object.entries(body) : [];
   const limit = entries.find(
-    ([name, value]) => /^(?:max|ack)/.test(name) && value !== null && typeof value !== "number",
+    ([name, value]) => /^(?:max|min|ack|retry)/.test(name) && value !== null && typeof value !== "number",
   );
   return limit === undefined ? undefined : wrongField(`body.${limit[0].slice(0, 100)}`, "an integer");
 }

@@ -204,6 +204,7 @@ interface Key {
   readonly description: string;
   readonly type?: string | readonly string[];
   readonly enum?: readonly string[];
+  readonly pattern?: string;
   readonly minimum?: number;
   readonly maximum?: number;
 }
@@ -223,9 +224,12 @@ function check({ name, settings }: DefineArgs<{ readonly filter: string }>, keys
 }
 
 /** Returns null if the value is valid. */
-function expectationOf({ type, enum: names, minimum = 0, maximum = 0 }: Key, value: unknown): string | null {
+function expectationOf({ type, enum: names, pattern, minimum = 0, maximum = 0 }: Key, value: unknown): string | null {
   if (names !== undefined) return names.some((name) => name === value) ? null : `one of ${names.join(", ")}`;
   if (value === null && type?.includes("null") === true) return null;
+  if (pattern !== undefined) {
+    return typeof value === "string" && new RegExp(pattern).test(value) ? null : `a string that matches ${pattern}`;
+  }
   const isValid = typeof value === "number" && Number.isInteger(value) && value >= minimum && value <= maximum;
   return isValid ? null : `an integer from ${minimum} to ${maximum}`;
 }

@@ -1,3 +1,4 @@
+import { queueKeys } from "../../config/mod.ts";
 import { localName, tenantField } from "../../protocol/mod.ts";
 import type { Destination, StreamCursor, StreamExtent } from "../../store/mod.ts";
 import type { KnownDestination, Streams } from "../../streams/mod.ts";
@@ -287,6 +288,11 @@ function queueReport({ destination, status: { next, queue } }: KnownDestination,
       filter: localName(definition.filter),
       max_attempts: definition.attemptsMax,
       ack_timeout_seconds: definition.ackTimeoutSeconds,
+      retry_delay_seconds: definition.retryDelaySeconds ?? queueKeys.retry_delay_seconds.default,
+      max_retry_delay_seconds: definition.retryDelaySecondsMax ?? queueKeys.max_retry_delay_seconds.default,
+      order_by: definition.orderBy ?? null,
+      min_worker_qos: definition.workerQosMin ?? queueKeys.min_worker_qos.default,
+      max_dead_letter_age_seconds: definition.deadLetterAgeSecondsMax ?? null,
       max_messages: definition.messagesMax ?? Number.MAX_SAFE_INTEGER,
       max_bytes: definition.bytesMax ?? Number.MAX_SAFE_INTEGER,
       when_full: definition.whenFull,

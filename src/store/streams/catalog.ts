@@ -86,6 +86,11 @@ export class Catalog {
     return this.#committed;
   }
 
+  /** The committed version. */
+  get version(): number {
+    return this.#committedHead.version;
+  }
+
   /** See {@link CatalogHead.latest}. */
   get latest(): number {
     return this.#head.latest ?? 0;
@@ -196,7 +201,8 @@ export class Catalog {
         this.deleted.add(id);
         continue;
       }
-      (entry.data instanceof StoredStream ? entry.data.tail : entry.data).commit();
+      if (entry.data instanceof StoredStream) entry.data.tail.commit();
+      else entry.data.commit(entry.changedAt);
       this.#committed.set(id, { ...entry });
     }
     this.#changed.clear();
@@ -204,14 +210,14 @@ export class Catalog {
   }
 
   /** Returns the committed changes after a version, or null if there are none. */
-  changesAfter(after: number): StreamChanges | null {
+  changesAfter(after: number, noticesAfter: number): StreamChanges | null {
     const { version, definedAt } = this.#committedHead;
     if (version <= after) return null;
     const entries = [...this.#committed.values()];
     return {
       version,
       destinations: definedAt > after ? entries.map(({ destination }) => destination) : null,
-      statuses: entries.filter(({ changedAt }) => changedAt > after).map(statusOf),
+      statuses: entries.filter(({ changedAt }) => changedAt > after).map((entry) => statusOf(entry, noticesAfter)),
     };
   }
 
@@ -227,7 +233,7 @@ function isSame(one: DestinationDefinition, other: DestinationDefinition): boole
 }
 
 function configure(data: CatalogEntry["data"], { definition, declaredBy }: Destination): void {
-  if (data instanceof StoredWorkQueue && definition.kind === "queue") data.settings = definition;
+  if (data instanceof StoredWorkQueue && definition.kind === "queue") data.configure(definition);
   if (!(data instanceof StoredStream && definition.kind === "stream")) return;
   data.name = definition.name;
   // Removing a stream from the configuration must not delete its data, not even by age.
@@ -245,7 +251,9 @@ function copyOf({ destination, data }: CatalogEntry): DefinitionCopy {
   return removedTo === undefined ? destination : { ...destination, removedTo };
 }
 
-function statusOf({ data }: CatalogEntry): DestinationStatus {
+function statusOf({ data, changedAt }: CatalogEntry, noticesAfter: number): DestinationStatus {
   if (data instanceof StoredStream) return { id: data.id, next: data.tail.committed.next, queue: null };
-  return { id: data.id, next: data.committed.next, queue: data.committed };
+  const status = { id: data.id, next: data.committed.next, queue: data.committed, version: changedAt };
+  const notices = data.feed.after(noticesAfter);
+  return notices === null ? status : { ...status, notices };
 }

@@ -1,5 +1,5 @@
 // The stored definitions and counters of streams and queues. "Destination" is the common term for both.
-import type { TopicFilter } from "../../protocol/mod.ts";
+import type { TopicFilter, TopicName } from "../../protocol/mod.ts";
 
 interface CommonDefinition {
   /** Qualified if the destination belongs to a tenant, like {@link filter}. Unique among destinations of one kind. */
@@ -18,12 +18,18 @@ export interface StreamDefinition extends CommonDefinition {
   readonly ageSecondsMax: number | null;
 }
 
-/** The settings of a queue. Its limits include its dead letters. */
+/** The settings of a queue. Its limits include its dead letters. An optional setting is absent if it has its default. */
 export interface QueueDefinition extends CommonDefinition {
   readonly kind: "queue";
   readonly attemptsMax: number;
   readonly ackTimeoutSeconds: number;
   readonly whenFull: "refuse" | "drop_newest";
+  readonly retryDelaySeconds?: number;
+  readonly retryDelaySecondsMax?: number;
+  /** `topic`, or `levels:` and their indexes. */
+  readonly orderBy?: string;
+  readonly workerQosMin?: number;
+  readonly deadLetterAgeSecondsMax?: number;
 }
 
 /** The settings of a stream or queue. */
@@ -79,8 +85,18 @@ export interface SlotWorkers {
 /** The committed state of a queue. */
 export interface QueueStatus extends Readonly<QueueCounters> {
   readonly inflight: number;
-  /** The lowest offset that waits for a redelivery; the queue's next offset if there is none. */
+  /** No lower offset waits for a redelivery. Only shards of Akasa 0.2.0 read this bound. */
   readonly lowestReturned: number;
+}
+
+/** A message that may have become available. Its topic is null if it is unknown. */
+export type QueueNotice = readonly [offset: number, topic: TopicName | null];
+
+/** The messages that were returned, retried or unblocked since a version. */
+export interface QueueNotices {
+  readonly items: readonly QueueNotice[];
+  /** True if the items also have all new messages that are available. */
+  readonly includesAppends: boolean;
 }
 
 /** The committed state of a destination. */
@@ -90,6 +106,10 @@ export interface DestinationStatus {
   readonly next: number;
   /** Null for a stream. */
   readonly queue: QueueStatus | null;
+  /** The version of a queue's last change. */
+  readonly version?: number;
+  /** Absent if any message of the queue may have become available. */
+  readonly notices?: QueueNotices;
 }
 
 /** The position of a persistent session's subscription in a stream. */

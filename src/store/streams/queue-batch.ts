@@ -49,6 +49,11 @@ export class QueueBatch {
     return this.#values.has(key.toString("latin1"));
   }
 
+  /** Returns null if the value is corrupt, or if no command has named its key. */
+  contentOf(key: Buffer): Buffer | null {
+    return this.#values.get(key.toString("latin1"))?.content ?? null;
+  }
+
   put(key: Buffer, content: Buffer): void {
     if (this.#remembers) this.#values.set(key.toString("latin1"), { content, size: content.length });
     this.changes.push([key, taggedValue(content)]);

@@ -1,9 +1,13 @@
+import { topicMatches } from "../../protocol/mod.ts";
 import { ownCopy } from "../engine/entries.ts";
 import { MessageBit } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
-import { type Database, entriesOf, pagesOf, readEntries } from "../engine/database.ts";
+import { type Database, entriesOf, type Entry, pagesOf, readEntries } from "../engine/database.ts";
 import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals, SlotWorkers } from "./destination.ts";
 import type { QueueBatch } from "./queue-batch.ts";
+import { QueueFeed } from "./queue-feed.ts";
+import type { QueueIndex } from "./queue-index.ts";
+import { QueueIndexer, type QueueSource, topicIn } from "./queue-indexer.ts";
 import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
 import type { AvailableMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
 import { contentOf, jsonValue, type KeyChanges, offsetKey, offsetOf, rangeOf, readJson } from "./stream-values.ts";
@@ -24,6 +28,21 @@ const claimGraceMilliseconds = 10_000;
 
 /** A page ends with the message with which it reaches this size. */
 const pageBytes = 1024 * 1024;
+
+/** A page also ends after this many skipped messages, so that a long search does not delay the other workers. */
+const skippedMax = 4096;
+
+type Settings = Pick<QueueDefinition, "attemptsMax" | "ackTimeoutSeconds" | "orderBy">;
+
+/** The part of a key space from which a page is read. */
+interface PageRange {
+  readonly space: KeySpace;
+  readonly from: number;
+  readonly to: number;
+  readonly limit: number;
+  /** The offsets to read; null for all. */
+  readonly offsets: readonly number[] | null;
+}
 
 /** A dead letter is its attempts (4), its failure (1), the time of the failure (6) and the message. */
 export const deadLetterHead = 11;
@@ -54,10 +73,15 @@ export function newQueueCounters(): StoredQueueCounters {
 export class StoredWorkQueue {
   readonly id: number;
   readonly counters: StoredQueueCounters;
-  settings: Pick<QueueDefinition, "attemptsMax" | "ackTimeoutSeconds"> = { attemptsMax: 1, ackTimeoutSeconds: 0 };
+  readonly feed: QueueFeed = new QueueFeed();
   /** What readers may see. */
   committed: QueueStatus & { readonly next: number };
   readonly #deliveries = new Map<number, Delivery>();
+  /** The offsets whose deliveries have a holder. */
+  readonly #claimed = new Set<number>();
+  #settings: Settings = { attemptsMax: 1, ackTimeoutSeconds: 0 };
+  /** Null until a search needs topics or keys. */
+  #indexer: QueueIndexer | null = null;
   /** No message has a lower offset. Starting here saves skipping the deleted keys. */
   #head = 0;
 
@@ -70,9 +94,17 @@ export class StoredWorkQueue {
   /** @throws AkasaError `store_damaged` */
   async load(database: Database): Promise<void> {
     for (const [key, stored] of await readEntries(database, rangeOf(KeySpace.delivery, this.id))) {
-      this.#deliveries.set(offsetOf(key), readJson(key, stored) as Delivery);
+      const delivery = readJson(key, stored) as Delivery;
+      this.#deliveries.set(offsetOf(key), delivery);
+      if (delivery.holder !== null) this.#claimed.add(offsetOf(key));
     }
-    this.commit();
+    this.committed = this.#status();
+  }
+
+  configure(settings: Settings): void {
+    if (settings.orderBy !== this.#settings.orderBy) this.#indexer = null;
+    this.#settings = settings;
+    this.feed.omit("anything");
   }
 
   /** Appends a message, whose bytes must stay valid during the commit. */
@@ -80,13 +112,15 @@ export class StoredWorkQueue {
     const { counters } = this;
     batch.put(this.#key(KeySpace.queueMessage, counters.next++), message);
     this.#add(message, message.length);
+    if (this.#indexer === null) this.feed.omit("appends");
+    else this.#announce(counters.next - 1, message);
     const [messages, bytes] = counters.appendedBy[slot] ?? [0, 0];
     counters.appendedBy[slot] = [messages + 1, bytes + message.length];
   }
 
   claim(command: StreamCommand & { kind: "claim" }, slot: number, batch: QueueBatch): void {
     const { claim, now, skew = 0, count, offsets } = command;
-    const until = now + this.settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds + skew;
+    const until = now + this.#settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds + skew;
     const holder = { slot, claim, until };
     let left = count;
     for (const offset of offsets) {
@@ -94,7 +128,7 @@ export class StoredWorkQueue {
       const known = this.#deliveries.get(offset);
       if (isHeld(known, now) || !batch.has(this.#key(KeySpace.queueMessage, offset))) continue;
       const attempts = known?.attempts ?? 0;
-      if (attempts >= this.settings.attemptsMax) {
+      if (attempts >= this.#settings.attemptsMax) {
         this.#bury({ offset, attempts, failure: "timeout", failedAt: now }, batch);
         continue;
       }
@@ -148,6 +182,7 @@ export class StoredWorkQueue {
       if (message === null) batch.putCorrupt(key, letter.size - deadLetterHead);
       else batch.put(key, message);
       this.#add(message, letter.size - deadLetterHead);
+      this.#announce(offset, message);
       counters.retries++;
       this.#head = Math.min(this.#head, offset);
     }
@@ -156,6 +191,9 @@ export class StoredWorkQueue {
   /** Corrects the counters by the difference between the stored messages and the counters of the same instant. */
   correct(found: QueueSizes, counted: QueueSizes): void {
     for (const name of sizeNames) this.counters[name] += found[name] - counted[name];
+    // A lost message would block its key.
+    this.#indexer = null;
+    this.feed.omit("anything");
   }
 
   /** The offsets of the messages that have been claimed at least once. */
@@ -166,6 +204,7 @@ export class StoredWorkQueue {
   /** Deletes the delivery state of messages that are lost. */
   forgetClaims(offsets: readonly number[], changes: KeyChanges): void {
     for (const offset of offsets) {
+      this.#claimed.delete(offset);
       if (this.#deliveries.delete(offset)) changes.push([this.#key(KeySpace.delivery, offset), null]);
     }
   }
@@ -185,40 +224,63 @@ export class StoredWorkQueue {
   }
 
   /** Makes the applied changes visible. */
-  commit(): void {
+  commit(version: number): void {
     this.committed = this.#status();
+    this.feed.commit(version);
   }
 
-  granted({ slot, claim, offsets }: StreamRequest<"granted">): (readonly [offset: number, attempt: number])[] {
+  async granted(
+    source: QueueSource,
+    { slot, claim, offsets }: StreamRequest<"granted">,
+    now: number,
+  ): Promise<(readonly [offset: number, attempt: number, isBlocked: boolean])[]> {
+    // Between the search and the claim, a dead letter of the same key may have been retried.
+    const index = this.#settings.orderBy === undefined ? null : await this.#index(source);
     return offsets.flatMap((offset) => {
       const known = this.#deliveries.get(offset);
-      return known?.holder?.slot === slot && known.holder.claim === claim ? [[offset, known.attempts] as const] : [];
+      if (known?.holder?.slot !== slot || known.holder.claim !== claim) return [];
+      return [[offset, known.attempts, this.#isBlocked(index, offset, now)] as const];
     });
   }
 
   async available(
-    database: Database,
-    { from, limit, includesClaimed = false }: StreamRequest<"available">,
+    source: QueueSource,
+    { from, limit, includesClaimed = false, search }: StreamRequest<"available">,
     now: number,
   ): Promise<QueuePage<AvailableMessage>> {
+    const { filter = null, only = null } = search ?? {};
+    const isOrdered = search !== undefined && this.#settings.orderBy !== undefined;
+    const index = isOrdered || filter !== null ? await this.#index(source) : null;
     const { retries, next } = this.committed;
-    const startsAtHead = from <= this.#head;
-    let lowest = next;
-    const range = { space: KeySpace.queueMessage, from: Math.max(from, this.#head), limit };
-    const page = await this.#readPage(database, range, (offset, content) => {
+    const indexedTo = Math.min(next, index?.end ?? 0);
+    // The key of a message beyond the index may be blocked.
+    const end = isOrdered ? indexedTo : next;
+    const found = only === null && from < indexedTo ? (index?.find(filter, from, limit + 1) ?? null) : null;
+    const to = found === null ? end : Math.min(indexedTo, found[limit] ?? Infinity);
+    const offsets = only === "lapsed" ? this.#lapsed(now) : (only ?? found);
+    const startsAtHead = offsets === null && from <= this.#head;
+    let lowest = to;
+    const range = { space: KeySpace.queueMessage, from: Math.max(from, this.#head), to, limit, offsets };
+    const page = await this.#readPage(source.database, range, (offset, content) => {
       lowest = Math.min(lowest, offset);
       const known = this.#deliveries.get(offset);
       if (!includesClaimed && isHeld(known, now)) return null;
+      const message = content();
+      const topic = index === null ? null : topicIn(message);
+      if (topic !== null && filter !== null && !topicMatches(filter, topic)) return null;
+      if (topic !== null && this.#isBlocked(index, offset, now)) return null;
       const { attempts = 0, holder = null, lastWorker = "", returnedAt = 0, wasAbandoned = false } = known ?? {};
-      const failedAttempts = holder === null ? attempts : attempts - 1;
-      return { offset, message: content(), failedAttempts, wasAbandoned, lastWorker, returnedAt };
+      // For the next worker, a lapsed claim is a failed attempt.
+      const failedAttempts = holder === null || search !== undefined ? attempts : attempts - 1;
+      return { offset, message, isHeld: isHeld(known, now), failedAttempts, wasAbandoned, lastWorker, returnedAt };
     });
     if (startsAtHead && retries === this.counters.retries) this.#head = Math.max(this.#head, lowest);
-    return page;
+    return to < end ? { ...page, isLast: false } : page;
   }
 
   deadLetters(database: Database, { from, limit }: StreamRequest<"deadLetters">): Promise<QueuePage<QueueDeadLetter>> {
-    return this.#readPage(database, { space: KeySpace.deadLetter, from, limit }, (offset, content) => {
+    const range = { space: KeySpace.deadLetter, from, to: this.committed.next, limit, offsets: null };
+    return this.#readPage(database, range, (offset, content) => {
       const letter = content();
       return {
         offset,
@@ -232,16 +294,15 @@ export class StoredWorkQueue {
 
   async #readPage<Message>(
     database: Database,
-    { space, from, limit }: { readonly space: KeySpace; readonly from: number; readonly limit: number },
+    range: PageRange,
     read: (offset: number, content: () => Buffer | null) => Message | null,
   ): Promise<QueuePage<Message>> {
-    const { next } = this.committed;
-    const range = { gte: this.#key(space, from), lt: this.#key(space, next), limit: Math.max(16, limit + 1) };
     const messages: Message[] = [];
-    let bytes = 0;
-    for await (const page of pagesOf(database, range)) {
-      for (const [key, stored] of entriesOf(page)) {
-        if (messages.length >= limit || bytes >= pageBytes) return { messages, to: offsetOf(key), isLast: false };
+    let [bytes, visited] = [0, 0];
+    for await (const entries of this.#entriesIn(database, range)) {
+      for (const [key, stored] of entries) {
+        const isFull = messages.length >= range.limit || bytes >= pageBytes || visited++ - messages.length > skippedMax;
+        if (isFull) return { messages, to: offsetOf(key), isLast: false };
         // A view would keep the whole page alive, and would send all of it to another thread.
         const message = read(offsetOf(key), () => contentOf(key, ownCopy(stored)));
         if (message === null) continue;
@@ -249,7 +310,60 @@ export class StoredWorkQueue {
         bytes += stored.length;
       }
     }
-    return { messages, to: Math.max(from, next), isLast: true };
+    return { messages, to: Math.max(range.from, range.to), isLast: true };
+  }
+
+  async *#entriesIn(
+    database: Database,
+    { space, from, to, limit, offsets }: PageRange,
+  ): AsyncGenerator<readonly Entry[]> {
+    if (from >= to) return;
+    if (offsets === null) {
+      const range = { gte: this.#key(space, from), lt: this.#key(space, to), limit: Math.max(16, limit + 1) };
+      for await (const page of pagesOf(database, range)) yield entriesOf(page);
+      return;
+    }
+    const left = offsets.filter((offset) => offset >= from && offset < to);
+    const { bytes, messages } = this.committed;
+    const perRead = Math.max(1, Math.min(64, Math.floor((pageBytes * (messages + 1)) / (bytes + 1))));
+    while (left.length > 0) {
+      const keys = left.splice(0, perRead).map((offset) => this.#key(space, offset));
+      const values = await database.getMany(keys);
+      yield keys.flatMap((key, at): Entry[] => (values[at] ? [[key, values[at]]] : []));
+    }
+  }
+
+  async #index(source: QueueSource): Promise<QueueIndex> {
+    for (;;) {
+      const indexer = (this.#indexer ??= new QueueIndexer(this.id, this.#settings.orderBy, this.#claimed));
+      await indexer.fill(source);
+      if (indexer === this.#indexer) return indexer.index;
+    }
+  }
+
+  #isBlocked(index: QueueIndex | null, offset: number, now: number): boolean {
+    return index?.isBlocked(offset, (other) => isHeld(this.#deliveries.get(other), now)) === true;
+  }
+
+  #lapsed(now: number): number[] {
+    const lapsed = [...this.#claimed].filter((offset) => !isHeld(this.#deliveries.get(offset), now));
+    return lapsed.map((offset) => this.#firstOfKey(offset)).toSorted((one, other) => one - other);
+  }
+
+  #firstOfKey(offset: number): number {
+    return this.#indexer?.index.firstOfKey(offset) ?? offset;
+  }
+
+  /** Adds a new or retried message to the index and the feed. */
+  #announce(offset: number, message: Buffer | null): void {
+    const topic = topicIn(message);
+    this.#indexer?.add(offset, topic, this.counters.next);
+    if (this.#firstOfKey(offset) === offset) this.feed.add(offset, topic);
+  }
+
+  /** Without a message in the index, it is unknown which other message its release or removal unblocks. */
+  #checkIndexed(offset: number): void {
+    if (this.#settings.orderBy !== undefined && offset >= (this.#indexer?.index.end ?? 0)) this.feed.omit("anything");
   }
 
   #removeWorkers(isGone: (slot: number) => boolean): boolean {
@@ -262,12 +376,16 @@ export class StoredWorkQueue {
   #release({ offset, failure, worker }: Omit<Release, "claim">, now: number, batch: QueueBatch): void {
     const known = this.#deliveries.get(offset);
     const attempts = (known?.attempts ?? 1) - (failure === null ? 1 : 0);
-    if (failure !== null && attempts >= this.settings.attemptsMax) {
+    if (failure !== null && attempts >= this.#settings.attemptsMax) {
       return this.#bury({ offset, attempts, failure, failedAt: now }, batch);
     }
     const wasAbandoned = failure === null ? known?.wasAbandoned === true : failure === "disconnected";
     this.#setDelivery(offset, { attempts, holder: null, lastWorker: worker, returnedAt: now, wasAbandoned }, batch);
     this.counters.returns++;
+    this.#checkIndexed(offset);
+    const first = this.#firstOfKey(offset);
+    const message = batch.contentOf(this.#key(KeySpace.queueMessage, first));
+    this.feed.add(first, this.#indexer?.index.topicOf(first) ?? topicIn(message));
   }
 
   #bury({ offset, attempts, failure, failedAt }: Omit<QueueDeadLetter, "message">, batch: QueueBatch): void {
@@ -295,6 +413,10 @@ export class StoredWorkQueue {
   #remove(offset: number, batch: QueueBatch): ReturnType<QueueBatch["take"]> {
     const { counters } = this;
     if (this.#deliveries.delete(offset)) batch.changes.push([this.#key(KeySpace.delivery, offset), null]);
+    this.#claimed.delete(offset);
+    this.#checkIndexed(offset);
+    const unblocked = this.#indexer?.remove(offset);
+    if (unblocked !== undefined) this.feed.add(unblocked, this.#indexer?.index.topicOf(unblocked) ?? null);
     const removed = batch.take(this.#key(KeySpace.queueMessage, offset));
     if (removed === null) return null;
     counters.messages--;
@@ -305,16 +427,20 @@ export class StoredWorkQueue {
 
   #setDelivery(offset: number, delivery: Delivery, batch: QueueBatch): void {
     this.#deliveries.set(offset, delivery);
+    if (delivery.holder === null) {
+      this.#claimed.delete(offset);
+      this.#indexer?.index.release(offset);
+    } else {
+      this.#claimed.add(offset);
+      this.#indexer?.index.claim(offset);
+    }
     batch.changes.push([this.#key(KeySpace.delivery, offset), jsonValue(delivery)]);
   }
 
   #status(): StoredWorkQueue["committed"] {
     const { counters } = this;
-    let [inflight, lowestReturned] = [0, counters.next];
-    for (const [offset, { holder }] of this.#deliveries) {
-      if (holder === null) lowestReturned = Math.min(lowestReturned, offset);
-      else inflight++;
-    }
+    const inflight = this.#claimed.size;
+    const lowestReturned = this.#deliveries.size > inflight ? 0 : counters.next;
     return { ...counters, appendedBy: { ...counters.appendedBy }, inflight, lowestReturned };
   }
 

@@ -49,6 +49,8 @@ export interface AvailableMessage {
   readonly offset: number;
   /** See `readMessage`. Null if the message is corrupt. */
   readonly message: Uint8Array | null;
+  /** Can be true only with `includesClaimed`. */
+  readonly isHeld: boolean;
   /** A delivery that is in flight does not count. */
   readonly failedAttempts: number;
   /** True if the last failed attempt ended with a disconnect. */
@@ -76,6 +78,15 @@ interface QueueRange {
   readonly limit: number;
 }
 
+/** Narrows a read to the messages that do not wait for their key. A node of Akasa 0.2.0 ignores it. */
+interface WorkerSearch {
+  readonly filter: TopicFilter | null;
+  /** Reads only these ascending offsets, or only the messages that a lapsed claim has held back. */
+  readonly only: readonly number[] | "lapsed" | null;
+  /** The read waits for this version, so that it is never older than a notice. */
+  readonly version: number;
+}
+
 /** Messages in offset order. The next page starts at `to`. */
 export interface QueuePage<Message> {
   readonly messages: readonly Message[];
@@ -86,7 +97,7 @@ export interface QueuePage<Message> {
 /** The arguments and the response of each request. A request with an `id` returns null if that destination is gone. */
 interface Reads {
   /** Responds when something has changed after the version; with -1, immediately and with everything. */
-  watch: [{ readonly after: number }, StreamChanges];
+  watch: [{ readonly after: number; readonly noticesAfter?: number }, StreamChanges];
   /** With a filter, blocks that cannot have a matching message are skipped. The caller still filters the page. */
   read: [{ readonly id: number; readonly from: number; readonly filter: TopicFilter | null }, StreamPage | null];
   /** Returns the offset for a position, and the stream's next offset. `last` counts the messages that match. */
@@ -102,11 +113,14 @@ interface Reads {
     { readonly cursors: readonly StreamCursor[]; readonly count: number },
   ];
   /** With `includesClaimed`, returns the messages in flight too. */
-  available: [QueueRange & { readonly includesClaimed?: boolean }, QueuePage<AvailableMessage> | null];
-  /** Returns the messages that a claim holds, each with the number of this attempt. */
+  available: [
+    QueueRange & { readonly includesClaimed?: boolean; readonly search?: WorkerSearch },
+    QueuePage<AvailableMessage> | null,
+  ];
+  /** Returns the messages that a claim holds, each with the number of this attempt. A blocked message must be released. */
   granted: [
     { readonly id: number; readonly slot: number; readonly claim: number; readonly offsets: readonly number[] },
-    readonly (readonly [offset: number, attempt: number])[] | null,
+    readonly (readonly [offset: number, attempt: number, isBlocked: boolean])[] | null,
   ];
   deadLetters: [QueueRange, QueuePage<QueueDeadLetter> | null];
 }

@@ -8,6 +8,7 @@ import type { TurnEvents } from "../writer/store-writer.ts";
 import { Catalog } from "./catalog.ts";
 import { QueueAudit } from "./queue-audit.ts";
 import { QueueBatch } from "./queue-batch.ts";
+import type { QueueSource } from "./queue-indexer.ts";
 import { StoredWorkQueue } from "./stored-queue.ts";
 import { StoredStream } from "./stored-stream.ts";
 import type { StreamCommand } from "./stream-command.ts";
@@ -157,7 +158,9 @@ export class StreamStore {
   }
 
   async read(request: StreamRequest): Promise<StreamResponse> {
-    if (request.kind === "watch") return this.#watch(request.after);
+    if (request.kind === "watch") return this.#watch(request.after, request.noticesAfter);
+    const version = request.kind === "available" ? (request.search?.version ?? 0) : 0;
+    if (version > this.#catalog.version) await this.#watch(version - 1);
     if (request.kind === "cursorsOfSession") return this.#cursors.ofSession(request.session);
     if (request.kind === "cursorsOfStream") {
       const cursors = this.#cursors.ofStream(request.id).toSorted((one, other) => one.offset - other.offset);
@@ -166,6 +169,7 @@ export class StreamStore {
     const data = this.#catalog.committed.get(request.id)?.data;
     const [stream, queue] = [data instanceof StoredStream ? data : null, data instanceof StoredWorkQueue ? data : null];
     const { database, time } = this.#dependencies;
+    const source: QueueSource = { database, between: (run) => this.#betweenCommits(run) };
     switch (request.kind) {
       case "read":
         return stream && stream.read(request.from, request.filter);
@@ -176,20 +180,20 @@ export class StreamStore {
       case "extent":
         return stream && stream.extent();
       case "available":
-        return queue && queue.available(database, request, time.now());
+        return queue && queue.available(source, request, time.now());
       case "granted":
-        return queue && queue.granted(request);
+        return queue && queue.granted(source, request, time.now());
       case "deadLetters":
         return queue && queue.deadLetters(database, request);
     }
   }
 
-  async #watch(after: number): Promise<StreamChanges> {
+  async #watch(after: number, noticesAfter = -1): Promise<StreamChanges> {
     // Only a running broker waits for changes. Tools that open a data directory must not delete anything.
     if (after >= 0) this.#maintenance.enable();
     for (;;) {
       if (this.#isClosed) throw closedError();
-      const changes = this.#catalog.changesAfter(after);
+      const changes = this.#catalog.changesAfter(after, noticesAfter);
       if (changes !== null) return changes;
       await this.#nextChange.promise;
     }

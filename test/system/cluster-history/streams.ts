@@ -12,7 +12,7 @@ const jobTopic = "history/a";
 /** No job times out during a history, so the cluster itself must release the jobs of a failed node. */
 export const streamSettings: ConfigSettings = {
   streams: { history: { filter: "history/#" } },
-  queues: { jobs: { filter: jobTopic, max_attempts: 1_000_000, ack_timeout_seconds: 86_400 } },
+  queues: { jobs: { filter: jobTopic, max_attempts: 1_000_000, ack_timeout_seconds: 86_400, retry_delay_seconds: 0 } },
 };
 
 /** Interval at which clients reconnect or ping. */

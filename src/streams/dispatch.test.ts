@@ -1,0 +1,305 @@
+// Runs workers and readers on a real store with a manual clock, and counts what they cost.
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
+import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger, systemClock } from "../base/mod.ts";
+import { type QueueConfig, queueDefinition } from "../config/mod.ts";
+import { type TopicFilter, topicName } from "../protocol/mod.ts";
+import { noVisitor } from "../store/contract/journal-kind.ts";
+import { DiskStore } from "../store/folder/disk-store.ts";
+import { type DestinationDefinition, Publication, type QueueStatus, type ReadStreams } from "../store/mod.ts";
+import { LocalJournal } from "../store/writer/local-journal.ts";
+import { Destinations, type KnownDestination } from "./destinations.ts";
+import { type PumpDependencies, QueuePump } from "./queue-pump.ts";
+import type { QueueDelivery, QueueWorker } from "./queue-worker.ts";
+import { StreamAccess } from "./stream-access.ts";
+
+const id = 1;
+
+interface Job extends QueueDelivery {
+  readonly worker: QueueWorker;
+}
+
+class Site implements AsyncDisposable {
+  readonly clock = new ManualClock();
+  /** The deliveries that the test has not taken yet. */
+  readonly jobs: Job[] = [];
+  /** Reads, the messages that they return, and calls of outputs. */
+  operations = 0;
+  access!: StreamAccess;
+  known!: KnownDestination;
+  pump!: QueuePump;
+  readonly #path = temporaryFolder("dispatch");
+  #journal!: LocalJournal;
+  #running = 0;
+  #steps = 0;
+
+  static queue(settings: Partial<QueueConfig> = {}): Promise<Site> {
+    return new Site().start(queueDefinition({ name: "q" }, { filter: "#", ...settings }));
+  }
+
+  get status(): QueueStatus {
+    return this.known.status.queue ?? assert.fail("no queue");
+  }
+
+  async start(definition: DestinationDefinition): Promise<this> {
+    const { clock } = this;
+    const services = { clock, pace: systemClock, logger: silentLogger };
+    const journal = new LocalJournal(await DiskStore.open(this.#path), { storeBytesMax: 1e12 }, services);
+    this.#journal = journal;
+    await journal.restore(noVisitor);
+    const loop = { now: () => clock.now(), after: clock.after.bind(clock), wake: () => void this.#steps++ };
+    const read: ReadStreams = async (request) => {
+      if (request.kind === "watch") return journal.readStreams(request);
+      const response = await this.#track(journal.readStreams(request));
+      this.operations += 1 + (response !== null && "messages" in response ? response.messages.length : 0);
+      return response;
+    };
+    const access = Object.assign(new StreamAccess(journal, loop as unknown as Loop, silentLogger), { read });
+    this.access = access;
+    access.record({ kind: "define", definition });
+    access.record({ kind: "restart", slotsEnd: 1 });
+    await journal.settled();
+    let changed: (() => void) | null = null;
+    const destinations = new Destinations(access, { defined: () => {}, changed: () => changed?.() });
+    await destinations.refresh("own");
+    this.known = destinations.all.get(id) ?? assert.fail("not defined");
+    const atTurnEnd = (step: () => boolean): void => void this.#track(nextTurn().then(() => step() || atTurnEnd(step)));
+    this.pump = new QueuePump(this.known, { access, atTurnEnd, newKey: () => `${this.#steps++}` } as PumpDependencies);
+    changed = () => this.pump.changed();
+    destinations.follow();
+    return this;
+  }
+
+  async restart(): Promise<void> {
+    await this[Symbol.asyncDispose]();
+    this.jobs.length = 0;
+    await this.start(this.known.destination.definition);
+  }
+
+  worker(inflightMax: number, filter: string | null = null): QueueWorker {
+    const worker: QueueWorker = this.pump.open("w", {
+      filter: filter as TopicFilter | null,
+      room: () => {
+        this.operations++;
+        return inflightMax - worker.held.size;
+      },
+      admits: () => true,
+      send: (delivery) => {
+        this.jobs.push({ ...delivery, worker });
+        return "sent";
+      },
+    });
+    worker.wake();
+    return worker;
+  }
+
+  publish(name: string, count = 1): void {
+    const topic = { name: topicName(name), bytes: Buffer.from(name) };
+    const head = { qos: 1, retain: false, messageExpiryInterval: -1, receivedAt: this.clock.now() } as const;
+    const content = { payload: Buffer.alloc(0), properties: Buffer.alloc(0), publisherId: "p" };
+    for (let left = count; left > 0; left--)
+      this.access.log.appended([id], new Publication({ topic, ...head, ...content }));
+  }
+
+  /** Advances the clock, and waits until nothing is left to do. */
+  async pass(milliseconds = 0): Promise<void> {
+    this.clock.advance(milliseconds);
+    for (let steps = -1; steps !== this.#steps || this.#running > 0;) {
+      steps = this.#steps;
+      await this.#journal.settled();
+      this.access.onCommitted();
+      await nextTurn();
+    }
+  }
+
+  /** Like {@link pass}, and returns the new deliveries. */
+  async take(milliseconds = 0): Promise<Job[]> {
+    await this.pass(milliseconds);
+    return this.jobs.splice(0);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.pass();
+    this.access.isStopped = true;
+    this.pump.stop();
+    await this.#journal.close();
+  }
+
+  #track<Value>(work: Promise<Value>): Promise<Value> {
+    this.#running++;
+    return work.finally(() => {
+      this.#running--;
+      this.#steps++;
+    });
+  }
+}
+
+const named = (jobs: readonly Job[]): string[] => jobs.map(({ offset, attempt }) => `${offset}#${attempt}`);
+
+it("with the default settings, no job becomes a dead letter in an outage of a minute", async () => {
+  await using site = await Site.queue();
+  for (let count = 0; count < 3; count++) site.worker(200);
+  site.publish("a", 1000);
+  for (let seconds = 0; seconds < 180; seconds++) {
+    for (let jobs = await site.take(1000); jobs.length > 0; jobs = await site.take()) {
+      for (const job of jobs) job.worker.settle(job, seconds <= 60 ? "rejected" : null);
+    }
+  }
+  assert.deepEqual([site.status.acknowledged, site.status.deadLetters], [1000, 0]);
+});
+
+it("retry delays grow up to their maximum, survive a restart, and do not block other jobs", async () => {
+  await using site = await Site.queue({ retry_delay_seconds: 10, max_retry_delay_seconds: 100 });
+  site.publish("a");
+  site.worker(1);
+  let jobs = await site.take();
+  for (const [round, delay] of [10_000, 40_000, 100_000].entries()) {
+    for (const job of jobs) job.worker.settle(job, "disconnected");
+    site.publish("a");
+    jobs = await site.take();
+    assert.deepEqual(named(jobs), [`${round + 1}#1`]);
+    for (const job of jobs) job.worker.settle(job, null);
+    await site.restart();
+    site.worker(1);
+    assert.deepEqual(named(await site.take(delay - 100)), []);
+    jobs = await site.take(delay / 4 + 200);
+    assert.deepEqual(named(jobs), [`0#${round + 2}`]);
+  }
+});
+
+it("60 prefetched jobs of 0.4 s run once each with a timeout of 2 s", async () => {
+  await using site = await Site.queue({ ack_timeout_seconds: 2 });
+  site.publish("a", 60);
+  site.worker(60);
+  const jobs = await site.take();
+  for (const job of jobs) {
+    site.worker(1);
+    assert.deepEqual(named(await site.take(400)), []);
+    job.worker.settle(job, null);
+  }
+  await site.pass();
+  assert.deepEqual([site.status.acknowledged, site.status.redelivered], [60, 0]);
+});
+
+it("a stuck job times out although its worker finishes later jobs", async () => {
+  await using site = await Site.queue({ ack_timeout_seconds: 2, max_attempts: 1 });
+  site.publish("a", 4);
+  site.worker(4);
+  for (const job of (await site.take()).slice(1)) {
+    await site.pass(1000);
+    job.worker.settle(job, null);
+  }
+  await site.pass();
+  assert.deepEqual([site.status.acknowledged, site.status.deadLetters], [3, 1]);
+});
+
+it("a worker keeps a job for as long as it extends the deadline", async () => {
+  await using site = await Site.queue({ ack_timeout_seconds: 2, retry_delay_seconds: 0 });
+  site.publish("a");
+  const worker = site.worker(1);
+  assert.deepEqual(named(await site.take()), ["0#1"]);
+  for (let seconds = 0; seconds < 100; seconds++) {
+    site.worker(1);
+    assert.deepEqual(named(await site.take(1000)), []);
+    worker.extend();
+  }
+  assert.deepEqual(named(await site.take(2000)), ["0#2"]);
+});
+
+it("an idle worker gets the job of a shard that is gone when its claim lapses", async () => {
+  await using site = await Site.queue({ order_by: "topic" });
+  site.publish("a", 2);
+  site.access.record({ kind: "claim", id, claim: 99, now: site.access.now(), count: 1, offsets: [0] });
+  site.worker(2, "a");
+  assert.deepEqual(named([...(await site.take()), ...(await site.take(71_000))]), []);
+  site.pump.recheck();
+  assert.deepEqual(named(await site.take()), ["0#2"]);
+});
+
+it("a key with a long backlog does not block thousands of other keys", async () => {
+  await using site = await Site.queue({ order_by: "topic" });
+  site.publish("slow", 5000);
+  for (let key = 0; key < 1500; key++) site.publish(`k/${key}`, 2);
+  site.worker(2000);
+  const jobs = await site.take();
+  assert.equal(jobs.length, 1501);
+  for (const job of jobs.slice(1)) job.worker.settle(job, null);
+  assert.equal((await site.take()).length, 1500);
+});
+
+for (const [seed, order_by] of [null, "topic", "levels:0", "levels:1"].entries()) {
+  it(`with order_by ${order_by}, jobs run in order, and none waits for an idle worker (seed ${seed})`, async () => {
+    const random = new SeededRandom(seed);
+    await using site = await Site.queue({ order_by, max_attempts: 2, ack_timeout_seconds: 604_800 });
+    const model: { topic: string; key: string; state: "waiting" | "held" | "dead" | "gone" }[] = [];
+    let held: Job[] = [];
+    const isFirst = (job: (typeof model)[number]): boolean =>
+      model.find(({ key, state }) => key === job.key && state === "waiting") === job &&
+      !model.some(({ key, state }) => key === job.key && state === "held");
+    const failed = new Set<object>();
+    for (let step = 0; step < 200; step++) {
+      const choice = random.below(40);
+      if (choice < 12) {
+        const levels = [random.below(3), random.below(3)];
+        const topic = levels.join("/");
+        model.push({ topic, key: `${[model.length, topic, ...levels][seed]}`, state: "waiting" });
+        site.publish(topic);
+      } else if (choice < 16) {
+        site.worker(2, [null, "0/#", "1/#", "2/1"][random.below(4)]);
+      } else if (choice < 36) {
+        for (const job of held.splice(random.below(held.length + 1), 2)) {
+          const entry = model[job.offset] ?? assert.fail();
+          entry.state = choice < 26 ? "gone" : job.attempt === 2 ? "dead" : "waiting";
+          job.worker.settle(job, choice < 26 ? null : "rejected");
+          failed.add(entry);
+        }
+      } else if (choice < 39) {
+        site.access.record({ kind: "retry", id, offsets: [...model.keys()] });
+        for (const job of model) if (job.state === "dead" && failed.delete(job)) job.state = "waiting";
+      } else {
+        await site.restart();
+        for (const job of model) if (job.state === "held") job.state = "waiting";
+        held = [];
+      }
+      for (const job of [...(await site.take()), ...(await site.take(2000))]) {
+        const entry = model[job.offset] ?? assert.fail();
+        assert.ok(isFirst(entry), `step ${step}: job ${job.offset} is out of order`);
+        entry.state = "held";
+        held.push(job);
+      }
+      for (const job of model.filter(isFirst)) {
+        const idle = [...site.pump.workers].filter(
+          ({ output }) => output.room() > 0 && job.topic.startsWith(output.filter?.replace("#", "") ?? ""),
+        );
+        // The worker that has failed a job leaves it to the others.
+        assert.ok(idle.length <= Number(failed.has(job)), `step ${step}: job ${model.indexOf(job)} waits`);
+      }
+    }
+    assert.ok(site.status.acknowledged > 10);
+  });
+}
+
+it("idle workers cost nothing, and a command costs as much with 10,000 devices as with 100", async () => {
+  await using site = await Site.queue();
+  for (let device = 0; device < 20_000; device++) site.publish(`cmd/offline-${device}`);
+  const costs: number[] = [];
+  for (const devices of [100, 10_000]) {
+    site.operations = 0;
+    while (site.pump.workers.size < devices) site.worker(1, `cmd/${site.pump.workers.size}`);
+    await site.pass();
+    assert.ok(site.operations < 10 * devices, `${site.operations} operations to connect`);
+    site.operations = 0;
+    site.pump.recheck();
+    await site.pass(60_000);
+    assert.equal(site.operations, 0);
+    for (let device = 0; device < 10; device++) {
+      site.publish(`cmd/${device}`);
+      const [job = assert.fail("no job")] = await site.take();
+      job.worker.settle(job, null);
+      await site.pass();
+    }
+    costs.push(site.operations);
+  }
+  assert.ok(Math.max(...costs) < 250, `${costs.join(" and ")} operations for 10 commands`);
+});
