@@ -146,4 +146,5 @@ export {
   loadConfig,
   type LoadedConfig,
 } from "./config/mod.ts";
+export { type Job, workQueue, type WorkQueueOptions } from "./worker/mod.ts";
 export { type BrokerReading, type FlowReading, type WordsOf, WorldError, type WorldErrorCode } from "./deprecated.ts";

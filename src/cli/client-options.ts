@@ -1,6 +1,6 @@
 // The connection options of `akasa pub` and `akasa sub`, and their mapping to MQTT.js options.
 
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { Command, InvalidArgumentError, Option } from "commander";
 import type { IClientOptions } from "mqtt";
 
 import { readPemFile } from "../base/mod.ts";
@@ -103,6 +103,14 @@ export function addClientOptions(command: Command): Command {
         .argParser(protocolName)
         .default("5"),
     );
+}
+
+/** Adds only the options of {@link addClientOptions} for the address, the login and TLS. */
+export function addConnectionOptions(command: Command): Command {
+  const wanted = /^(?:host|port|unix|url|id|id-prefix|username|password|keepalive|cafile|cert|key|insecure|tls-.*)$/;
+  for (const option of addClientOptions(new Command()).options)
+    if (wanted.test(option.name())) command.addOption(option);
+  return command;
 }
 
 /** Builds the options for the client library. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { connectAsync } from "mqtt";
+import { connect, connectAsync, type IClientOptions, type MqttClient } from "mqtt";
 import { RawClient } from "../kit/mod.ts";
 import { mosquittoSub, paho } from "../kit/real-clients.ts";
 import { durableBrokers, numbers, publishAll } from "../kit/streams-under-test.ts";
@@ -63,10 +63,42 @@ scenario("the guide's Paho worker takes the jobs that were waiting", async () =>
     numbers(0, 5).map((text) => ["jobs/print", text]),
   );
   await using worker = await paho(
-    example("guide/streams.md", "python", "a worker pool").replace(
+    example("reference/topics/queue-workers.md", "python", "## Paho").replace(
       '"localhost", 1883',
       `"${broker.host}", ${broker.port}`,
     ),
   );
   for (const text of numbers(0, 5)) await worker.line(new RegExp(`^jobs/print ${text}$`));
+});
+
+scenario("the documented Paho worker finishes a job that outlasts its Keep Alive and its timeout", async () => {
+  const jobs = { filter: "jobs/#", ack_timeout_seconds: 4, order_by: "topic" };
+  await using broker = await durableBrokers({ queues: { jobs } })();
+  await publishAll(await RawClient.connected(broker, 5), [
+    ["jobs/a", "5"],
+    ["jobs/a", "0"],
+  ]);
+  const program = example("reference/topics/queue-workers.md", "python", "## Paho")
+    .replace('"localhost", 1883, keepalive=3600', `"${broker.host}", ${broker.port}, keepalive=3`)
+    .replace("  # Do the work here.", "; time.sleep(int(message.payload))");
+  await using worker = await paho(`import time\n${program}`);
+  await worker.line(/^jobs\/a 0$/);
+});
+
+scenario("the documented MQTT.js worker repeats a job whose asynchronous handler fails", async () => {
+  await using broker = await durableBrokers(settings)();
+  await publishAll(await RawClient.connected(broker, 5), [["jobs/print", "job"]]);
+  const { promise, resolve } = Promise.withResolvers<string>();
+  let calls = 0;
+  const work = async (_: string, payload: Buffer): Promise<void> => {
+    if ((await Promise.resolve(++calls)) === 1) throw new Error("the database is down");
+    resolve(payload.toString());
+  };
+  const mqtt = {
+    connect: (_: string, options: IClientOptions) => connect(`mqtt://${broker.host}:${broker.port}`, options),
+  };
+  const body = example("reference/topics/queue-workers.md", "js", "## MQTT.js");
+  const code = `export default (mqtt, work) => { ${body}; return client; }`;
+  const client: MqttClient = (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default(mqtt, work);
+  assert.equal(await promise.finally(() => client.endAsync(true)), "job");
 });

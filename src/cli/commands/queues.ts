@@ -16,6 +16,7 @@ import {
   printList,
   requestJson,
 } from "./destinations.ts";
+import { addQueueWork } from "./queue-work.ts";
 
 interface DeadLetterOptions extends ApiOptions {
   readonly offsets?: readonly number[];
@@ -49,6 +50,7 @@ export function addQueues(program: Command): void {
       formatSize(bytes),
     ],
   });
+  addQueueWork(queues);
   const workers = namedCommand(queues, "workers", "List the workers of a queue, busiest first.");
   addDestinationOptions(workers).action((name: string, options: ApiOptions) =>
     printList<ApiSchemas["QueueWorker"]>(options, `${pathOf("queue", name)}/workers?limit=1000`, {
