@@ -38,7 +38,8 @@ export async function* destinationLines(
   for (const found of all) {
     const { definition, next: nextOffset, queue } = found;
     if (definition.kind === "stream") {
-      yield [{ ...definition, source: found.source, nextOffset }];
+      const { wantedLimits: _, ...settings } = definition;
+      yield [{ ...settings, source: found.source, nextOffset }];
       yield* streamLines(found, source);
     } else {
       const { acknowledged = 0, redelivered = 0, expired = 0 } = queue ?? {};

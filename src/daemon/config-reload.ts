@@ -82,7 +82,9 @@ export class ConfigReload implements ConfigControl {
     const changed = changesBetween(first, next);
     const since = changesBetween(this.#last ?? first, next);
     // Apply even if nothing changed since the last reload: a port that was in use may be free now.
-    if (changed.length > 0 || since.length > 0) await broker.applyConfig(config);
+    // In a cluster, a reload also confirms the lower limits of streams, which a start only proposes.
+    const hasSharedStreams = config.cluster !== null && Object.keys(config.streams).length > 0;
+    if (changed.length > 0 || since.length > 0 || hasSharedStreams) await broker.applyConfig(config);
     this.#last = next;
     this.#current = renewedConfig(started.config, config);
     setLevel(config.log_level);

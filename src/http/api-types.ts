@@ -289,6 +289,7 @@ export interface ApiSchemas {
     readonly lagMax: number;
     readonly skipped: number;
     readonly corruptBlocks: number;
+    readonly driftingNodes: readonly string[];
   };
   readonly StreamReader: {
     readonly clientId: string;
@@ -337,6 +338,7 @@ export interface ApiSchemas {
     readonly acknowledged: number;
     readonly redelivered: number;
     readonly expired: number;
+    readonly full: boolean;
   };
   readonly QueueWorker: {
     readonly clientId: string;

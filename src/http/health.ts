@@ -50,7 +50,26 @@ async function statisticsWarnings(broker: Broker, own: ListenerStats | null): Pr
   const stats = await broker.stats();
   const listeners = own === null ? stats.gauges.listeners : [...stats.gauges.listeners, own];
   const ofCertificates = certificateWarnings(listeners, stats.certificates);
-  return [...storeWarnings(stats), ...authenticationWarnings(stats), ...refusalWarnings(stats), ...ofCertificates];
+  return [
+    ...storeWarnings(stats),
+    ...destinationWarnings(stats),
+    ...authenticationWarnings(stats),
+    ...refusalWarnings(stats),
+    ...ofCertificates,
+  ];
+}
+
+/** Omits the names that belong to tenants: /health is unauthenticated. */
+function destinationWarnings({ destinations }: BrokerStats): string[] {
+  const { streams = [], queues = [] } = destinations ?? {};
+  const nameOf = ({ name, tenant }: { name: string; tenant?: string }): string => (tenant ? "of a tenant" : name);
+  const full = queues
+    .filter((queue) => queue.full && queue.source !== "removed" && queue.settings.when_full === "refuse")
+    .map((queue) => `queue ${nameOf(queue)}: full; publishes are rejected`);
+  const drifting = streams
+    .filter(({ driftingNodes }) => driftingNodes.length > 0)
+    .map((stream) => `stream ${nameOf(stream)}: configuration drift; the lower limits of some nodes do not apply`);
+  return [...new Set([...full, ...drifting])];
 }
 
 function refusalWarnings({ gauges: { refusals = [] } }: BrokerStats): string[] {

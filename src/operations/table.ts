@@ -124,7 +124,9 @@ import type {
   QueuedMessageReport,
   QueueMessagesArgs,
   ReaderReport,
+  PurgeQueueArgs,
   RemoveQueueDeadLettersArgs,
+  StreamExcessArgs,
   SettleArgs,
   ShardConsumers,
   ShardConsumersArgs,
@@ -354,6 +356,12 @@ export interface Operations extends TenantOperations {
     RemoveQueueDeadLettersArgs,
     { readonly messages: number; readonly next: string | null }
   >;
+  /** Deletes messages and dead letters of a queue. Unless `next` is null, call it again with `after`. */
+  readonly purgeQueue: Fallible<PurgeQueueArgs, { readonly messages: number; readonly next: string | null }>;
+  /** Deletes all messages of a stream. Its offsets continue. */
+  readonly purgeStream: Fallible<DestinationArgs, { readonly messages: number }>;
+  /** Returns what other limits would delete from a stream now. */
+  readonly streamExcess: Fallible<StreamExcessArgs, { readonly messages: number; readonly bytes: number }>;
   /** Internal: makes all shards load the current streams and queues. Returns false if a shard has not confirmed it. */
   readonly refreshDestinations: Operation<null, boolean, boolean>;
   /** Internal: counts the readers and workers of streams and queues, by their identifiers. */
@@ -510,6 +518,9 @@ const operations: Operations = {
   queueMessages: fallible(({ messages }, args) => messages.ofQueue(args)),
   queueDeadLetters: fallible(({ messages }, args) => messages.deadLetters(args)),
   removeQueueDeadLetters: fallible(({ messages }, args) => messages.removeDeadLetters(args)),
+  purgeQueue: fallible(({ messages }, args) => messages.purgeQueue(args)),
+  purgeStream: fallible(({ changes }, args) => changes.purgeStream(args)),
+  streamExcess: fallible(({ changes }, args) => changes.excess(args)),
   refreshDestinations: onAllShards(
     false,
     withStreams(({ changes }) => changes.refresh()),

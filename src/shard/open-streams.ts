@@ -52,7 +52,7 @@ export class StreamsLoader {
     streams?.restart(this.#node === null ? slots : null);
     // During a rolling change, a failover must not bring back the settings of a node that has not been updated yet.
     if (this.#node?.isHome === false) streams?.adopt(destinationsOf(config));
-    else await this.declare(config);
+    else await this.declare(config, "start");
   }
 
   /** See {@link Streams.keepDeclarationsOf}. */
@@ -61,12 +61,12 @@ export class StreamsLoader {
   }
 
   /** Applies the configuration's streams and queues. */
-  async declare(config: Config): Promise<void> {
+  async declare(config: Config, cause: "start" | "reload" = "reload"): Promise<void> {
     const definitions = destinationsOf(config);
     if (definitions.length > 0 && this.#shard.journal.log === null) {
       this.#shard.hooks.logger.error("streams and queues need a store; restart with the durability local or interval");
     } else if (definitions.length > 0 || this.#streams !== null) {
-      await (await this.load())?.declare(definitions);
+      await (await this.load())?.declare(definitions, cause);
     }
   }
 

@@ -93,6 +93,7 @@ export type {
   StreamCursor,
   StreamDefinition,
   QueueNotice,
+  StreamLimits,
 } from "./streams/destination.ts";
 export type { DeliveryFailure, Release, StreamCommand } from "./streams/stream-command.ts";
 export type {

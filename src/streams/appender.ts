@@ -14,6 +14,8 @@ interface QueueUsage {
   readonly known: KnownDestination;
   messages: number;
   bytes: number;
+  /** The payload size of the last message if it did not fit, and otherwise 0. */
+  refusedBytes: number;
 }
 
 /** Records each published message for the streams and queues whose filters match it. */
@@ -48,11 +50,20 @@ export class DestinationAppender implements Appender {
       if (declaredBy?.length !== 0) filters.push([id, definition.filter]);
       if (definition.kind !== "queue") continue;
       const [messages, bytes] = known.status.queue?.appendedBy[this.#log.shardIndex ?? 0] ?? [0, 0];
-      queues.set(id, this.#queues.get(id) ?? { known, messages, bytes });
+      queues.set(id, this.#queues.get(id) ?? { known, messages, bytes, refusedBytes: 0 });
     }
     this.#filters = filters;
     this.#queues = queues;
     this.#version++;
+  }
+
+  /** Returns true if the last message for a queue did not fit, and still does not fit because of other messages. */
+  isFull(id: number): boolean {
+    const usage = this.#queues.get(id);
+    const queue = usage?.known.status.queue ?? null;
+    if (usage === undefined || queue === null) return false;
+    const room = (usage.known.destination.definition.bytesMax ?? Infinity) - usage.refusedBytes;
+    return room >= 0 && queue.bytes + queue.deadLetterBytes > room;
   }
 
   wants(topic: Topic): boolean {
@@ -128,6 +139,7 @@ export class DestinationAppender implements Appender {
     const isFull =
       messages >= (definition.messagesMax ?? Infinity) ||
       bytes + payloadEnd - payloadStart > (definition.bytesMax ?? Infinity);
+    usage.refusedBytes = isFull ? payloadEnd - payloadStart : 0;
     return isFull ? definition.whenFull : null;
   }
 }

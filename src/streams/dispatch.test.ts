@@ -52,7 +52,7 @@ class Site implements AsyncDisposable {
     const read: ReadStreams = async (request) => {
       if (request.kind === "watch") return journal.readStreams(request);
       const response = await this.#track(journal.readStreams(request));
-      this.operations += 1 + (response !== null && "messages" in response ? response.messages.length : 0);
+      this.operations += 1 + (response instanceof Object && "isLast" in response ? response.messages.length : 0);
       return response;
     };
     const access = Object.assign(new StreamAccess(journal, loop as unknown as Loop, silentLogger), { read });
@@ -254,6 +254,11 @@ for (const [seed, order_by] of [null, "topic", "levels:0", "levels:1"].entries()
           job.worker.settle(job, choice < 26 ? null : "rejected");
           failed.add(entry);
         }
+      } else if (choice === 36) {
+        const oldest = model.find(({ state }) => state === "waiting" || state === "dead");
+        if (oldest === undefined) continue;
+        site.access.record({ kind: "purge", id, offsets: [model.indexOf(oldest)] });
+        oldest.state = "gone";
       } else if (choice < 39) {
         site.access.record({ kind: "retry", id, offsets: [...model.keys()] });
         for (const job of model) if (job.state === "dead" && failed.delete(job)) job.state = "waiting";

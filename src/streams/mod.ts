@@ -3,6 +3,7 @@
  * the offsets. Loaded on demand.
  */
 export { parsePosition, type PositionResult } from "./address.ts";
+export { driftingNodes } from "./agreed-limits.ts";
 export type { KnownDestination } from "./destinations.ts";
 export { type QueueDelivery, type QueueOutput, QueueWorker } from "./queue-worker.ts";
 export { StreamAccess } from "./stream-access.ts";

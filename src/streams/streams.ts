@@ -4,6 +4,7 @@ import { localName, tenantField, tenantOf, type TopicFilter } from "../protocol/
 import { quotasOf } from "../session/mod.ts";
 import type { DestinationDefinition, DestinationStatus, StreamPosition, StreamResponse } from "../store/mod.ts";
 import { parsePosition, type PositionResult } from "./address.ts";
+import { limitsOf, withAgreedLimits } from "./agreed-limits.ts";
 import { DestinationAppender } from "./appender.ts";
 import { ClientSubscriptions } from "./client-subscriptions.ts";
 import { Destinations, type KnownDestination } from "./destinations.ts";
@@ -48,6 +49,8 @@ export class Streams {
   /** By queue name: the dead letters that have not been logged yet. */
   readonly #newDeadLetters = new Map<string, number>();
   #hasDeclared = false;
+  /** The number of running declarations. */
+  #declaring = 0;
   #ticks = 0;
   #timer: Timer | null = null;
 
@@ -84,7 +87,16 @@ export class Streams {
   }
 
   /** Stores the destinations of this node's configuration. Those that it no longer has become inactive. */
-  async declare(definitions: readonly DestinationDefinition[]): Promise<void> {
+  async declare(configured: readonly DestinationDefinition[], cause: "start" | "reload"): Promise<void> {
+    this.#declaring++;
+    const definitions = cause === "start" ? this.#agreed(configured) : configured;
+    this.#declared = configured;
+    this.#warnOfDrift(definitions);
+    await this.#store(definitions).finally(() => this.#declaring--);
+    this.#correctWantedLimits();
+  }
+
+  async #store(definitions: readonly DestinationDefinition[]): Promise<void> {
     const { node, context } = this.#dependencies;
     const wanted = new Set(definitions.map((definition) => JSON.stringify(definition)));
     const isOwn = (nodes: readonly string[] | null): boolean =>
@@ -93,7 +105,6 @@ export class Streams {
       .map(({ destination }) => destination)
       .filter(({ declaredBy }) => isOwn(declaredBy));
     const time = { now: this.access.now(), ...(node === "" && !this.#hasDeclared ? { isStartup: true } : {}) };
-    this.#declared = definitions;
     this.#hasDeclared = true;
     const isStored = own.every(
       ({ definition, declaredBy }) => wanted.has(JSON.stringify(definition)) && declaredBy?.includes(node),
@@ -117,7 +128,7 @@ export class Streams {
       ({ kind, name }) =>
         this.destinations.find(kind, name)?.destination.declaredBy?.includes(this.#dependencies.node) !== true,
     );
-    if (isMissing) await this.declare(this.#declared);
+    if (isMissing) await this.declare(this.#declared, "start");
   }
 
   /** Notes the destinations of this node's configuration, which another shard of the node has stored. */
@@ -178,6 +189,11 @@ export class Streams {
     return cursors.find((cursor) => cursor.id === id && cursor.filter === filter)?.offset ?? null;
   }
 
+  /** See {@link DestinationAppender.isFull}. */
+  isFull(id: number): boolean {
+    return this.#appender.isFull(id);
+  }
+
   pumpOf(queue: KnownDestination): QueuePump {
     const { context, atTurnEnd, random } = this.#dependencies;
     const { statistics, hooks } = context.dependencies;
@@ -196,13 +212,43 @@ export class Streams {
     for (const pump of this.pumps.values()) pump.stop();
   }
 
+  #agreed(configured: readonly DestinationDefinition[]): readonly DestinationDefinition[] {
+    const { node } = this.#dependencies;
+    if (node === "") return configured;
+    return configured.map((own) =>
+      withAgreedLimits(own, node, this.destinations.find(own.kind, own.name)?.destination),
+    );
+  }
+
+  /** Nodes that start at the same time overwrite each other's wanted limits, so each node repeats its own. */
+  #correctWantedLimits(): void {
+    const { node } = this.#dependencies;
+    for (const own of node !== "" && this.#hasDeclared && this.#declaring === 0 ? this.#declared : []) {
+      const stored = this.destinations.find(own.kind, own.name)?.destination;
+      if (own.kind !== "stream" || stored?.definition.kind !== "stream" || !stored.definition.wantedLimits) continue;
+      const wanted = stored.definition.wantedLimits[node] ?? limitsOf(stored.definition);
+      if (JSON.stringify(wanted) === JSON.stringify(limitsOf(own)) || !stored.declaredBy?.includes(node)) continue;
+      const definition = withAgreedLimits({ ...stored.definition, ...limitsOf(own) }, node, stored);
+      this.access.record({ kind: "define", definition, now: this.access.now() });
+    }
+  }
+
+  #warnOfDrift(agreed: readonly DestinationDefinition[]): void {
+    const { logger } = this.#dependencies.context.dependencies;
+    for (const [index, own] of this.#declared.entries()) {
+      if (settingsOf(own) === settingsOf(agreed[index])) continue;
+      const message = "configuration drift: stream has lower limits on this node; keeping the cluster's limits";
+      logger.warn(message, { stream: localName(own.name), ...tenantField(own.name) });
+    }
+  }
+
   #warnOfConflicts(definitions: readonly DestinationDefinition[]): void {
     const { node, context } = this.#dependencies;
     for (const definition of node === "" ? [] : definitions) {
       const { kind, name } = definition;
       const stored = this.destinations.find(kind, name)?.destination;
       const others = stored?.declaredBy?.filter((other) => other !== node && other !== "").join(" ") ?? "";
-      if (others === "" || JSON.stringify(stored?.definition) === JSON.stringify(definition)) continue;
+      if (others === "" || settingsOf(stored?.definition) === settingsOf(definition)) continue;
       const message = "stream or queue is configured differently on other nodes; applying this node's settings to all";
       context.dependencies.logger.warn(message, { kind, name: localName(name), ...tenantField(name), others });
     }
@@ -218,7 +264,8 @@ export class Streams {
     );
     // Another node may have deleted a destination that this node still declares.
     if (pending.length > 0)
-      this.access.record({ kind: "declare", node: this.#dependencies.node, definitions: this.#declared });
+      this.access.record({ kind: "declare", node: this.#dependencies.node, definitions: this.#agreed(this.#declared) });
+    this.#correctWantedLimits();
     context.dependencies.dispatcher.appender = this.#appender.isEmpty ? null : this.#appender;
     for (const [id, pump] of this.pumps) {
       if (all.has(id)) continue;
@@ -276,4 +323,8 @@ export class Streams {
     }
     this.#newDeadLetters.clear();
   }
+}
+
+function settingsOf(definition: DestinationDefinition | undefined): string {
+  return JSON.stringify({ ...definition, wantedLimits: undefined });
 }

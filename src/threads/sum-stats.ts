@@ -82,7 +82,10 @@ function sumOfDestinations(left?: DestinationStats, right?: DestinationStats): D
       lagMax: Math.max(one.lagMax, other.lagMax),
       skipped: one.skipped + other.skipped,
     })),
-    queues: joinByName([...left.queues, ...right.queues], (one, other) => ({ workers: one.workers + other.workers })),
+    queues: joinByName([...left.queues, ...right.queues], (one, other) => ({
+      workers: one.workers + other.workers,
+      full: one.full || other.full,
+    })),
   };
 }
 

@@ -223,6 +223,32 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     await assertJobsAreCompleted(workers);
   });
 
+  test("workers on all nodes get the jobs of each key in order, without the purged key", async () => {
+    const settings = { filter: "keyed/#", orderBy: "levels:1" };
+    await eventually(async () => assert.ok((await request(stateless, "PUT /queues/keyed", settings)).ok));
+    const publisher = await connect(1);
+    for (let job = 0; job < 30; job++) await publish(publisher, `keyed/${job % 3}`, `${job}`);
+    await eventually(async () =>
+      assert.ok((await request(stateless, "DELETE /queues/keyed/messages?filter=keyed/2")).ok),
+    );
+    const received: number[] = [];
+    const work = async (node: number): Promise<void> => {
+      const { client } = await connect(node);
+      client.on("message", (_, payload) => {
+        received.push(Number(payload.toString()));
+        onChange();
+      });
+      await client.subscribeAsync("$queue/keyed", { qos: 1 });
+    };
+    await Promise.all(machines.numbers.map(work));
+    await until("all jobs arrive", () => received.length >= 20);
+    const expected = [0, 1].flatMap((key) => Array.from({ length: 10 }, (_, index) => 3 * index + key));
+    assert.deepEqual(
+      received.toSorted((one, other) => (one % 3) - (other % 3)),
+      expected,
+    );
+  });
+
   test("after a node is killed, its jobs are redelivered and readers continue without a gap", async () => {
     const live = await subscribe(reader("stateless", false), stateless);
     const persistent = await subscribe(reader("survivor", true), victim);
@@ -247,13 +273,28 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
       const response = await askEtcd(etcd, "kv/compaction", { revision: header.revision });
       assert.match(JSON.stringify(response), /"header"|has been compacted/);
     });
-    victimStreams = { changed: { filter: "new" }, own: { filter: "own" } };
+    victimStreams = {
+      changed: { filter: "new" },
+      own: { filter: "own" },
+      events: { filter: "events/#", max_messages: 10 },
+    };
     machines.run(victim, "node");
     await machines.listens(victim);
     assert.match(logOf(victim), /copying a snapshot/);
     await publishEvents([victim], 40);
     await assertReadsAll(await subscribe(reader("copy", false), victim));
     await assertHasLargeMessage(victim);
+  });
+
+  test("a node that returns with a lower limit reports drift, and deletes messages only after a reload", async () => {
+    assert.match(logOf(victim), /configuration drift: stream has lower limits.*events/);
+    const state = async (): Promise<unknown[]> => {
+      const body = (await (await request(1, "GET /streams/events")).json()) as Record<string, unknown>;
+      return [body["messages"], body["driftingNodes"]];
+    };
+    await eventually(async () => assert.deepEqual(await state(), [events, [machines.site.machines[victim]?.node]]));
+    assert.ok((await request(victim, "POST /reload")).ok);
+    await eventually(async () => assert.deepEqual(await state(), [10, []]));
   });
 
   test("the settings of the node that started last apply on all nodes, also after its failover", async () => {

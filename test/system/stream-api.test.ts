@@ -218,3 +218,49 @@ scenario("akasa streams and akasa queues manage and print, and delete messages o
   const changes = await Promise.all(["queues dead-letters q --retry", "streams delete s --yes"].map(command));
   assert.deepEqual(changes, ["1 dead letter requeued\n", "stream s deleted with 2 messages\n"]);
 });
+
+scenario("a purge deletes the selected jobs and dead letters of one queue", async () => {
+  const queues = { q: { filter: "#", max_attempts: 1 }, other: { filter: "#" } };
+  await using api = await startTestApi({ ...stored(), queues });
+  await publishAll(api, "a/1", "b", "c");
+  await Promise.all(Array.from({ length: 600 }, () => publishAll(api, "a/2")));
+  for await (const job of api.admin.broker.consumeQueue("q")) if (await job.nack()) break;
+  assert.equal((await api.request("/queues/q/messages", { method: "DELETE", role: "operator" })).status, 403);
+  assert.equal(await statusOf(api, "DELETE /queues/q/messages?filter="), 400);
+  const words = ["queues", "purge", "q", "--filter", "a/#", "--yes", "--url", api.admin.url, "--key", api.keys.admin];
+  assert.equal((await akasa(...words).finished).output, "601 messages deleted\n");
+  assert.deepEqual(await api.json("/queues/q/messages?offsets=1", { method: "DELETE" }), { messages: 1, next: null });
+  assert.deepEqual(await fieldsOf(api, "/queues/q/messages", "topic"), ["c"]);
+  assert.deepEqual(await fieldsOf(api, "/queues", "waiting", "deadLetters", "acknowledged"), ["603 0 0", "1 0 0"]);
+});
+
+scenario("a purged stream continues with its next offset", async () => {
+  await using api = await startTestApi({ ...stored(), streams: { s: { filter: "#" }, t: { filter: "#" } } });
+  await publishAll(api, "a", "b");
+  assert.equal(await statusOf(api, "DELETE /streams/s/messages?filter=a"), 400);
+  assert.deepEqual(await api.json("/streams/s/messages", { method: "DELETE" }), { messages: 2 });
+  await publishAll(api, "c");
+  assert.deepEqual(await fieldsOf(api, "/streams/s/messages", "offset", "topic"), ["2 c"]);
+  assert.deepEqual(await fieldsOf(api, "/streams", "messages"), ["1", "3"]);
+});
+
+scenario("akasa streams update reports how much a lower limit deletes", async () => {
+  await using api = await startTestApi(stored());
+  await statusOf(api, "PUT /streams/s", { filter: "#" });
+  await publishAll(api, "a", "b", "c");
+  const words = ["streams", "update", "s", "--max-messages", "1", "--url", api.admin.url, "--key", api.keys.admin];
+  assert.match((await akasa(...words).finished).errors, /the lower limits delete 2 messages/);
+  assert.deepEqual(await fieldsOf(api, "/streams/s/messages", "topic"), ["c"]);
+});
+
+scenario("/health reports a queue for as long as it refuses publishers", async () => {
+  const queues = { q: { filter: "a", max_bytes: 1000 }, other: { filter: "b" } };
+  await using api = await startTestApi({ ...stored(), queues });
+  const warnings = async (): Promise<unknown> =>
+    ((await (await fetch(`${api.admin.url}/health`)).json()) as Item)["warnings"];
+  const client = await RawClient.connected(api.admin, 5);
+  for (const code of [0, 0x97]) assert.equal((await client.publishAcked("a", "x".repeat(600))).reasonCode, code);
+  await eventually(async () => assert.deepEqual(await warnings(), ["queue q: full; publishes are rejected"]));
+  await statusOf(api, "DELETE /queues/q/messages");
+  await eventually(async () => assert.equal(await warnings(), undefined));
+});

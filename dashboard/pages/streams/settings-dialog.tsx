@@ -1,11 +1,12 @@
-import { ApiError, isLimitedToTenant, putIf } from "../../api/client.ts";
+import { ApiError, call, isLimitedToTenant, putIf } from "../../api/client.ts";
 import { type RequestField, RequestDialog } from "../../forms/request-dialog.tsx";
 import type { Values } from "../../forms/schema.ts";
-import { bytes, duration } from "../../ui/format.ts";
+import { confirm } from "../../ui/dialog.tsx";
+import { bytes, duration, exact } from "../../ui/format.ts";
 import { Notice } from "../../ui/problem.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { toast } from "../../ui/toast.tsx";
-import { type Destination, type Kind, pathOf } from "./listing.ts";
+import { type Destination, type Kind, pathOf, type Stream } from "./listing.ts";
 import { texts } from "./texts.ts";
 
 /** A new stream starts with limits, because a stream without limits eventually fills the disk. */
@@ -36,6 +37,7 @@ export function SettingsDialog({ kind, tenant, existing, onSaved, onClose }: Set
   const fields = (values: Values) => ({ name: existing === undefined && nameField, ...settingFields(kind, values) });
   const save = async ({ name: typed, ...settings }: Values): Promise<void> => {
     const name = existing?.name ?? String(typed).trim();
+    if (existing?.kind === "stream" && !(await confirmLimits(existing, settings))) return;
     const conditions = existing === undefined ? { "if-none-match": "*" } : {};
     await putIf(pathOf({ kind, name, tenant }), settings, conditions).catch((error: unknown) => {
       throw withFieldTitle(error, { name: nameField, ...settingFields(kind, {}) });
@@ -59,6 +61,18 @@ export function SettingsDialog({ kind, tenant, existing, onSaved, onClose }: Set
       <p class="quiet">{existing === undefined ? labels[kind].purpose : labels[kind].editHelp}</p>
     </RequestDialog>
   );
+}
+
+/** Asks before lower limits delete messages. Returns false if the user declines. */
+async function confirmLimits(stream: Stream, settings: Values): Promise<boolean> {
+  const lowered = (["maxAgeSeconds", "maxBytes", "maxMessages"] as const)
+    .filter((key) => Number(settings[key]) > 0 && Number(settings[key]) < (stream[key] ?? Infinity))
+    .map((key) => `${key}=${Number(settings[key])}`);
+  if (lowered.length === 0) return true;
+  const excess = await call<{ messages: number; bytes: number }>(pathOf(stream, `/excess?${lowered.join("&")}`));
+  const labels = texts();
+  const message = labels.excess(exact(excess.messages), bytes(excess.bytes));
+  return excess.messages === 0 || confirm({ title: labels.reallyLower, message, action: labels.lower });
 }
 
 function settingFields(kind: Kind, values: Values): Record<string, RequestField> {

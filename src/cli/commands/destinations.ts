@@ -1,6 +1,6 @@
 // The subcommands that `akasa streams` and `akasa queues` have in common.
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { nameInProxiedPath } from "../../base/mod.ts";
+import { formatSize, nameInProxiedPath } from "../../base/mod.ts";
 import { destinationNameProblem, queueKeys, streamKeys } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
@@ -19,6 +19,15 @@ interface Key {
   readonly enum?: readonly string[];
   readonly default?: string | number | null;
 }
+
+interface PurgeOptions extends ApiOptions {
+  readonly filter?: string;
+  readonly offsets?: readonly number[];
+  readonly yes?: true;
+}
+
+/** The limit of the API. */
+const offsetsMax = 500;
 
 /** The value of an option that removes a limit. */
 const none = "none";
@@ -62,6 +71,29 @@ export function parseCount(text: string): number {
   throw new InvalidArgumentError("Expected an integer.");
 }
 
+/** Parses a list of offsets. @throws InvalidArgumentError */
+export function parseOffsets(text: string): number[] {
+  const offsets = text.split(",").map((offset) => offset.trim());
+  if (offsets.length <= offsetsMax && offsets.every((offset) => /^\d{1,14}$/.test(offset))) return offsets.map(Number);
+  throw new InvalidArgumentError(`Expected 1 to ${offsetsMax} offsets, such as 17,20.`);
+}
+
+/** Repeats a request while its response has a cursor. Returns the sum of the responses' `messages`. */
+export async function requestBatches(
+  options: ApiOptions,
+  method: "POST" | "DELETE",
+  path: string,
+  query: URLSearchParams,
+): Promise<number> {
+  type Batch = { readonly messages: number; readonly next?: string | null };
+  for (let sum = 0; ;) {
+    const { messages, next = null } = await requestJson<Batch>(options, `${path}?${query.toString()}`, { method });
+    sum += messages;
+    if (next === null) return sum;
+    query.set("after", next);
+  }
+}
+
 /** Prints a list that has no pages, and warns if it is incomplete. */
 export async function printList<Item>(
   options: ApiOptions,
@@ -80,7 +112,7 @@ export function payloadCell({ payload, encoding, payloadBytes }: ApiSchemas["Str
   return payload === null ? `[${payloadBytes} bytes]` : payloadText({ payload, encoding });
 }
 
-/** Adds `list`, `show`, `create`, `update` and `delete`. */
+/** Adds `list`, `show`, `create`, `update`, `purge` and `delete`. */
 export function addDestinationCommands<Item extends Destination>(
   parent: Command,
   kind: Kind,
@@ -96,15 +128,55 @@ export function addDestinationCommands<Item extends Destination>(
   const show = namedCommand(parent, "show", `Show the settings and the state of a ${kind}.`);
   addDestinationOptions(show).action(async (name: string, options: ApiOptions) => {
     const item = await requestJson<Item>(options, pathOf(kind, name));
-    const rows = Object.entries(item).map(([key, value]) => [key, safeText(String(value ?? "-"))]);
+    const rows = Object.entries(item).map(([key, value]) => [key, safeText(String(value ?? "") || "-")]);
     process.stdout.write(`${options.json === true ? JSON.stringify(item) : tableLines(rows).join("\n")}\n`);
   });
   addDefine(parent, kind, "create");
   addDefine(parent, kind, "update");
+  addPurge(parent, kind);
   const remove = namedCommand(parent, "delete", `Delete a ${kind} and its messages.`);
   addDestinationOptions(remove.option("--yes", "delete messages without asking")).action(
     (name: string, options: ApiOptions & { readonly yes?: true }) => deleteDestination(kind, name, options),
   );
+}
+
+function addPurge(parent: Command, kind: Kind): void {
+  const content = kind === "queue" ? "messages and dead letters" : "messages";
+  const command = namedCommand(parent, "purge", `Delete the ${content} of a ${kind}.`);
+  if (kind === "queue") {
+    command.option("--filter <filter>", "only the topics that match this filter");
+    command.option("--offsets <list>", "only these offsets, separated by commas", parseOffsets);
+  }
+  command.option("--yes", "delete without asking");
+  addDestinationOptions(command).action(async (name: string, options: PurgeOptions) => {
+    const { filter, offsets, yes = false } = options;
+    const which = filter === undefined ? "" : ` that match ${safeText(filter)}`;
+    if (!yes && offsets === undefined) await confirm(`this deletes all ${content} of ${safeText(name)}${which}`);
+    const query = new URLSearchParams(filter === undefined ? {} : { filter });
+    if (offsets !== undefined) query.set("offsets", offsets.join());
+    const messages = await requestBatches(options, "DELETE", `${pathOf(kind, name)}/messages`, query);
+    const text = `${counted(messages, "message")} deleted`;
+    process.stdout.write(`${options.json === true ? JSON.stringify({ messages }) : text}\n`);
+  });
+}
+
+/** Reports what lower limits delete from a stream. Only a terminal is asked, so that existing scripts keep working. */
+async function confirmLimits(
+  path: string,
+  options: ApiOptions & Record<string, unknown>,
+  before: Readonly<Record<string, unknown>>,
+): Promise<void> {
+  const lowered = ["maxAgeSeconds", "maxBytes", "maxMessages"]
+    .filter((key) => Number(options[key]) > 0 && Number(options[key]) < Number(before[key] ?? Infinity))
+    .map((key) => `${key}=${Number(options[key])}`);
+  // A broker that does not report drift is too old to have the route.
+  if (lowered.length === 0 || before["source"] === "configuration" || !("driftingNodes" in before)) return;
+  type Excess = { readonly messages: number; readonly bytes: number };
+  const { messages, bytes } = await requestJson<Excess>(options, `${path}/excess?${lowered.join("&")}`);
+  if (messages === 0) return;
+  const effect = `the lower limits delete ${counted(messages, "message")} (${formatSize(bytes)})`;
+  if (process.stdin.isTTY && options["yes"] !== true) await confirm(effect);
+  else process.stderr.write(`akasa: ${effect}\n`);
 }
 
 function addDefine(parent: Command, kind: Kind, action: "create" | "update"): void {
@@ -117,12 +189,15 @@ function addDefine(parent: Command, kind: Kind, action: "create" | "update"): vo
     command.addOption(option);
     return option.attributeName();
   });
+  const mayDelete = kind === "stream" && !isNew;
+  if (mayDelete) command.option("--yes", "lower limits without asking");
   addDestinationOptions(command).action(async (name: string, options: ApiOptions & Record<string, unknown>) => {
     const path = pathOf(kind, name);
     const before = isNew ? {} : await requestJson<Record<string, unknown>>(options, path);
     const json = Object.fromEntries(
       names.map((key) => [key, key !== "filter" && options[key] === none ? null : (options[key] ?? before[key])]),
     );
+    if (mayDelete) await confirmLimits(path, options, before);
     const headers = isNew ? { "if-none-match": "*" } : {};
     const item = await requestJson<Destination>(options, path, { method: "PUT", json, headers });
     process.stdout.write(`${options.json === true ? JSON.stringify(item) : `${kind} ${safeText(name)} ${action}d`}\n`);

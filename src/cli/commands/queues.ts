@@ -1,5 +1,5 @@
 // `akasa queues`: manages queues and their dead letters through the HTTP API.
-import { type Command, InvalidArgumentError, Option } from "commander";
+import { type Command, Option } from "commander";
 import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, listItems } from "../api-connection.ts";
@@ -11,9 +11,11 @@ import {
   addDestinationOptions,
   counted,
   namedCommand,
+  parseOffsets,
   pathOf,
   payloadCell,
   printList,
+  requestBatches,
   requestJson,
 } from "./destinations.ts";
 import { addQueueWork } from "./queue-work.ts";
@@ -24,9 +26,6 @@ interface DeadLetterOptions extends ApiOptions {
   readonly delete?: true;
   readonly yes?: true;
 }
-
-/** The limit of the API. */
-const offsetsMax = 500;
 
 const more = `
 Examples:
@@ -76,12 +75,6 @@ export function addQueues(program: Command): void {
   );
 }
 
-function parseOffsets(text: string): number[] {
-  const offsets = text.split(",").map((offset) => offset.trim());
-  if (offsets.length <= offsetsMax && offsets.every((offset) => /^\d{1,14}$/.test(offset))) return offsets.map(Number);
-  throw new InvalidArgumentError(`Expected 1 to ${offsetsMax} offsets, such as 17,20.`);
-}
-
 function listDeadLetters(name: string, options: DeadLetterOptions): Promise<void> {
   async function* selected(): AsyncGenerator<ApiSchemas["QueueDeadLetter"]> {
     const all = listItems<ApiSchemas["QueueDeadLetter"]>(options, `${pathOf("queue", name)}/dead-letters`, {});
@@ -105,17 +98,8 @@ async function removeDeadLetters(name: string, options: DeadLetterOptions): Prom
     if (deadLetters > 0) await confirm(`this deletes ${counted(deadLetters, "dead letter")} of ${safeText(name)}`);
   }
   const query = new URLSearchParams(offsets === undefined ? {} : { offsets: offsets.join() });
-  let messages = 0;
-  for (;;) {
-    const batch = await requestJson<{ readonly messages: number; readonly next: string | null }>(
-      options,
-      `${path}/dead-letters${retry ? "/retry" : ""}?${query.toString()}`,
-      { method: retry ? "POST" : "DELETE" },
-    );
-    messages += batch.messages;
-    if (batch.next === null) break;
-    query.set("after", batch.next);
-  }
+  const target = `${path}/dead-letters${retry ? "/retry" : ""}`;
+  const messages = await requestBatches(options, retry ? "POST" : "DELETE", target, query);
   const text = `${counted(messages, "dead letter")} ${retry ? "requeued" : "deleted"}`;
   process.stdout.write(`${options.json === true ? JSON.stringify({ messages }) : text}\n`);
 }

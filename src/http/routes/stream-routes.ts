@@ -66,6 +66,17 @@ const removeQuery = Type.Object(
   closed,
 );
 
+const purgeQuery = Type.Object({ filter: readQuery.properties.filter, ...removeQuery.properties }, closed);
+
+const noQuery = Type.Object({}, closed);
+
+const optionalLimit = Type.Optional(Type.Integer({ minimum: 1, description: "Default: no limit." }));
+
+const excessQuery = Type.Object(
+  { maxAgeSeconds: optionalLimit, maxBytes: optionalLimit, maxMessages: optionalLimit },
+  closed,
+);
+
 const next = orNull(Type.String(), { description: "Cursor of the next page. Null on the last page." });
 const incomplete = Type.Boolean({ description: "True if a shard did not respond, so its clients are missing." });
 const total = Type.Integer({ description: "The number of all items, including those beyond the limit." });
@@ -85,6 +96,7 @@ export function addStreamRoutes(api: FastifyInstance, broker: Broker): void {
   addReadRoutes(api, broker);
   addDefinitionRoutes(api, broker, "queue");
   addQueueRoutes(api, broker);
+  addPurgeRoutes(api, broker);
 }
 
 function addDefinitionRoutes(api: FastifyInstance, broker: Broker, kind: Kind): void {
@@ -251,6 +263,59 @@ function addQueueRoutes(api: FastifyInstance, broker: Broker): void {
       },
     });
   }
+}
+
+function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
+  const config = { role: "admin", tenants: "scoped" } as const;
+  const messages = Type.Integer({ description: "The number of deleted messages." });
+  api.delete<Named<typeof purgeQuery>>(
+    "/queues/:name/messages",
+    {
+      config,
+      schema: {
+        summary: "Purge the messages and dead letters of a queue",
+        description: "One request checks about 10,000 messages. Unless `next` is null, repeat it with `after`.",
+        params,
+        querystring: purgeQuery,
+        response: { 200: Type.Object({ messages, next }) },
+      },
+    },
+    async (incoming) => {
+      const { offsets, ...rest } = argsOf(incoming);
+      const args = { ...rest, ...(offsets === undefined ? {} : { offsets: offsets.split(",").map(Number) }) };
+      return accepted("queue", await inTenant(broker, incoming).call("purgeQueue", args));
+    },
+  );
+  api.delete<Named<typeof noQuery>>(
+    "/streams/:name/messages",
+    {
+      config,
+      schema: {
+        summary: "Purge all messages of a stream",
+        params,
+        querystring: noQuery,
+        response: { 200: Type.Object({ messages }) },
+      },
+    },
+    async (incoming) => accepted("stream", await inTenant(broker, incoming).call("purgeStream", incoming.params)),
+  );
+  api.get<Named<typeof excessQuery>>(
+    "/streams/:name/excess",
+    {
+      config: forViewers,
+      schema: {
+        summary: "Count what other limits would delete from a stream",
+        params,
+        querystring: excessQuery,
+        response: { 200: Type.Object({ messages: Type.Integer(), bytes: Type.Integer() }) },
+      },
+    },
+    async (incoming) => {
+      const { maxAgeSeconds, maxBytes, maxMessages } = incoming.query;
+      const args = { name: incoming.params.name, limits: settingsOf({ maxAgeSeconds, maxBytes, maxMessages }) };
+      return accepted("stream", await inTenant(broker, incoming).call("streamExcess", args));
+    },
+  );
 }
 
 /** The validator would turn `true` into a limit of 1, which deletes messages, and an empty string into no limit. */

@@ -1,11 +1,12 @@
 import { nextTurn } from "../../base/mod.ts";
-import type { TopicFilter } from "../../protocol/mod.ts";
+import { type TopicFilter, topicMatches } from "../../protocol/mod.ts";
 import type { Publication, StreamPosition } from "../../store/mod.ts";
 import { parsePosition, SharedPage, type StreamAccess } from "../../streams/mod.ts";
 import { messageReport, payloadBytesMax } from "../retained.ts";
 import { checkedFilter, checkedLimit, type DestinationLookup, type Found, invalid } from "./destination-lookup.ts";
 import type {
   MessagePage,
+  PurgeQueueArgs,
   QueueDeadLetterReport,
   QueuedMessageReport,
   QueueMessagesArgs,
@@ -18,7 +19,7 @@ import type {
 /** Pages of the store that one call reads. A search with few matches then returns a short page. */
 const readsMax = 40;
 
-/** Dead letters per command. */
+/** Messages or dead letters per command. */
 const removalBatchSize = 250;
 
 const offsetsMax = 1000;
@@ -115,6 +116,37 @@ export class DestinationMessages {
       if (offsets.length > 0) await this.#lookup.commit(streams, command, { freesSpace: !args.retry });
       messages += offsets.length;
       from = page.isLast ? end : skipTo(page.to);
+    }
+    return { messages, next: cursorOf({ from, end }) };
+  }
+
+  /** Returns the number of deleted messages and dead letters, and a cursor if there may be more. */
+  async purgeQueue(args: PurgeQueueArgs): Promise<{ readonly messages: number; readonly next: string | null }> {
+    const lookup = this.#lookup;
+    const [wanted, filter] = [checkedOffsets(args.offsets), checkedFilter(args, args.filter)];
+    const found = await lookup.find("queue", args);
+    const { streams, id } = found;
+    const { access } = streams;
+    await lookup.requireUpgrade(streams, "purging");
+    const { from: start, end } = readCursor(found, args.after) ?? { from: 0, end: found.known.status.next };
+    const skipTo = (offset: number): number =>
+      wanted === null ? offset : (wanted.find((each) => each >= offset) ?? end);
+    const matches = (message: Uint8Array | null): boolean =>
+      filter === null || (message !== null && topicMatches(filter, access.decode(message).topic.name));
+    let [from, messages] = [skipTo(start), 0];
+    for (let reads = 0; from < end && (reads < readsMax || wanted !== null); reads++) {
+      const range = { id, from, limit: removalBatchSize };
+      // In this order, the reads cannot miss a message that becomes a dead letter between them.
+      const queued = await lookup.read(found, access.read({ kind: "available", ...range, includesClaimed: true }));
+      const dead = await lookup.read(found, access.read({ kind: "deadLetters", ...range }));
+      const to = Math.min(end, ...[queued, dead].map((page) => (page.isLast ? end : page.to)));
+      const selected = [...queued.messages, ...dead.messages].filter(
+        ({ offset, message }) => offset < to && (wanted?.includes(offset) ?? true) && matches(message),
+      );
+      const offsets = [...new Set(selected.map(({ offset }) => offset))];
+      if (offsets.length > 0) await lookup.commit(streams, { kind: "purge", id, offsets }, { freesSpace: true });
+      messages += offsets.length;
+      from = skipTo(to);
     }
     return { messages, next: cursorOf({ from, end }) };
   }

@@ -1,7 +1,7 @@
 import { queueKeys } from "../../config/mod.ts";
 import { localName, tenantField } from "../../protocol/mod.ts";
 import type { Destination, StreamCursor, StreamExtent } from "../../store/mod.ts";
-import type { KnownDestination, Streams } from "../../streams/mod.ts";
+import { driftingNodes, type KnownDestination, type Streams } from "../../streams/mod.ts";
 import { pageItemsMax } from "../pages.ts";
 import { checkedTenant, isSelected, type TenantArgs } from "../tenants.ts";
 import { checkedLimit, type DestinationLookup, notFound } from "./destination-lookup.ts";
@@ -28,7 +28,7 @@ interface List<Item> {
 
 type Usage = Omit<DestinationUsage, "id">;
 
-const unused: Usage = { consumers: 0, positionMin: Infinity, skipped: 0 };
+const unused: Usage = { consumers: 0, positionMin: Infinity, skipped: 0, isFull: false };
 
 /** Reports the state of streams and queues, and their readers and workers. */
 export class DestinationReports {
@@ -190,12 +190,13 @@ export class DestinationReports {
     if (selected.length === 0) return { usages, incomplete: false };
     const ids = selected.map(({ destination }) => destination.id);
     const { parts, incomplete } = await this.#lookup.call("destinationUsage", ids);
-    for (const { id, consumers, positionMin, skipped } of parts.flat()) {
+    for (const { id, consumers, positionMin, skipped, isFull } of parts.flat()) {
       const sum = usages.get(id) ?? unused;
       usages.set(id, {
         consumers: sum.consumers + consumers,
         positionMin: Math.min(sum.positionMin, positionMin),
         skipped: sum.skipped + skipped,
+        isFull: sum.isFull || isFull,
       });
     }
     return { usages, incomplete };
@@ -223,11 +224,12 @@ function lagOf(position: number, first: number, next: number): number {
   return Math.max(0, next - Math.max(position, first));
 }
 
-function usageOf({ readers, pumps }: Streams, id: number): Usage {
+function usageOf(streams: Streams, id: number): Usage {
+  const { readers, pumps } = streams;
   let positionMin = Infinity;
   for (const { position } of readers.of(id)) positionMin = Math.min(positionMin, position);
   const consumers = readers.of(id).size + (pumps.get(id)?.workers.size ?? 0);
-  return { consumers, positionMin, skipped: readers.lost.get(id) ?? 0 };
+  return { consumers, positionMin, skipped: readers.lost.get(id) ?? 0, isFull: streams.isFull(id) };
 }
 
 async function extentsOf(
@@ -273,6 +275,7 @@ function streamReport(
     lagMax: lagOf(usage.positionMin, first, next),
     skipped: usage.skipped,
     corruptBlocks: extent.damagedBlocks,
+    driftingNodes: driftingNodes(destination),
   };
   return [report];
 }
@@ -306,6 +309,10 @@ function queueReport({ destination, status: { next, queue } }: KnownDestination,
     acknowledged,
     redelivered,
     expired,
+    full:
+      usage.isFull ||
+      queue.messages + deadLetters >= (definition.messagesMax ?? Infinity) ||
+      queue.bytes + queue.deadLetterBytes >= (definition.bytesMax ?? Infinity),
   };
   return [report];
 }

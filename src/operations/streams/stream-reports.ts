@@ -77,6 +77,8 @@ export interface StreamReport extends DestinationReport {
   readonly skipped: number;
   /** Found by this node since startup. */
   readonly corruptBlocks: number;
+  /** Cluster nodes whose configurations have lower limits, which do not apply. */
+  readonly driftingNodes: readonly string[];
 }
 
 /** The state of a queue. The totals count since its creation. */
@@ -89,6 +91,8 @@ export interface WorkQueueReport extends DestinationReport {
   readonly acknowledged: number;
   readonly redelivered: number;
   readonly expired: number;
+  /** True if the queue is at a limit, or has had no room for a message on this node and has not shrunk since. */
+  readonly full: boolean;
 }
 
 /** A list without pages. `incomplete`: a shard did not respond, so its readers and workers are missing. */
@@ -106,6 +110,8 @@ export interface DestinationUsage {
   readonly consumers: number;
   /** Infinity without readers. */
   readonly positionMin: number;
+  /** True if a queue had no room for a message, and has not shrunk since. */
+  readonly isFull: boolean;
   readonly skipped: number;
 }
 
@@ -215,6 +221,18 @@ export interface RemoveQueueDeadLettersArgs extends DestinationArgs, Pick<PageAr
   readonly retry: boolean;
   /** At most 1,000. Default: all, of which one call handles up to about 10,000. */
   readonly offsets?: readonly number[];
+}
+
+/** Deletes messages and dead letters of a queue. Without `filter` and `offsets`, it deletes all of them. */
+export interface PurgeQueueArgs extends DestinationArgs, Pick<PageArgs, "after"> {
+  readonly filter?: string;
+  /** At most 1,000. */
+  readonly offsets?: readonly number[];
+}
+
+/** Asks how much of a stream is beyond some limits. */
+export interface StreamExcessArgs extends DestinationArgs {
+  readonly limits: Omit<StreamConfig, "filter">;
 }
 
 /** Identifies a reader or worker of the embedding application. */

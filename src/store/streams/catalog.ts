@@ -170,6 +170,14 @@ export class Catalog {
       this.define(definition, (before) => [...others(before), node].toSorted(), now);
   }
 
+  /** Removes the messages of a stream before an offset. */
+  trim(id: number, offset: number, changes: KeyChanges): void {
+    const data = this.change(id);
+    if (!(data instanceof StoredStream)) return;
+    data.tail.trim(offset, changes);
+    this.#uncopied.add(id);
+  }
+
   delete(id: number, changes: KeyChanges): void {
     const data = this.change(id);
     if (data === null) return;

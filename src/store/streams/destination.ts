@@ -16,7 +16,12 @@ export interface StreamDefinition extends CommonDefinition {
   readonly kind: "stream";
   /** Null: no limit. */
   readonly ageSecondsMax: number | null;
+  /** The limits in each node's configuration. Absent while they are equal, and after a reload. */
+  readonly wantedLimits?: Readonly<Record<string, StreamLimits>>;
 }
+
+/** The limits of a stream. */
+export type StreamLimits = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
 
 /** The settings of a queue. Its limits include its dead letters. An optional setting is absent if it has its default. */
 export interface QueueDefinition extends CommonDefinition {

@@ -84,6 +84,10 @@ function keysOf(command: StreamCommand): Buffer[] {
       const offsets = [...command.acknowledged, ...command.expired, ...command.released.map(({ offset }) => offset)];
       return offsets.map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
     }
+    case "purge":
+      return [KeySpace.queueMessage, KeySpace.deadLetter].flatMap((space) =>
+        command.offsets.map((offset) => offsetKey(space, command.id, offset)),
+      );
     case "attempted":
       return command.failure === null ? [] : [offsetKey(KeySpace.queueMessage, command.id, command.offset)];
     case "retry":

@@ -188,6 +188,11 @@ export class StoredWorkQueue {
     }
   }
 
+  purge(offsets: readonly number[], batch: QueueBatch): void {
+    for (const offset of offsets) this.#remove(offset, batch);
+    this.resolve({ kind: "discard", id: this.id, offsets }, batch);
+  }
+
   /** Corrects the counters by the difference between the stored messages and the counters of the same instant. */
   correct(found: QueueSizes, counted: QueueSizes): void {
     for (const name of sizeNames) this.counters[name] += found[name] - counted[name];

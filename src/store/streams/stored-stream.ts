@@ -2,7 +2,7 @@ import { localName, tenantField, type TopicFilter, topicBytesMatch } from "../..
 import { timestampAt } from "../clock-steps.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type Database, type Entry, getValue, readEntries } from "../engine/database.ts";
-import type { StreamDefinition } from "./destination.ts";
+import type { StreamLimits } from "./destination.ts";
 import {
   type Block,
   type BlockSummary,
@@ -30,9 +30,6 @@ import {
   readJson,
   trimmedKey,
 } from "./stream-values.ts";
-
-/** The limits of a stream. */
-export type Retention = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
 
 /** The value of `trimmedKey`. */
 export interface RetentionRecord {
@@ -66,7 +63,7 @@ export class StoredStream {
   /** Retention has deleted the messages before this offset, or an import lacked them. Any later gap is a loss. */
   trimmedTo = 0;
   /** Call {@link keepRemoved} before changing the limits of a stream that is in use. */
-  retention: Retention = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
+  retention: StreamLimits = { messagesMax: null, bytesMax: null, ageSecondsMax: null };
   readonly #dependencies: StreamStoreDependencies;
   /** The first record that was retained at the last check. The timestamp is -Infinity if there was no such record. */
   #first: RecordPlace = { offset: 0, timestamp: -Infinity, position: 0 };
@@ -130,6 +127,14 @@ export class StoredStream {
       newest: isEmpty ? null : lastTimestamp,
       damagedBlocks: this.#damaged.size,
     };
+  }
+
+  /** Returns how much of the stream other limits would remove now. */
+  async excess(limits: StreamLimits): Promise<{ readonly messages: number; readonly bytes: number }> {
+    const first = await this.first();
+    const end = this.tail.committed;
+    const kept = await this.#search(end, this.#retentionTest(end, limits));
+    return { messages: kept.offset - first.offset, bytes: kept.position - first.position };
   }
 
   async seek(position: StreamPosition, filter: TopicFilter | null): Promise<number> {
@@ -210,16 +215,16 @@ export class StoredStream {
     this.#dependencies.logger.error("stream block is missing or corrupt; readers skip its messages", fields);
   }
 
-  #retentionTest(end: StreamEnd): RecordTest {
-    const from = this.#retainedFrom(end, this.#dependencies.time.now());
+  #retentionTest(end: StreamEnd, limits = this.retention): RecordTest {
+    const from = this.#retainedFrom(end, this.#dependencies.time.now(), limits);
     const offsetMin = Math.max(this.#first.offset, from.offset);
     return ({ offset, position, timestamp }) =>
       offset >= offsetMin && position >= from.position && timestamp >= from.timestamp;
   }
 
   /** Returns the lower bounds that the present and the earlier limits set. */
-  #retainedFrom({ next, position }: Readonly<StreamCounters>, now: number): RecordPlace {
-    const { messagesMax, bytesMax, ageSecondsMax } = this.retention;
+  #retainedFrom({ next, position }: Readonly<StreamCounters>, now: number, limits = this.retention): RecordPlace {
+    const { messagesMax, bytesMax, ageSecondsMax } = limits;
     const { removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.tail.counters;
     return {
       offset: Math.max(removedTo.offset, next - (messagesMax ?? Infinity)),

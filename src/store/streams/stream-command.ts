@@ -69,6 +69,10 @@ export type StreamCommand =
   | { readonly kind: "restart"; readonly slotsEnd: number | null }
   /** Moves dead letters back into their queue, or deletes them. With `complete` they count as acknowledged. */
   | { readonly kind: "retry" | "discard" | "complete"; readonly id: number; readonly offsets: readonly number[] }
+  /** Since log version 2: deletes messages and dead letters of a queue, even messages in flight. */
+  | { readonly kind: "purge"; readonly id: number; readonly offsets: readonly number[] }
+  /** Since log version 2: removes the messages of a stream before an offset. */
+  | { readonly kind: "trim"; readonly id: number; readonly offset: number }
   /** For an import: raises the offset of the next message, and in a stream the lower bound of its timestamp. */
   | { readonly kind: "advance"; readonly id: number; readonly offset: number; readonly timestamp: number }
   /** For an import: replaces the history of the clock. */

@@ -20,15 +20,14 @@ import { StoreServer } from "../ports/store-server.ts";
 import { Publication } from "../publication.ts";
 import { StoreTime } from "../store-time.ts";
 import { StoreWriter } from "../writer/store-writer.ts";
-import type { DestinationDefinition, QueueStatus } from "./destination.ts";
-import type { Retention } from "./stored-stream.ts";
+import type { DestinationDefinition, QueueStatus, StreamLimits } from "./destination.ts";
 import type { StreamCommand } from "./stream-command.ts";
 import { dataSpaces, definitionCopyKey, idKey, jsonValue, offsetKey, readJson } from "./stream-values.ts";
 
 const hour = 3_600_000;
 const id = 1;
 const common = { name: "a", filter: "#" as TopicFilter, messagesMax: null, bytesMax: null };
-const streamOf = (limits: Partial<Retention> = {}): DestinationDefinition => ({
+const streamOf = (limits: Partial<StreamLimits> = {}): DestinationDefinition => ({
   kind: "stream",
   ...common,
   ageSecondsMax: null,
@@ -139,6 +138,16 @@ describe("retention", () => {
       assert.deepEqual(await site.range(), [7, 20]);
     });
   }
+
+  it("keeps purged messages removed across a change of the limits and a restart", async () => {
+    await using site = await Site.with(streamOf());
+    await site.append(10, 10_000);
+    await site.run({ kind: "trim", id, offset: 9 });
+    await site.run({ kind: "define", definition: streamOf({ messagesMax: 100 }), now: site.now });
+    await site.start();
+    await site.append(2);
+    assert.deepEqual([await site.range(), (await site.timestamps()).length], [[9, 12], 3]);
+  });
 
   it("applies a limit that an unlimited stream gets later", async () => {
     await using site = await Site.with(streamOf());

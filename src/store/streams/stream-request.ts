@@ -1,6 +1,6 @@
 // Reads of streams and queues. Requests and responses are plain values, because they cross threads and nodes.
 import type { TopicFilter } from "../../protocol/mod.ts";
-import type { Destination, DestinationStatus, StreamCursor } from "./destination.ts";
+import type { Destination, DestinationStatus, StreamCursor, StreamLimits } from "./destination.ts";
 import type { DeliveryFailure } from "./stream-command.ts";
 
 /** Where a reader starts. */
@@ -106,6 +106,13 @@ interface Reads {
     { readonly offset: number; readonly next: number } | null,
   ];
   extent: [{ readonly id: number }, StreamExtent | null];
+  /** Returns how much of a stream is beyond some limits. A node of Akasa 0.2.0 responds with undefined. */
+  excess: [
+    { readonly id: number; readonly limits: StreamLimits },
+    { readonly messages: number; readonly bytes: number } | null | undefined,
+  ];
+  /** Returns true if all replicas apply the events of a log version. A node of Akasa 0.2.0 responds with undefined. */
+  supports: [{ readonly logVersion: number }, boolean | undefined];
   cursorsOfSession: [{ readonly session: number }, readonly StreamCursor[]];
   /** Returns the cursors that are furthest behind, and the number of all cursors. */
   cursorsOfStream: [

@@ -164,7 +164,19 @@ it("a stream returns what its limits retain, whatever the commits and restarts",
 });
 
 const queueStep = fc.record({
-  action: fc.constantFrom("append", "append", "claim", "claim", "ack", "fail", "fail", "retry", "discard", "restart"),
+  action: fc.constantFrom(
+    "append",
+    "append",
+    "claim",
+    "claim",
+    "ack",
+    "fail",
+    "fail",
+    "retry",
+    "discard",
+    "purge",
+    "restart",
+  ),
   offsets: fc.uniqueArray(fc.nat(7), { maxLength: 5 }),
   reopens: fc.constantFrom(false, false, false, false, false, false, true),
 });
@@ -201,6 +213,9 @@ it("a queue message is available, claimed, dead or gone, whatever the commits an
           );
           record({ kind: "settle", id, now, acknowledged: [], expired: [], released });
           for (const job of inState("claimed")) job.state = job.attempts < attemptsMax ? "available" : "dead";
+        } else if (action === "purge") {
+          record({ kind: "purge", id, offsets });
+          for (const job of inState("available", "claimed", "dead")) job.state = "gone";
         } else if (action === "restart") {
           record({ kind: "restart", slotsEnd: null });
           for (const job of model)

@@ -161,6 +161,7 @@ export class StreamStore {
     if (request.kind === "watch") return this.#watch(request.after, request.noticesAfter);
     const version = request.kind === "available" ? (request.search?.version ?? 0) : 0;
     if (version > this.#catalog.version) await this.#watch(version - 1);
+    if (request.kind === "supports") return true;
     if (request.kind === "cursorsOfSession") return this.#cursors.ofSession(request.session);
     if (request.kind === "cursorsOfStream") {
       const cursors = this.#cursors.ofStream(request.id).toSorted((one, other) => one.offset - other.offset);
@@ -179,6 +180,8 @@ export class StreamStore {
         );
       case "extent":
         return stream && stream.extent();
+      case "excess":
+        return stream && stream.excess(request.limits);
       case "available":
         return queue && queue.available(source, request, time.now());
       case "granted":
@@ -254,6 +257,10 @@ export class StreamStore {
         if (data instanceof StoredStream) return data.advance(command.offset, command.timestamp, batch.changes);
         return data?.advance(command.offset);
       }
+      case "purge":
+        return this.#changeQueue(command.id)?.purge(command.offsets, batch);
+      case "trim":
+        return catalog.trim(command.id, command.offset, batch.changes);
       case "totals":
         return this.#changeQueue(command.id)?.setTotals(command.totals);
       case "attempted":

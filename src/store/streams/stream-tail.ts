@@ -107,6 +107,14 @@ export class StreamTail {
     this.#storedTo = offset;
   }
 
+  /** Removes the records before an offset. Retention deletes only closed blocks, so the open block is closed. */
+  trim(offset: number, changes: KeyChanges): void {
+    const { next, tailStart, removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.counters;
+    const end = Math.min(offset, next);
+    this.counters.removedTo = { ...removedTo, offset: Math.max(removedTo.offset, end) };
+    if (tailStart < end) this.#closeBlock(changes);
+  }
+
   /** Stores the records that the current commit has added to the open block. */
   flush(changes: KeyChanges): void {
     if (this.#storedBytes === this.#used) return;

@@ -48,6 +48,8 @@ scenario("an administrator creates, edits and deletes a stream, and sees what it
   await page.getByLabel("Maximum age in seconds").fill("");
   await page.getByLabel("Maximum messages").fill("2");
   await confirmDialog(page, "Save");
+  await page.getByText("This deletes 1 of the oldest messages").waitFor();
+  await button(page, "Lower limits").click();
   await page.getByText("1 GB · 2 messages").last().waitFor();
   await page.getByText("1 – 2", { exact: true }).waitFor();
   const { maxAgeSeconds, maxBytes, maxMessages } = await api.json("/streams/s");
