@@ -228,6 +228,27 @@ for (const shards of [1, 2]) {
   });
 }
 
+scenario("more dead letters than the disk has space for do not block the store", async () => {
+  using disk = new SmallDisk(8);
+  const queues = { jobs: { filter: "jobs", max_attempts: 1 } };
+  await using running = await startRunningBroker({ durability: "local", data_dir: join(disk.path, "data"), queues });
+  const count = await fill(await RawClient.connected(running, 5), () => "jobs", false);
+  const held = Math.min(count, 32);
+  const crashing = await RawClient.connected(running, 5, { properties: [[prop.receiveMaximum, held]] });
+  await crashing.subscribe("$queue/jobs", { qos: 1 });
+  for (let number = 0; number < held; number++) await crashing.next("publish");
+  await crashing.disconnect();
+  const worker = await RawClient.connected(running, 5);
+  await worker.subscribe("$queue/jobs", { qos: 1 });
+  for (let number = held; number < count; number++) await worker.receive();
+  let discarded = 0;
+  await eventually(async () => {
+    discarded += (await running.broker.call("removeQueueDeadLetters", { name: "jobs", retry: false })).messages;
+    assert.equal(discarded, held);
+  });
+  await recovers(running);
+});
+
 scenario("a message that exceeds the retained limit is delivered only if its publisher sees no refusal", async () => {
   await using running = await startRunningBroker({ max_retained_messages: 0 });
   const watcher = await RawClient.connected(running, 5);

@@ -3,7 +3,14 @@ import { type TopicFilter, topicMatches } from "../../protocol/mod.ts";
 import type { Publication, StreamPosition } from "../../store/mod.ts";
 import { parsePosition, SharedPage, type StreamAccess } from "../../streams/mod.ts";
 import { messageReport, payloadBytesMax } from "../retained.ts";
-import { checkedFilter, checkedLimit, type DestinationLookup, type Found, invalid } from "./destination-lookup.ts";
+import {
+  checkedFilter,
+  checkedLimit,
+  type DestinationLookup,
+  type Found,
+  invalid,
+  OperationFailure,
+} from "./destination-lookup.ts";
 import type {
   MessagePage,
   PurgeQueueArgs,
@@ -112,12 +119,25 @@ export class DestinationMessages {
       const offsets = page.messages
         .map(({ offset }) => offset)
         .filter((offset) => offset < end && (wanted?.includes(offset) ?? true));
+      if (args.retry)
+        this.#requireRoom(
+          found,
+          page.messages.filter(({ offset }) => offsets.includes(offset)),
+        );
       const command = { kind: args.retry ? "retry" : "discard", id, offsets } as const;
       if (offsets.length > 0) await this.#lookup.commit(streams, command, { freesSpace: !args.retry });
       messages += offsets.length;
       from = page.isLast ? end : skipTo(page.to);
     }
     return { messages, next: cursorOf({ from, end }) };
+  }
+
+  /** A retry copies each message, and a commit that does not fit on the disk would block all later commits. */
+  #requireRoom({ streams }: Found, letters: readonly { readonly message: Uint8Array | null }[]): void {
+    const { journal } = this.#lookup.context.dependencies;
+    if (!letters.some(({ message }) => message !== null && journal.lacksRoomFor(streams.access.decode(message), 1)))
+      return;
+    throw new OperationFailure("unavailable", "the disk has too little space to retry a dead letter of this size");
   }
 
   /** Returns the number of deleted messages and dead letters, and a cursor if there may be more. */

@@ -23,6 +23,8 @@ interface StoredValue {
  */
 export class QueueBatch {
   readonly changes: KeyChanges = [];
+  /** The disk space that is left for copies of stored values. */
+  roomBytes: number = Infinity;
   /** By key in Latin-1. */
   readonly #values = new Map<string, StoredValue>();
   /** False if the commit has no command that needs its appended messages. */
@@ -52,6 +54,14 @@ export class QueueBatch {
   /** Returns null if the value is corrupt, or if no command has named its key. */
   contentOf(key: Buffer): Buffer | null {
     return this.#values.get(key.toString("latin1"))?.content ?? null;
+  }
+
+  /** Reserves the space for a copy of a value. Returns false if there is too little. */
+  reserveCopy(key: Buffer): boolean {
+    const size = this.#values.get(key.toString("latin1"))?.size ?? 0;
+    if (size > this.roomBytes) return false;
+    this.roomBytes -= size;
+    return true;
   }
 
   put(key: Buffer, content: Buffer): void {

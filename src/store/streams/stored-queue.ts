@@ -21,10 +21,15 @@ interface Delivery {
   readonly returnedAt: number;
   /** See {@link AvailableMessage.wasAbandoned}. Default: false. */
   readonly wasAbandoned?: boolean;
+  /** The last failure of a message that waits for the disk space to become a dead letter. */
+  readonly failure?: DeliveryFailure | undefined;
 }
 
 /** The shard that holds a message reports its timeout. A claim lapses this much later, in case that shard is gone. */
 const claimGraceMilliseconds = 10_000;
+
+/** The time after which a dead letter that did not fit on the disk may be tried again. */
+const spaceRetryMilliseconds = 1000;
 
 /** A page ends with the message with which it reaches this size. */
 const pageBytes = 1024 * 1024;
@@ -129,11 +134,15 @@ export class StoredWorkQueue {
       if (isHeld(known, now) || !batch.has(this.#key(KeySpace.queueMessage, offset))) continue;
       const attempts = known?.attempts ?? 0;
       if (attempts >= this.#settings.attemptsMax) {
-        this.#bury({ offset, attempts, failure: "timeout", failedAt: now }, batch);
+        this.#buryIfFits({ offset, attempts, failure: known?.failure ?? "timeout", failedAt: now }, batch);
         continue;
       }
       if (attempts > 0) this.counters.redelivered++;
-      this.#setDelivery(offset, { ...known, attempts: attempts + 1, holder, lastWorker: "", returnedAt: 0 }, batch);
+      this.#setDelivery(
+        offset,
+        { ...known, failure: undefined, attempts: attempts + 1, holder, lastWorker: "", returnedAt: 0 },
+        batch,
+      );
       this.counters.lastClaimant = slot;
       left--;
     }
@@ -380,9 +389,9 @@ export class StoredWorkQueue {
 
   #release({ offset, failure, worker }: Omit<Release, "claim">, now: number, batch: QueueBatch): void {
     const known = this.#deliveries.get(offset);
-    const attempts = (known?.attempts ?? 1) - (failure === null ? 1 : 0);
+    const attempts = (known?.attempts ?? 1) - (failure === null && known?.failure === undefined ? 1 : 0);
     if (failure !== null && attempts >= this.#settings.attemptsMax) {
-      return this.#bury({ offset, attempts, failure, failedAt: now }, batch);
+      return this.#buryIfFits({ offset, attempts, failure, failedAt: now }, batch);
     }
     const wasAbandoned = failure === null ? known?.wasAbandoned === true : failure === "disconnected";
     this.#setDelivery(offset, { attempts, holder: null, lastWorker: worker, returnedAt: now, wasAbandoned }, batch);
@@ -391,6 +400,14 @@ export class StoredWorkQueue {
     const first = this.#firstOfKey(offset);
     const message = batch.contentOf(this.#key(KeySpace.queueMessage, first));
     this.feed.add(first, this.#indexer?.index.topicOf(first) ?? topicIn(message));
+  }
+
+  /** A commit that does not fit would block all later commits. The message then gets a short claim, which lapses. */
+  #buryIfFits(letter: Omit<QueueDeadLetter, "message">, batch: QueueBatch): void {
+    const { offset, attempts, failure, failedAt } = letter;
+    if (batch.reserveCopy(this.#key(KeySpace.queueMessage, offset))) return this.#bury(letter, batch);
+    const holder = { slot: 0, claim: 0, until: failedAt + spaceRetryMilliseconds };
+    return this.#setDelivery(offset, { attempts, holder, lastWorker: "", returnedAt: 0, failure }, batch);
   }
 
   #bury({ offset, attempts, failure, failedAt }: Omit<QueueDeadLetter, "message">, batch: QueueBatch): void {

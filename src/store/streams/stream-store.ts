@@ -74,12 +74,14 @@ export class StreamStore {
   /**
    * Applies the events of one commit, and returns the resulting writes. Nothing has changed if this method rejects.
    * Otherwise the caller must retry the writes until they succeed, and then call {@link commit}.
+   * @param roomBytes see {@link QueueBatch.roomBytes}
    */
-  async apply(segments: readonly TurnEvents[]): Promise<KeyChanges> {
+  async apply(segments: readonly TurnEvents[], roomBytes: number = Infinity): Promise<KeyChanges> {
     this.#afterCommit ??= [];
     if (this.#maintenance.isBehind) await this.#maintenance.catchUp();
     const commands = segments.flatMap(({ events }) => commandsIn(events));
     const batch = await QueueBatch.read(this.#dependencies.database, commands);
+    batch.roomBytes = roomBytes;
     this.#followClock(batch.changes);
     let nextCommand = 0;
     for (const { events, shardIndex } of segments) {

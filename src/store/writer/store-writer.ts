@@ -477,7 +477,9 @@ export class StoreWriter {
     const target = this.#target;
     const batch = segments.map(({ events }) => events);
     const expired = target.hasExpired ? await expiredKeys(this.#database, batch) : [];
-    const changes = hasStreams ? await (await this.#streams.load()).apply(segments) : [];
+    // Replicas must stay identical, whatever their free space.
+    const roomBytes = this.directory === null ? this.#database.roomBytes : Infinity;
+    const changes = hasStreams ? await (await this.#streams.load()).apply(segments, roomBytes) : [];
     for (const key of expired) target.delete(key);
     for (const [key, value] of changes) {
       if (value === null) target.delete(key);
