@@ -128,6 +128,7 @@ const noteTexts: Sentences = {
   neverSeen: "服务器最近没有收到该客户端的连接请求。",
   takesOver: "该客户端已连接，新连接会取代它。",
   readSlowly: "该客户端发送过快，读取会放慢。",
+  noDestination: "没有此名称的消息流或队列，因此这是普通的主题过滤器。共享订阅请使用 $share/GROUP/TOPIC。",
   hooksLater: "钩子仍可能拒绝或更改。",
   targetChecked: "如果钩子更改主题，新主题也会接受访问检查。",
   targetUnchecked: "钩子可能将消息转到被禁止的主题，因为 acl.check_rewritten_topics 为 false。",

@@ -114,6 +114,8 @@ export class ConnectionContext {
   rechecks: AccessRechecks | null = null;
   /** Null until the broker has a stream or queue. */
   streams: StreamSubscriptions | null = null;
+  /** When a subscription to a missing stream or queue was last logged, in monotonic milliseconds. */
+  missingDestinationWarnedAt: number = -Infinity;
   /** The state of the pass that applies new limits; `again` if the limits changed during the pass. */
   renewal: "none" | "running" | "again" = "none";
   /** Connections with acknowledgements that wait for a commit. */

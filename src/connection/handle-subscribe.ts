@@ -73,6 +73,7 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
   const prepared = preparing === null ? null : yield* awaitResult(preparing);
   const identifier = packet.properties.subscriptionIdentifiers?.[0] ?? 0;
   const reasonCodes: ReasonCode[] = [];
+  const userProperties: [string, string][] = [];
   // The reason for the first rejected filter.
   let reason: string | null = null;
   for (const [index, entry] of entries.entries()) {
@@ -87,6 +88,7 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
     } else if (decision.allowed) {
       code = subscribe(connection, session, entry, identifier, consumer?.from ?? null);
       if (isFailure(code)) reason ??= reasonOf(code);
+      else if (consumer?.next !== undefined) userProperties.push(["akasa-next-offset", String(consumer.next)]);
     } else {
       code = deny(connection, entry.filter, decision.reason);
       reason ??= decision.reason;
@@ -96,7 +98,8 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
   // Messages published on any shard after the SUBACK must reach the subscriber.
   const propagated = claims === null ? null : claims.propagated();
   if (propagated !== null) yield propagated;
-  const properties = reason === null ? noProperties : { reasonString: reason };
+  const ofReason = reason === null ? noProperties : { reasonString: reason };
+  const properties = userProperties.length === 0 ? ofReason : { ...ofReason, userProperties };
   const whole: SubackPacket = { type: "suback", packetId, reasonCodes, properties };
   const suback = connection.version === 5 ? trimProperties(whole, limitsOf(connection)) : whole;
   connection.answer(PacketType.suback, packetId, () => {

@@ -5,9 +5,12 @@ import type { Session } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionEnd } from "./context.ts";
 
-/** The result of checking a filter that addresses a stream or queue. `from` is the first offset of a new reader. */
+/**
+ * The result of checking a filter that addresses a stream or queue. `from` is the first offset of a new reader, and
+ * `next` is the offset of the stream's next message.
+ */
 export type PreparedFilter =
-  | { readonly ok: true; readonly from: number | null }
+  | { readonly ok: true; readonly from: number | null; readonly next?: number }
   | { readonly ok: false; readonly code: ReasonCode; readonly reason: string };
 
 /** The subscriptions to streams and queues on a shard. Filters and topics include the client's mount point. */

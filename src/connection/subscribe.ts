@@ -1,10 +1,12 @@
 import {
+  clientFields,
   type FilterTarget,
   filterText,
   hasWildcard,
   isEventRoute,
   isQualified,
   isTopicName,
+  parseAddress,
   parseFilter,
   type Qos,
   qualified,
@@ -24,6 +26,9 @@ import { admitsSubscription } from "./tenant-quotas.ts";
 
 /** Maximum length of a share name, which is kept with every message queued for the shared subscription. */
 const shareNameBytesMax = 1024;
+
+/** Minimum interval between two warnings about missing streams and queues. */
+const warningMilliseconds = 10_000;
 
 /** Returns the limit on the total filter bytes of a session: one long filter plus 1 KiB per subscription. */
 function filterBytesMax(subscriptionsMax: number): number {
@@ -96,6 +101,7 @@ export function subscribe(
   const subscription = subscribeSession(session, dependencies.router, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);
   if (isConsumer) streams.subscribed(connection, session, subscription, from);
+  else if (isNew) warnOfMissingDestination(connection, local.filter);
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]; section 4.8.2: shared subscriptions get no retained messages.
   const wantsRetained = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
   if (wantsRetained && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter)) {
@@ -105,6 +111,16 @@ export function subscribe(
     addPendingRetained(connection, new PendingRetained(subscription, cursor, context.statistics, sources));
   }
   return qos;
+}
+
+/** Such a filter is valid MQTT, but is most likely a typo, or a shared subscription in the syntax of EMQX. */
+function warnOfMissingDestination({ context, namespace, clientId }: Connection, mounted: TopicFilter): void {
+  const start = namespace?.mountPoint.length ?? 0;
+  if (mounted.charCodeAt(start) !== 0x24 || parseAddress(mounted.slice(start)) === null) return;
+  if (context.turn.now - context.missingDestinationWarnedAt < warningMilliseconds) return;
+  context.missingDestinationWarnedAt = context.turn.now;
+  const message = "subscription names no existing stream or queue; treating it as an ordinary topic filter";
+  context.dependencies.logger.warn(message, { ...clientFields(clientId), filter: mounted.slice(start, start + 200) });
 }
 
 /** Returns the limit that another filter would exceed, or null. */

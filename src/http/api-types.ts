@@ -288,6 +288,7 @@ export interface ApiSchemas {
     readonly readers: number;
     readonly lagMax: number;
     readonly skipped: number;
+    readonly narrowedGaps: number;
     readonly corruptBlocks: number;
     readonly driftingNodes: readonly string[];
   };
@@ -590,11 +591,11 @@ export interface ApiSchemas {
     readonly filters?: readonly string[];
     readonly cause?: "notSubscribed" | "almostSubscribed" | "denied" | "noLocal" | "offlineQos0" | "queueFull" | "slowReader" | "heldBack" | "receiveMaximum" | "sharedGroup" | "dropped" | "notRetained" | "retainedToNoGroup" | "retainedSourceDenied" | "retained" | "waits" | "sentIfOfOthers" | "sent" | "stream" | "queue" | "publisherDenied" | "refused" | "rules" | "authentication" | "hook" | "banned" | "bannedForNow" | "reconnects" | "clientId" | "noListener" | "maxConnections" | "listenerConnections" | "addressConnections" | "connectRate" | "maxSessions" | "maxMemory" | "loopDelay" | "maxQos" | "noRetained" | "badTopic" | "longFilter" | "noShared" | "noWildcards" | "subscriptions" | "subscriptionBytes" | "targetDenied" | "lastAttempt";
     readonly params?: Readonly<Record<string, string | number>>;
-    readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "ownRules" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
+    readonly notes?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "noDestination" | "targetChecked" | "targetUnchecked" | "ownRules" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
     /** @deprecated */
     readonly about?: Readonly<Record<string, string | number>>;
     /** @deprecated */
-    readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "targetChecked" | "targetUnchecked" | "ownRules" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
+    readonly remarks?: readonly ("takesOver" | "readSlowly" | "hooksLater" | "noDestination" | "targetChecked" | "targetUnchecked" | "ownRules" | "keptBack" | "noSubscribers" | "connected" | "lastRefused" | "lastAccepted" | "neverSeen")[];
   };
   readonly Definition: {
     readonly text?: string;

@@ -57,6 +57,7 @@ export const requestRemarks = [
   "takesOver",
   "readSlowly",
   "hooksLater",
+  "noDestination",
   "targetChecked",
   "targetUnchecked",
   "ownRules",

@@ -18,6 +18,7 @@ import {
   hasWildcard,
   isTopicName,
   noProperties,
+  parseAddress,
   parseFilter,
   ProtocolError,
   type Qos,
@@ -90,6 +91,7 @@ function byRules({ allowed, explanation }: AccessAnswer): RequestExplanation {
 const remarkTexts = {
   takesOver: "the client is already connected; the new connection would take over its session",
   readSlowly: "the client sends faster than its limits allow, and is throttled",
+  noDestination: "no stream or queue has this name, so this is an ordinary filter; to share a topic, use $share/GROUP/",
   hooksLater: "hooks may still refuse or change it",
   targetChecked: "if a hook changes the topic, the new topic is checked too",
   targetUnchecked: "a hook may move it to a denied topic, because acl.check_rewritten_topics is false",
@@ -425,6 +427,11 @@ async function explainSubscribe(
   const isShared = addressed !== null && target.shareName !== null;
   const problem = isShared ? "streams and queues cannot be shared subscriptions" : (addressed?.problem ?? null);
   if (problem !== null) return denied("badTopic", problem, { reason: problem });
+  const definition = addressed?.destination.definition;
+  if (definition?.kind === "queue" && (args.qos ?? 1) < (definition.workerQosMin ?? 0)) {
+    const reason = "this queue requires QoS 1 (min_worker_qos)";
+    return denied("badTopic", reason, { reason });
+  }
   if (hooks.authorizeSubscribe !== null) {
     const decision = await hooks.decide(hooks.authorizeSubscribe, { client, filter, qos });
     if (decision?.kind === "refused") return refusedByHook(decision);
@@ -450,7 +457,8 @@ async function explainSubscribe(
     const text = "subscription memory has reached max_subscription_bytes";
     return denied("subscriptionBytes", text);
   }
-  return withRemarks(access, { hooksLater: hooks.beforeSubscribe !== null, ownRules });
+  const noDestination = addressed === null && parseAddress(target.filter) !== null;
+  return withRemarks(access, { hooksLater: hooks.beforeSubscribe !== null, noDestination, ownRules });
 }
 
 function secondsIn(milliseconds: number): number {

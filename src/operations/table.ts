@@ -374,6 +374,8 @@ export interface Operations extends TenantOperations {
   readonly pullConsumer: Single<ConsumerArgs, readonly PulledMessage[] | null>;
   /** Internal: acknowledges or rejects a worker's message. Returns true when that is durable. */
   readonly settleDelivery: Single<SettleArgs, boolean>;
+  /** Internal: restarts the timeouts of a worker's messages. */
+  readonly extendDeliveries: Single<ConsumerArgs, boolean>;
   /** Internal: stops a reader or worker. */
   readonly closeConsumer: Single<CloseConsumerArgs, boolean>;
 }
@@ -533,6 +535,10 @@ const operations: Operations = {
   pullConsumer: onAnyShard<ConsumerArgs, readonly PulledMessage[] | null>(
     null,
     withStreams(({ consumers }, args) => consumers.pull(args)),
+  ),
+  extendDeliveries: onAnyShard(
+    false,
+    withStreams(async ({ consumers }, args) => consumers.extend(args)),
   ),
   settleDelivery: onAnyShard(
     false,

@@ -55,6 +55,8 @@ export interface QueueMessage extends StreamMessage {
   readonly ack: () => Promise<boolean>;
   /** Returns the message to the queue, or makes it a dead letter after its last attempt. */
   readonly nack: () => Promise<boolean>;
+  /** Restarts the timeouts of all messages that the iterator holds. Resolves with false if it holds none. */
+  readonly extend: () => Promise<boolean>;
 }
 
 /** What the iterators need from a broker. */
@@ -88,7 +90,13 @@ export async function* consumeQueue(
   const consumer = new Consumer(broker, { kind: "queue", name, from: "latest", inflightMax }, options);
   for await (const message of consumer.messages()) {
     const settle = consumer.hold(message);
-    yield { ...shown(message), attempt: message.attempt, ack: () => settle("ack"), nack: () => settle("nack") };
+    yield {
+      ...shown(message),
+      attempt: message.attempt,
+      ack: () => settle("ack"),
+      nack: () => settle("nack"),
+      extend: () => consumer.extend(),
+    };
   }
 }
 
@@ -173,6 +181,10 @@ class Consumer {
       if (this.#held.size === 0 && this.#hasEnded()) this.#close();
       return settled;
     };
+  }
+
+  extend(): Promise<boolean> {
+    return this.#broker.call("extendDeliveries", { consumer: this.#args.consumer });
   }
 
   #hasEnded(): boolean {

@@ -166,13 +166,14 @@ export class ClientSubscriptions implements StreamSubscriptions {
     }
     const parsed = this.#positionOf(address, property);
     if (!parsed.ok) return invalid(parsed.error);
-    if (!isNew) return { ok: true, from: null };
+    if (!isNew) return { ok: true, from: null, next: known.status.next };
     if (this.#streams.access.isCutOff) {
       return { ok: false, code: ReasonCode.implementationSpecificError, reason: "this node cannot reach a quorum" };
     }
     try {
       const found = await this.#streams.seek(known.destination.id, parsed.position, filter);
-      if (found === null || found.offset <= found.next) return { ok: true, from: found?.offset ?? null };
+      if (found === null) return { ok: true, from: null };
+      if (found.offset <= found.next) return { ok: true, from: found.offset, next: found.next };
       return invalid(`invalid stream position: the offset is beyond the stream's next offset, ${found.next}`);
     } catch (error) {
       this.#streams.access.retryLater(error, () => {});

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger, systemClock } from "../base/mod.ts";
-import { type QueueConfig, queueDefinition } from "../config/mod.ts";
+import { type QueueConfig, queueDefinition, streamDefinition } from "../config/mod.ts";
 import { type TopicFilter, topicName } from "../protocol/mod.ts";
 import { noVisitor } from "../store/contract/journal-kind.ts";
 import { DiskStore } from "../store/folder/disk-store.ts";
@@ -12,7 +12,9 @@ import { LocalJournal } from "../store/writer/local-journal.ts";
 import { Destinations, type KnownDestination } from "./destinations.ts";
 import { type PumpDependencies, QueuePump } from "./queue-pump.ts";
 import type { QueueDelivery, QueueWorker } from "./queue-worker.ts";
+import { Readers } from "./readers.ts";
 import { StreamAccess } from "./stream-access.ts";
+import type { StreamOutput } from "./stream-reader.ts";
 
 const id = 1;
 
@@ -29,6 +31,7 @@ class Site implements AsyncDisposable {
   access!: StreamAccess;
   known!: KnownDestination;
   pump!: QueuePump;
+  readers!: Readers;
   readonly #path = temporaryFolder("dispatch");
   #journal!: LocalJournal;
   #running = 0;
@@ -36,6 +39,10 @@ class Site implements AsyncDisposable {
 
   static queue(settings: Partial<QueueConfig> = {}): Promise<Site> {
     return new Site().start(queueDefinition({ name: "q" }, { filter: "#", ...settings }));
+  }
+
+  static stream(max_messages: number | null = null): Promise<Site> {
+    return new Site().start(streamDefinition({ name: "s" }, { filter: "#", max_messages }));
   }
 
   get status(): QueueStatus {
@@ -66,7 +73,8 @@ class Site implements AsyncDisposable {
     this.known = destinations.all.get(id) ?? assert.fail("not defined");
     const atTurnEnd = (step: () => boolean): void => void this.#track(nextTurn().then(() => step() || atTurnEnd(step)));
     this.pump = new QueuePump(this.known, { access, atTurnEnd, newKey: () => `${this.#steps++}` } as PumpDependencies);
-    changed = () => this.pump.changed();
+    this.readers = new Readers({ access, atTurnEnd, logger: silentLogger, statistics: { messagesPublished: 0 } });
+    changed = () => (definition.kind === "queue" ? this.pump.changed() : this.readers.changed(id));
     destinations.follow();
     return this;
   }
@@ -92,6 +100,24 @@ class Site implements AsyncDisposable {
     });
     worker.wake();
     return worker;
+  }
+
+  /** Returns the offsets that the reader gets. */
+  reader(filter: string, from: number, isReady = (): boolean => true): number[] {
+    const offsets: number[] = [];
+    const names = { clientId: "r", subscription: filter, filter: filter as TopicFilter, session: () => null };
+    const output: StreamOutput = {
+      isReady: () => {
+        this.operations++;
+        return isReady();
+      },
+      offer: ({ offset }) => {
+        offsets.push(offset);
+        return "done";
+      },
+    };
+    this.readers.open({ stream: this.known, ...names, from, output }).wake();
+    return offsets;
   }
 
   publish(name: string, count = 1): void {
@@ -307,4 +333,53 @@ it("idle workers cost nothing, and a command costs as much with 10,000 devices a
     costs.push(site.operations);
   }
   assert.ok(Math.max(...costs) < 250, `${costs.join(" and ")} operations for 10 commands`);
+});
+
+it("a live message costs as much with 10,000 narrowed readers as with 100", async () => {
+  await using site = await Site.stream();
+  const received: number[][] = [];
+  for (const readers of [100, 10_000]) {
+    while (received.length < readers) received.push(site.reader(`d/${received.length}/#`, site.known.status.next));
+    await site.pass();
+    site.operations = 0;
+    for (let device = 0; device < 100; device++) site.publish(`d/${device}/t`);
+    await site.pass();
+    assert.ok(site.operations < 200, `${site.operations} operations with ${readers} readers`);
+  }
+  assert.deepEqual([received[7], received.flat().length], [[7, 107], 200]);
+  assert.ok([...site.readers.of(id)].every(({ position }) => position === 200));
+});
+
+it("narrowed readers that join, pause and resume get each of their messages once (seed 1)", async () => {
+  const random = new SeededRandom(1);
+  await using site = await Site.stream();
+  const topics: string[] = [];
+  const readers: { filter: string; from: number; offsets: number[] }[] = [];
+  let pauses = true;
+  for (let step = 0; step < 100; step++) {
+    const [filter, from] = [`${random.below(5)}`, Math.max(0, site.known.status.next - random.below(30))];
+    readers.push({ filter, from, offsets: site.reader(filter, from, () => !pauses || random.below(6) > 0) });
+    const added = Array.from({ length: random.below(40) }, () => `${random.below(5)}`);
+    for (const topic of added) site.publish(topic);
+    topics.push(...added);
+    await site.pass();
+  }
+  pauses = false;
+  for (const reader of site.readers.of(id)) reader.wake();
+  await site.pass();
+  for (const { filter, from, offsets } of readers) {
+    assert.deepEqual(
+      offsets,
+      [...topics.keys()].filter((offset) => offset >= from && topics[offset] === filter),
+    );
+  }
+});
+
+it("deleted messages count as skipped only for a reader that wants all topics", async () => {
+  await using site = await Site.stream(1);
+  const received = [site.reader("#", 0), site.reader("own", 0)];
+  site.publish("other", 5);
+  site.publish("own");
+  await site.pass();
+  assert.deepEqual([received, site.readers.lost.get(id), site.readers.narrowedGaps.get(id)], [[[5], [5]], 5, 1]);
 });

@@ -1,5 +1,6 @@
 import type { Logger } from "../base/mod.ts";
 import { clientFields, localName } from "../protocol/mod.ts";
+import { IdleReaders } from "./idle-readers.ts";
 import type { StreamAccess } from "./stream-access.ts";
 import { StreamPages } from "./stream-pages.ts";
 import { type ReaderOptions, StreamReader } from "./stream-reader.ts";
@@ -34,6 +35,9 @@ export class Readers {
   readonly pages: StreamPages;
   /** By stream identifier: messages that retention deleted before a reader on this shard got them. */
   readonly lost: Map<number, number> = new Map();
+  /** By stream identifier: how often that happened to a narrowed reader, which may not have wanted those messages. */
+  readonly narrowedGaps: Map<number, number> = new Map();
+  readonly #idle = new Map<number, IdleReaders>();
   readonly #dependencies: ReadersDependencies;
   readonly #byStream = new Map<number, Set<StreamReader>>();
   /** Readers whose page has just arrived. They go first, so that they make progress before the page is evicted. */
@@ -54,8 +58,11 @@ export class Readers {
 
   /** Adds a reader. It starts with its first `wake`. */
   open(options: ReaderOptions): StreamReader {
-    const reader = new StreamReader(options, this);
     const { id } = options.stream.destination;
+    const idle = this.#idle.get(id) ?? new IdleReaders(options.stream, this.pages);
+    const reader = new StreamReader(options, this, idle);
+    idle.busy.add(reader);
+    this.#idle.set(id, idle);
     this.#byStream.set(id, (this.#byStream.get(id) ?? new Set<StreamReader>()).add(reader));
     return reader;
   }
@@ -67,7 +74,15 @@ export class Readers {
   remove(reader: StreamReader): void {
     const { id } = reader.options.stream.destination;
     const readers = this.#byStream.get(id);
-    if (readers?.delete(reader) === true && readers.size === 0) this.#byStream.delete(id);
+    this.#idle.get(id)?.delete(reader);
+    if (readers?.delete(reader) !== true || readers.size > 0) return;
+    this.#byStream.delete(id);
+    this.#idle.delete(id);
+  }
+
+  /** Wakes the readers for which a stream may have new messages. */
+  changed(id: number): void {
+    this.#idle.get(id)?.changed();
   }
 
   /** Lets the reader send its page, in this turn or a later turn. */
@@ -83,9 +98,11 @@ export class Readers {
   }
 
   /** Counts and logs messages that a reader has missed. */
-  overtaken({ options: { stream, clientId }, offset }: StreamReader, messages: number): void {
+  overtaken({ options: { stream, clientId, filter }, offset }: StreamReader, messages: number): void {
     const { id, definition } = stream.destination;
-    this.lost.set(id, (this.lost.get(id) ?? 0) + messages);
+    const isNarrowed = filter !== null && filter !== definition.filter && localName(filter) !== "#";
+    if (isNarrowed) this.narrowedGaps.set(id, (this.narrowedGaps.get(id) ?? 0) + 1);
+    else this.lost.set(id, (this.lost.get(id) ?? 0) + messages);
     const now = this.access.loop.now();
     if (now - this.#warnedAt < warningMilliseconds) return;
     this.#warnedAt = now;

@@ -1,5 +1,5 @@
 import { Semaphore } from "../base/mod.ts";
-import { type TopicFilter, topicBytesMatch } from "../protocol/mod.ts";
+import { type TopicFilter, topicBytesMatch, type TopicName } from "../protocol/mod.ts";
 import { messageLayout, type Publication, type StreamPage } from "../store/mod.ts";
 import type { StreamAccess } from "./stream-access.ts";
 
@@ -32,25 +32,24 @@ export class SharedPage {
   readonly lost: number;
   readonly memoryBytes: number;
   /** Readers that have not released the page. */
-  readers: number;
+  readers = 1;
   readonly #access: StreamAccess;
   readonly #stream: number;
   #page: (StreamPage & { readonly bytes: Buffer }) | null;
   /** Null for a single reader. Several readers share the decoded messages, so that each is encoded once. */
   #messages: (StreamMessage | undefined)[] | null;
 
-  constructor(stream: number, page: StreamPage, readers: number, access: StreamAccess) {
+  constructor(stream: number, page: StreamPage, use: "single" | "shared", access: StreamAccess) {
     const { bytes, timestamps } = page;
     this.start = page.start;
     this.end = page.start + timestamps.length;
     this.lost = page.lost;
-    this.readers = readers;
     this.memoryBytes =
-      overheadBytes + (readers > 1 ? bytes.length * 2 + timestamps.length * overheadBytes : bytes.length);
+      overheadBytes + (use === "shared" ? bytes.length * 2 + timestamps.length * overheadBytes : bytes.length);
     this.#access = access;
     this.#stream = stream;
     this.#page = { ...page, bytes: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length) };
-    this.#messages = readers > 1 ? [] : null;
+    this.#messages = use === "shared" ? [] : null;
   }
 
   get isEvicted(): boolean {
@@ -60,6 +59,17 @@ export class SharedPage {
   evict(): void {
     this.#page = null;
     this.#messages = null;
+  }
+
+  topicOf(offset: number): TopicName {
+    const { bytes, bounds } = this.#page as StreamPage & { readonly bytes: Buffer };
+    const start = bounds[(offset - this.start) * 2] as number;
+    const topicAt = start + messageLayout.topic;
+    return bytes.toString(
+      "utf8",
+      topicAt,
+      topicAt + bytes.readUInt16BE(start + messageLayout.topicLength),
+    ) as TopicName;
   }
 
   /** Returns the message at an offset, or null if its topic does not match the UTF-8 filter. */
@@ -90,6 +100,8 @@ export interface PageRequest {
   readonly filter: TopicFilter | null;
   /** The stream's next offset. */
   readonly next: number;
+  /** True if the consumer passes the page on to several readers. */
+  readonly isShared?: boolean;
 }
 
 /** Receives a page, which it must release; null if the stream is gone. */
@@ -109,7 +121,7 @@ export class StreamPages {
     this.#access = access;
   }
 
-  read({ id, from, filter, next }: PageRequest, consume: PageConsumer): void {
+  read({ id, from, filter, next, isShared = false }: PageRequest, consume: PageConsumer): void {
     const isLive = next - from <= liveMessages;
     const request = { kind: "read", id, from, filter: isLive ? null : filter } as const;
     const key = `${id} ${from} ${request.filter ?? ""}`;
@@ -122,7 +134,9 @@ export class StreamPages {
       void (isLive ? read() : this.#historyReads.run(read)).then(
         (page) => {
           this.#reading.delete(key);
-          const shared = page === null ? null : this.#hold(new SharedPage(id, page, consumers.length, this.#access));
+          const use = isShared || consumers.length > 1 ? "shared" : "single";
+          const shared = page === null ? null : this.#hold(new SharedPage(id, page, use, this.#access));
+          if (shared !== null) shared.readers = consumers.length;
           for (const each of consumers) each(shared);
         },
         (error: unknown) => this.#access.retryLater(error, attempt),

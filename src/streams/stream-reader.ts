@@ -1,5 +1,6 @@
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { KnownDestination } from "./destinations.ts";
+import type { IdleReaders } from "./idle-readers.ts";
 import type { Readers } from "./readers.ts";
 import type { SharedPage, StreamMessage } from "./stream-pages.ts";
 
@@ -46,15 +47,18 @@ const skipEffort = 1 / 16;
  */
 export class StreamReader {
   readonly options: ReaderOptions;
-  /** The next offset to send. */
+  /** The next offset to send. It does not advance while the reader is idle. */
   offset: number;
   /** Messages that retention deleted before this reader got them. */
   lost = 0;
   readonly #readers: Readers;
+  readonly #idle: IdleReaders;
   readonly #filterBytes: Buffer | null;
   /** In offset order. */
   readonly #unacknowledged = new Set<number>();
   #page: SharedPage | null = null;
+  /** The offsets of the page that match and are not sent yet, highest first; null if they are unknown. */
+  #matches: number[] | null = null;
   #isReading = false;
   #isClosed = false;
   /** The last stored position. */
@@ -62,7 +66,8 @@ export class StreamReader {
   /** True if a message was acknowledged since the position was stored. */
   #hasProgress = false;
 
-  constructor(options: ReaderOptions, readers: Readers) {
+  constructor(options: ReaderOptions, readers: Readers, idle: IdleReaders) {
+    this.#idle = idle;
     this.options = options;
     this.offset = options.from;
     this.#stored = options.from;
@@ -72,7 +77,8 @@ export class StreamReader {
 
   /** All messages before this offset have been acknowledged or skipped. */
   get position(): number {
-    return this.#unacknowledged.values().next().value ?? this.offset;
+    const passed = this.#idle.has(this) ? this.#idle.offset : 0;
+    return this.#unacknowledged.values().next().value ?? Math.max(this.offset, passed);
   }
 
   get inflight(): number {
@@ -81,8 +87,9 @@ export class StreamReader {
 
   /** Continues, because the stream has grown or the output has room. */
   wake(): void {
-    if (this.#isClosed || this.#isReading) return;
+    if (this.#isClosed || this.#isReading || this.#idle.has(this)) return;
     if (this.#page?.isEvicted === true) this.#releasePage();
+    if (this.#page === null && this.#filterBytes !== null && this.#idle.add(this)) return;
     const hasMore = this.#page !== null || this.offset < this.options.stream.status.next;
     if (!hasMore || !this.options.output.isReady()) return;
     if (this.#page === null) this.#read();
@@ -107,13 +114,31 @@ export class StreamReader {
       if (offer === "wait" || this.#isClosed) return effort;
       if (offer === "sent") this.#unacknowledged.add(this.offset);
       else if (offer === "done") this.#hasProgress = true;
-      this.offset++;
+      this.offset = this.#matches === null ? this.offset + 1 : (this.#matches.pop() ?? page.end);
       effort += message === null ? skipEffort : 1;
     }
     if (this.offset >= page.end) this.#releasePage();
-    if (this.#hasProgress || this.offset - this.#stored >= unstoredMax) this.#readers.storeLater(this);
+    this.storeIfAdvanced();
     this.wake();
     return effort;
+  }
+
+  /**
+   * Continues with a page, and releases it later.
+   * @param lost the messages before the page that this reader has missed
+   * @param matches the ascending offsets that match the filter; null if they are unknown
+   */
+  take(page: SharedPage, lost: number, matches: readonly number[] | null): void {
+    this.#page = page;
+    this.#matches = matches?.toReversed() ?? null;
+    this.offset = this.#matches === null ? page.start : (this.#matches.pop() ?? page.end);
+    this.lost += lost;
+    if (lost > 0) this.#readers.overtaken(this, lost);
+    this.#readers.schedule(this, "first");
+  }
+
+  storeIfAdvanced(): void {
+    if (this.#hasProgress || this.position - this.#stored >= unstoredMax) this.#readers.storeLater(this);
   }
 
   /** Records the position if the session is stored. A `lazy` record is skipped if the position is unchanged. */
@@ -143,11 +168,7 @@ export class StreamReader {
       this.#isReading = false;
       if (page === null) return undefined;
       if (this.#isClosed) return pages.release(page);
-      this.#page = page;
-      this.offset = page.start;
-      this.lost += page.lost;
-      if (page.lost > 0) this.#readers.overtaken(this, page.lost);
-      return this.#readers.schedule(this, "first");
+      return this.take(page, page.lost, null);
     });
   }
 

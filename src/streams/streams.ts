@@ -282,7 +282,7 @@ export class Streams {
   #changed({ destination, status }: KnownDestination, before: DestinationStatus): void {
     const { id, definition } = destination;
     if (status.queue === null) {
-      for (const reader of this.readers.of(id)) reader.wake();
+      this.readers.changed(id);
       return;
     }
     this.pumps.get(id)?.changed();

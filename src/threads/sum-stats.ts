@@ -81,6 +81,7 @@ function sumOfDestinations(left?: DestinationStats, right?: DestinationStats): D
       readers: one.readers + other.readers,
       lagMax: Math.max(one.lagMax, other.lagMax),
       skipped: one.skipped + other.skipped,
+      narrowedGaps: one.narrowedGaps + other.narrowedGaps,
     })),
     queues: joinByName([...left.queues, ...right.queues], (one, other) => ({
       workers: one.workers + other.workers,

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { packets, prop, RawClient } from "../kit/mod.ts";
+import { silentLogger } from "../../src/base/mod.ts";
+import { startTestAdmin } from "../kit/admin-under-test.ts";
+import { packets, prop, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { durableBrokers, numbers, payloads, persistent, publishAll, subscribed } from "../kit/streams-under-test.ts";
 import { eventually } from "./cluster-processes.ts";
 
@@ -94,4 +96,27 @@ it("an expired dead letter frees its space", async () => {
   }
   await eventually(async () => assert.equal((await publisher.publishAcked("jobs", "next")).reasonCode, 0));
   assert.equal((await publisher.publishAcked("kept", "next")).reasonCode, 0x97);
+});
+
+it("a missing queue, a QoS 0 worker and a second position are granted, and each is logged once", async () => {
+  const warnings: string[] = [];
+  const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
+  const destinations = { queues: { jobs: { filter } }, streams: { s: { filter } } };
+  await using admin = await startTestAdmin(
+    { durability: "local", data_dir: temporaryFolder("jobs"), shards: 1, ...destinations },
+    { logger },
+  );
+  const client = await RawClient.connected(admin, 5);
+  for (const each of [
+    "$stream/s",
+    "$stream/s/a",
+    "$queue/typo",
+    "$queue/jobs",
+    "$queue/jobs/a",
+    "$stream/s@earliest",
+  ]) {
+    assert.deepEqual((await client.subscribe(each, { qos: 0 })).reasonCodes, [0]);
+  }
+  const found = warnings.flatMap((message) => /no existing stream|QoS 0|second position/.exec(message) ?? []);
+  assert.deepEqual(found, ["no existing stream", "QoS 0", "second position"]);
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { startTestAdmin } from "../kit/admin-under-test.ts";
-import { type ConfigOverrides, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
+import { type ConfigOverrides, prop, RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
 import { akasa } from "./akasa-process.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -263,4 +263,29 @@ scenario("/health reports a queue for as long as it refuses publishers", async (
   await eventually(async () => assert.deepEqual(await warnings(), ["queue q: full; publishes are rejected"]));
   await statusOf(api, "DELETE /queues/q/messages");
   await eventually(async () => assert.equal(await warnings(), undefined));
+});
+
+scenario("SUBACK has the offset at which the history of a stream ends", async () => {
+  await using api = await startTestApi({ ...stored(), streams: { s: { filter: "#" } } });
+  await publishAll(api, "a", "b");
+  const client = await RawClient.connected(api.admin, 5);
+  assert.deepEqual((await client.subscribe("plain")).properties, []);
+  const { properties } = await client.subscribe("$stream/s@earliest");
+  assert.deepEqual(properties, [[prop.userProperty, ["akasa-next-offset", "2"]]]);
+});
+
+scenario("an explanation notes that a filter names no queue", async () => {
+  await using api = await startTestApi({ ...stored(), queues: { q: { filter: "#" } } });
+  const notesOf = async (topic: string): Promise<unknown> =>
+    (await api.json("/explain", { method: "POST", body: { clientId: "r", action: "subscribe", topic } }))["notes"];
+  assert.deepEqual([await notesOf("$queue/typo"), await notesOf("$queue/q")], [["noDestination"], []]);
+});
+
+scenario("an application can extend the deadline of a job until it acknowledges the job", async () => {
+  await using api = await startTestApi({ ...stored(), queues: { q: { filter: "#" } } });
+  await publishAll(api, "a");
+  for await (const job of api.admin.broker.consumeQueue("q")) {
+    assert.deepEqual([await job.extend(), await job.ack(), await job.extend()], [true, true, false]);
+    break;
+  }
 });

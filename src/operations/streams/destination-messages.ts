@@ -56,7 +56,7 @@ export class DestinationMessages {
     const hasRoom = (): boolean => offset < end && items.length < limit && bytes < payloadBytesMax;
     for (let reads = 0; reads < readsMax && hasRoom(); reads++) {
       const stored = await this.#lookup.read(found, access.read({ kind: "read", id: found.id, from: offset, filter }));
-      const page = new SharedPage(found.id, stored, 1, access);
+      const page = new SharedPage(found.id, stored, "single", access);
       // A stateless node may read from a replica that lags.
       if (page.end <= offset) break;
       skipped += Math.min(page.lost, end - offset);

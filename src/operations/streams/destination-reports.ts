@@ -26,9 +26,9 @@ interface List<Item> {
   readonly incomplete: boolean;
 }
 
-type Usage = Omit<DestinationUsage, "id">;
+type Usage = Required<Omit<DestinationUsage, "id">>;
 
-const unused: Usage = { consumers: 0, positionMin: Infinity, skipped: 0, isFull: false };
+const unused: Usage = { consumers: 0, positionMin: Infinity, skipped: 0, isFull: false, narrowedGaps: 0 };
 
 /** Reports the state of streams and queues, and their readers and workers. */
 export class DestinationReports {
@@ -190,12 +190,13 @@ export class DestinationReports {
     if (selected.length === 0) return { usages, incomplete: false };
     const ids = selected.map(({ destination }) => destination.id);
     const { parts, incomplete } = await this.#lookup.call("destinationUsage", ids);
-    for (const { id, consumers, positionMin, skipped, isFull } of parts.flat()) {
+    for (const { id, consumers, positionMin, skipped, isFull, narrowedGaps = 0 } of parts.flat()) {
       const sum = usages.get(id) ?? unused;
       usages.set(id, {
         consumers: sum.consumers + consumers,
         positionMin: Math.min(sum.positionMin, positionMin),
         skipped: sum.skipped + skipped,
+        narrowedGaps: sum.narrowedGaps + narrowedGaps,
         isFull: sum.isFull || isFull,
       });
     }
@@ -229,7 +230,13 @@ function usageOf(streams: Streams, id: number): Usage {
   let positionMin = Infinity;
   for (const { position } of readers.of(id)) positionMin = Math.min(positionMin, position);
   const consumers = readers.of(id).size + (pumps.get(id)?.workers.size ?? 0);
-  return { consumers, positionMin, skipped: readers.lost.get(id) ?? 0, isFull: streams.isFull(id) };
+  return {
+    consumers,
+    positionMin,
+    skipped: readers.lost.get(id) ?? 0,
+    isFull: streams.isFull(id),
+    narrowedGaps: readers.narrowedGaps.get(id) ?? 0,
+  };
 }
 
 async function extentsOf(
@@ -274,6 +281,7 @@ function streamReport(
     readers: usage.consumers,
     lagMax: lagOf(usage.positionMin, first, next),
     skipped: usage.skipped,
+    narrowedGaps: usage.narrowedGaps,
     corruptBlocks: extent.damagedBlocks,
     driftingNodes: driftingNodes(destination),
   };

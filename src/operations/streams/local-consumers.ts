@@ -199,6 +199,15 @@ export class LocalConsumers {
     return this.#committed();
   }
 
+  /** Returns false if the worker holds no message. */
+  extend(args: ConsumerArgs): boolean {
+    const consumer = this.#all.get(args.consumer);
+    if (!(consumer instanceof LocalWorker)) return false;
+    consumer.found.streams.access.loop.wake();
+    consumer.worker.extend();
+    return consumer.worker.held.size > 0;
+  }
+
   /** Returns true when the returned messages are durable. */
   async close({ consumer: key, abandoned }: CloseConsumerArgs): Promise<boolean> {
     const consumer = this.#all.get(key);

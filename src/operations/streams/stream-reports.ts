@@ -75,6 +75,8 @@ export interface StreamReport extends DestinationReport {
   readonly lagMax: number;
   /** Messages that were deleted or corrupt when a reader reached them, since startup. */
   readonly skipped: number;
+  /** How often a narrowed reader reached such messages. They do not count as skipped: their topics are unknown. */
+  readonly narrowedGaps: number;
   /** Found by this node since startup. */
   readonly corruptBlocks: number;
   /** Cluster nodes whose configurations have lower limits, which do not apply. */
@@ -110,6 +112,8 @@ export interface DestinationUsage {
   readonly consumers: number;
   /** Infinity without readers. */
   readonly positionMin: number;
+  /** Absent on a node of Akasa 0.2.0. */
+  readonly narrowedGaps?: number;
   /** True if a queue had no room for a message, and has not shrunk since. */
   readonly isFull: boolean;
   readonly skipped: number;

@@ -33,6 +33,7 @@ export const streamMetrics: readonly ReadMetric[] = [
     ["readers", "readers", "readers", "Connected readers of the stream."],
     ["reader_lag_max", "lagMax", "messages", "The highest lag of a connected reader of the stream."],
     ["skipped_total", "skipped", "messages", "Messages that were deleted or corrupt when a reader reached them."],
+    ["narrowed_gaps_total", "narrowedGaps", "gaps", "Times that a narrowed reader reached deleted messages."],
     ["corrupt_blocks", "corruptBlocks", "blocks", "Corrupt blocks of the stream that were found since startup."],
   ]),
   ...metricsOf<WorkQueueReport>("queue", ({ destinations }) => destinations?.queues, [
