@@ -383,3 +383,12 @@ it("deleted messages count as skipped only for a reader that wants all topics", 
   await site.pass();
   assert.deepEqual([received, site.readers.lost.get(id), site.readers.narrowedGaps.get(id)], [[[5], [5]], 5, 1]);
 });
+
+it("the first command in an empty queue wakes only its own worker", async () => {
+  await using site = await Site.queue();
+  for (let device = 0; device < 500; device++) site.worker(1, `cmd/${device}`);
+  await site.pass();
+  site.operations = 0;
+  site.publish("cmd/499");
+  assert.deepEqual([named(await site.take()), site.operations < 25], [["0#1"], true]);
+});

@@ -30,7 +30,7 @@ export class FilterGroups<Member> {
   }
 
   /** Returns the members that have exactly this filter. */
-  with(filter: TopicFilter | null): Iterable<Member> {
+  membersOf(filter: TopicFilter | null): Iterable<Member> {
     return filter === null ? this.#unfiltered : (this.#groups.get(filter)?.members ?? []);
   }
 

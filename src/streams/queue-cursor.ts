@@ -21,6 +21,12 @@ export class QueueCursor {
     }
   }
 
+  /** Call if the queue has no message before an offset. */
+  skipTo(offset: number): void {
+    this.from = Math.max(this.from, offset);
+    this.revisits.clear();
+  }
+
   /** Extends the range back to an offset, and over all offsets to revisit. */
   rewind(offset: number): void {
     this.to = Math.max(this.to, this.from);

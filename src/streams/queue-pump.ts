@@ -102,6 +102,7 @@ export class QueuePump {
   #counter = 0;
   #isRunning = false;
   #isFindingLapsed = false;
+  #hasRequestedIndex = false;
   /** Incremented by each change that can end a stall. */
   #wakes = 0;
   /** True if the last search reached the end of the queue. */
@@ -134,6 +135,7 @@ export class QueuePump {
     this.workers.add(worker);
     this.#byFilter.add(output.filter, worker);
     worker.cursor.to = this.#queue.status.next;
+    if (output.filter !== null && !this.#hasRequestedIndex) this.#requestIndex(output.filter);
     this.#announceLater();
     return worker;
   }
@@ -240,6 +242,12 @@ export class QueuePump {
     this.#reserved.flush();
   }
 
+  /** Until a filtered search has built the index, a new message has no notice and wakes all workers. */
+  #requestIndex(filter: TopicFilter): void {
+    this.#hasRequestedIndex = true;
+    this.#search({ filter, from: 0, limit: 1 }, []).catch((error: unknown) => this.#access.retryLater(error, () => {}));
+  }
+
   async #findLapsed(): Promise<void> {
     if (this.#isFindingLapsed) return;
     this.#isFindingLapsed = true;
@@ -295,6 +303,8 @@ export class QueuePump {
       this.#activate(worker);
     }
     for (const [offset, topic] of this.#notices) {
+      // A search can be ahead of the status. The notice for such a message is still to come.
+      if (offset >= this.#queue.status.next) continue;
       for (const worker of topic === null ? this.workers : this.#byFilter.matching(topic)) {
         worker.cursor.add(offset);
         this.#activate(worker);
@@ -309,18 +319,19 @@ export class QueuePump {
   #nextSearches(): Search[] {
     if (this.#access.isStopped || this.workers.size === 0) return [];
     this.#updateCursors();
-    if ((this.#queue.status.queue?.messages ?? 0) === 0) return [];
+    const { next, queue } = this.#queue.status;
     const leads = new Map<TopicFilter | null, QueueWorker>();
     for (const worker of this.#active) {
       if (leads.has(worker.output.filter)) continue;
       this.#active.delete(worker);
+      if (queue?.messages === 0) worker.cursor.skipTo(next);
       if (!worker.cursor.isEmpty && worker.output.room() > 0) leads.set(worker.output.filter, worker);
       if (leads.size === searchesMax) break;
     }
     const slots = this.#rivals.slots + 1;
     return Array.from(leads, ([filter, lead]) => {
       this.#active.add(lead);
-      const room = [...this.#byFilter.with(filter)].reduce((sum, { output }) => sum + output.room(), 0);
+      const room = [...this.#byFilter.membersOf(filter)].reduce((sum, { output }) => sum + output.room(), 0);
       // The spare candidates replace those that other shards claim first.
       const wanted = this.#foundNothing ? pageMessages : room * slots + 32;
       const limit = Math.min(wanted, Math.ceil(pageMessages / leads.size));
@@ -398,7 +409,7 @@ export class QueuePump {
 
   /** Returns the messages that a worker with room may have, and advances the cursors over the other messages. */
   #examine(page: QueuePage<AvailableMessage>, { filter, from, only }: Search, wakes: number): Candidate[] {
-    const ready = [...this.#byFilter.with(filter)].filter(({ output }) => output.room() > 0);
+    const ready = [...this.#byFilter.membersOf(filter)].filter(({ output }) => output.room() > 0);
     /** The first offset that each worker cannot pass. */
     const stops = new Map<QueueWorker, { readonly offset: number; readonly isUndecided: boolean }>();
     const candidates: Candidate[] = [];

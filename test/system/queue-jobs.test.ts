@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 import { silentLogger } from "../../src/base/mod.ts";
-import { startTestAdmin } from "../kit/admin-under-test.ts";
+import { createBroker } from "../../src/mod.ts";
 import { packets, prop, RawClient, temporaryFolder } from "../kit/mod.ts";
 import { durableBrokers, numbers, payloads, persistent, publishAll, subscribed } from "../kit/streams-under-test.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -102,11 +102,13 @@ it("a missing queue, a QoS 0 worker and a second position are granted, and each 
   const warnings: string[] = [];
   const logger = { ...silentLogger, warn: (message: string) => void warnings.push(message) };
   const destinations = { queues: { jobs: { filter } }, streams: { s: { filter } } };
-  await using admin = await startTestAdmin(
-    { durability: "local", data_dir: temporaryFolder("jobs"), shards: 1, ...destinations },
+  const listeners = { mqtt: { addr: "127.0.0.1:0" } };
+  await using broker = createBroker(
+    { listeners, durability: "local", data_dir: temporaryFolder("jobs"), shards: 1, ...destinations },
     { logger },
   );
-  const client = await RawClient.connected(admin, 5);
+  await broker.start();
+  const client = await RawClient.connected({ host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 }, 5);
   for (const each of [
     "$stream/s",
     "$stream/s/a",
@@ -117,6 +119,7 @@ it("a missing queue, a QoS 0 worker and a second position are granted, and each 
   ]) {
     assert.deepEqual((await client.subscribe(each, { qos: 0 })).reasonCodes, [0]);
   }
+  await client.disconnect();
   const found = warnings.flatMap((message) => /no existing stream|QoS 0|second position/.exec(message) ?? []);
   assert.deepEqual(found, ["no existing stream", "QoS 0", "second position"]);
 });

@@ -100,5 +100,5 @@ scenario("the documented MQTT.js worker repeats a job whose asynchronous handler
   const body = example("reference/topics/queue-workers.md", "js", "## MQTT.js");
   const code = `export default (mqtt, work) => { ${body}; return client; }`;
   const client: MqttClient = (await import(`data:text/javascript,${encodeURIComponent(code)}`)).default(mqtt, work);
-  assert.equal(await promise.finally(() => client.endAsync(true)), "job");
+  assert.equal(await promise.finally(() => void client.end(true)), "job");
 });
