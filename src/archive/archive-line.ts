@@ -273,6 +273,7 @@ const destinationFields = {
   filter: Type.String(),
   messagesMax: orNull(rangeOf(streamKeys.max_messages)),
   bytesMax: orNull(rangeOf(streamKeys.max_bytes)),
+  extraFilters: Type.Optional(Type.Array(Type.String(), { minItems: 1, maxItems: streamKeys.extra_filters.maxItems })),
   source: Type.Enum(["configuration", "api", "removed"]),
   nextOffset: offset,
 };

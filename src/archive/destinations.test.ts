@@ -28,6 +28,11 @@ const queue = {
   ...common,
   attemptsMax: 3,
   ackTimeoutSeconds: 5,
+  retryDelaySeconds: 0,
+  retryDelaySecondsMax: 9,
+  orderBy: "levels:1",
+  workerQosMin: 1,
+  deadLetterAgeSecondsMax: 60,
   whenFull: "refuse",
   totals: { acknowledged: 7, redelivered: 8, expired: 9 },
 };

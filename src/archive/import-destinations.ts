@@ -1,5 +1,10 @@
 import { isTenantName } from "../base/mod.ts";
-import { destinationFilterProblem, destinationNameProblem, destinationsMax } from "../config/mod.ts";
+import {
+  destinationFilterProblem,
+  destinationFilters,
+  destinationNameProblem,
+  destinationsMax,
+} from "../config/mod.ts";
 import { localName, tenantOf, type TopicFilter } from "../protocol/mod.ts";
 import {
   type ClockStep,
@@ -166,12 +171,15 @@ function definitionOf(line: StreamLine | QueueLine): DestinationDefinition {
   const ofName =
     tenant === undefined || isTenantName(tenant) ? destinationNameProblem(localName(name)) : "its tenant is invalid";
   if (ofName !== null) throw new Error(`invalid ${line.kind} name: ${ofName}`);
-  const ofFilter =
-    tenantOf(line.filter) === tenant
-      ? destinationFilterProblem(localName(line.filter))
-      : "expected the same tenant as in the name";
-  if (ofFilter !== null) throw new Error(`invalid ${line.kind} filter: ${ofFilter}`);
-  const common = { name, filter: line.filter as TopicFilter, messagesMax, bytesMax };
+  for (const filter of destinationFilters<string>(line)) {
+    const ofFilter =
+      tenantOf(filter) === tenant
+        ? destinationFilterProblem(localName(filter))
+        : "expected the same tenant as in the name";
+    if (ofFilter !== null) throw new Error(`invalid ${line.kind} filter: ${ofFilter}`);
+  }
+  const extras = line.extraFilters === undefined ? {} : { extraFilters: line.extraFilters };
+  const common = { name, filter: line.filter as TopicFilter, ...extras, messagesMax, bytesMax };
   if (line.kind === "stream") return { kind: "stream", ...common, ageSecondsMax: line.ageSecondsMax };
   const { source: _source, nextOffset: _nextOffset, totals: _totals, ...settings } = line;
   return { ...settings, ...common };

@@ -79,6 +79,7 @@ export type { ConfigWarning } from "./warnings.ts";
 export { durabilityLevels } from "./durability.ts";
 export {
   destinationFilterProblem,
+  destinationFilters,
   destinationNameProblem,
   destinationsMax,
   destinationsOf,

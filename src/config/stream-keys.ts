@@ -8,9 +8,18 @@ import type { Problem } from "./problem.ts";
 /** Maximum number of streams and queues together. Each stream keeps its newest block in memory. */
 export const destinationsMax = 1000;
 
+const extra_filters = {
+  type: "array",
+  items: { type: "string" },
+  maxItems: 15,
+  default: [],
+  description: "Further topic filters. A message that matches several filters is stored once.",
+} as const;
+
 /** The keys of a stream. */
 export const streamKeys = {
   filter: { type: "string", description: "Topic filter of the messages to keep." },
+  extra_filters,
   max_age_seconds: {
     type: ["integer", "null"],
     minimum: 1,
@@ -39,6 +48,7 @@ export const streamKeys = {
 /** The keys of a queue. */
 export const queueKeys = {
   filter: { type: "string", description: "Topic filter of the messages to queue." },
+  extra_filters,
   max_attempts: {
     type: "integer",
     minimum: 1,
@@ -116,6 +126,7 @@ export const queueKeys = {
 interface Limited {
   readonly name: string;
   readonly filter: TopicFilter;
+  readonly extraFilters?: readonly TopicFilter[];
   readonly messagesMax: number | null;
   readonly bytesMax: number | null;
 }
@@ -152,15 +163,17 @@ export function destinationFilterProblem(filter: string): string | null {
 /** Finds invalid names and filters. A name is `NAME` or `TENANT/NAME`. */
 export function destinationProblems(config: Config): Problem[] {
   const all = (["streams", "queues"] as const).flatMap((key) =>
-    Object.entries(config[key]).map(([name, { filter }]) => ({ path: [key, name], ...splitName(name), filter })),
+    Object.entries(config[key]).map(([name, settings]) => ({ path: [key, name], ...splitName(name), settings })),
   );
-  const problems = all.flatMap(({ path, tenant, name, filter }) => {
+  const problems = all.flatMap(({ path, tenant, name, settings }) => {
     const ofName =
       tenant === undefined || isTenantName(tenant) ? destinationNameProblem(name) : "expected NAME or TENANT/NAME";
-    const ofFilter = destinationFilterProblem(filter);
+    const ofFilter = destinationFilterProblem(settings.filter);
+    const ofExtras = (settings.extra_filters ?? []).flatMap((extra) => destinationFilterProblem(extra) ?? []);
     return [
       ...(ofName === null ? [] : [{ path, message: ofName }]),
       ...(ofFilter === null ? [] : [{ path: [...path, "filter"], message: ofFilter }]),
+      ...ofExtras.map((message) => ({ path: [...path, "extra_filters"], message })),
     ];
   });
   const path = all[0]?.path.slice(0, 1) ?? [];
@@ -184,6 +197,14 @@ export function destinationsOf({ streams, queues }: Pick<Config, "streams" | "qu
 export interface DestinationName {
   readonly tenant?: string | undefined;
   readonly name: string;
+}
+
+/** Returns all filters of a stream or queue. */
+export function destinationFilters<Filter>(definition: {
+  readonly filter: Filter;
+  readonly extraFilters?: readonly Filter[];
+}): Filter[] {
+  return [definition.filter, ...(definition.extraFilters ?? [])];
 }
 
 /** Converts valid settings. */
@@ -215,9 +236,11 @@ export function queueDefinition(name: DestinationName, settings: QueueConfig): D
 
 function namesOf(
   { tenant, name }: DestinationName,
-  { filter }: { readonly filter: string },
-): Pick<Limited, "name" | "filter"> {
-  return { name: qualified(tenant, name), filter: qualified(tenant, filter as TopicFilter) };
+  settings: StreamConfig | QueueConfig,
+): Pick<Limited, "name" | "filter" | "extraFilters"> {
+  const names = { name: qualified(tenant, name), filter: qualified(tenant, settings.filter as TopicFilter) };
+  const extraFilters = (settings.extra_filters ?? []).map((filter) => qualified(tenant, filter as TopicFilter));
+  return extraFilters.length === 0 ? names : { ...names, extraFilters };
 }
 
 function splitName(key: string): DestinationName {

@@ -254,12 +254,14 @@ export interface ApiSchemas {
   };
   readonly StreamSettings: {
     readonly filter: string;
+    readonly extraFilters?: readonly string[];
     readonly maxAgeSeconds?: number | null;
     readonly maxBytes?: number | null;
     readonly maxMessages?: number | null;
   };
   readonly QueueSettings: {
     readonly filter: string;
+    readonly extraFilters?: readonly string[];
     readonly maxAttempts?: number;
     readonly ackTimeoutSeconds?: number;
     readonly retryDelaySeconds?: number;
@@ -276,6 +278,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
     readonly source: "configuration" | "api" | "removed";
     readonly filter: string;
+    readonly extraFilters: readonly string[];
     readonly maxAgeSeconds: number | null;
     readonly maxBytes: number | null;
     readonly maxMessages: number | null;
@@ -320,6 +323,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
     readonly source: "configuration" | "api" | "removed";
     readonly filter: string;
+    readonly extraFilters: readonly string[];
     readonly maxAttempts: number;
     readonly ackTimeoutSeconds: number;
     readonly retryDelaySeconds: number;

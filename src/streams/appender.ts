@@ -1,3 +1,4 @@
+import { destinationFilters } from "../config/mod.ts";
 import { type TopicFilter, topicMatches } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import { type Appender, dropMessage, DropReason, type DropReports, PublishOutcome } from "../session/mod.ts";
@@ -47,7 +48,7 @@ export class DestinationAppender implements Appender {
     const queues = new Map<number, QueueUsage>();
     for (const known of all) {
       const { id, definition, declaredBy } = known.destination;
-      if (declaredBy?.length !== 0) filters.push([id, definition.filter]);
+      if (declaredBy?.length !== 0) for (const filter of destinationFilters(definition)) filters.push([id, filter]);
       if (definition.kind !== "queue") continue;
       const [messages, bytes] = known.status.queue?.appendedBy[this.#log.shardIndex ?? 0] ?? [0, 0];
       queues.set(id, this.#queues.get(id) ?? { known, messages, bytes, refusedBytes: 0 });
@@ -104,7 +105,7 @@ export class DestinationAppender implements Appender {
 
   #match(topic: Topic): void {
     const ids = this.#filters.filter(([, filter]) => topicMatches(filter, topic.name)).map(([id]) => id);
-    topic.destinations = ids.length === 0 ? none : ids;
+    topic.destinations = ids.length === 0 ? none : ids.length === 1 ? ids : [...new Set(ids)];
     topic.destinationsAt = this.#version;
   }
 

@@ -100,7 +100,8 @@ export class Readers {
   /** Counts and logs messages that a reader has missed. */
   overtaken({ options: { stream, clientId, filter }, offset }: StreamReader, messages: number): void {
     const { id, definition } = stream.destination;
-    const isNarrowed = filter !== null && filter !== definition.filter && localName(filter) !== "#";
+    const isWhole = filter === definition.filter && definition.extraFilters === undefined;
+    const isNarrowed = filter !== null && !isWhole && localName(filter) !== "#";
     if (isNarrowed) this.narrowedGaps.set(id, (this.narrowedGaps.get(id) ?? 0) + 1);
     else this.lost.set(id, (this.lost.get(id) ?? 0) + messages);
     const now = this.access.loop.now();

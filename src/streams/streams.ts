@@ -1,4 +1,5 @@
 import type { Random, Timer } from "../base/mod.ts";
+import { destinationFilters } from "../config/mod.ts";
 import { type ConnectionContext, forEachConnection } from "../connection/mod.ts";
 import { localName, tenantField, tenantOf, type TopicFilter } from "../protocol/mod.ts";
 import { quotasOf } from "../session/mod.ts";
@@ -260,7 +261,7 @@ export class Streams {
     const pending = this.#declared.filter(({ kind, name }) => this.destinations.find(kind, name) === null);
     this.#appender.define(
       all.values(),
-      pending.map(({ filter }) => filter),
+      pending.flatMap((definition) => destinationFilters(definition)),
     );
     // Another node may have deleted a destination that this node still declares.
     if (pending.length > 0)

@@ -289,3 +289,14 @@ scenario("an application can extend the deadline of a job until it acknowledges 
     break;
   }
 });
+
+scenario("a stream or queue with several filters stores each matching message once", async () => {
+  await using api = await startTestApi({ ...stored(), queues: { q: { filter: "a/#", extra_filters: ["+/1", "b"] } } });
+  const words = "streams create s --filter a/# --extra-filters +/1 --extra-filters b".split(" ");
+  await akasa(...words, "--url", api.admin.url, "--key", api.keys.admin).finished;
+  assert.equal(await statusOf(api, "PUT /streams/s", { filter: "a", extraFilters: ["$akasa-tenant/#"] }), 400);
+  await publishAll(api, "a/1", "b", "c", "c/1");
+  for (const path of ["/streams/s/messages", "/queues/q/messages"]) {
+    assert.deepEqual(await fieldsOf(api, path, "topic"), ["a/1", "b", "c/1"]);
+  }
+});

@@ -35,6 +35,7 @@ export function DestinationPane({ item, onChange, onClose }: PaneProps) {
     [labels.limits, limitsOf(item)],
     [labels.oldest, item.kind === "stream" && timeOf(item.oldestTime)],
     [labels.newest, item.kind === "stream" && timeOf(item.newestTime)],
+    [labels.settings.extraFilters, item.extraFilters.length > 0 && item.extraFilters.join(" · ")],
     [labels.settings.orderBy, item.kind === "queue" && (item.orderBy ?? false)],
     [labels.settings.whenFull, item.kind === "queue" && labels.whenFull[item.whenFull]],
   ];

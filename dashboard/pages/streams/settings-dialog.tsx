@@ -84,11 +84,13 @@ function settingFields(kind: Kind, values: Values): Record<string, RequestField>
     return { [key]: { title: labels.settings[key], placeholder, description } };
   };
   const filter = { title: labels.filter, placeholder: kind === "stream" ? "plant/#" : "jobs/#" };
+  const extraFilters = { title: labels.settings.extraFilters };
   const limits = { ...number("maxBytes", bytes), ...number("maxMessages") };
-  if (kind === "stream") return { filter, ...number("maxAgeSeconds", duration), ...limits };
+  if (kind === "stream") return { filter, extraFilters, ...number("maxAgeSeconds", duration), ...limits };
   const whenFull = { title: labels.settings.whenFull, enumTitles: labels.whenFull, isRequired: true };
   return {
     filter,
+    extraFilters,
     ...number("maxAttempts"),
     ...number("ackTimeoutSeconds", duration),
     ...number("retryDelaySeconds", duration),

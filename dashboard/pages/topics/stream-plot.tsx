@@ -29,7 +29,8 @@ export async function streamsOf(topic: string, tenant: string | null): Promise<r
   const { items } = await call<Listed<ApiSchemas["Stream"]>>(inTenant("streams", tenant));
   const rank = ({ source, oldestTime }: Stream): string => `${Number(source === "removed")} ${oldestTime ?? "z"}`;
   return items
-    .filter((stream) => tenantOf(stream) === tenant && matchesTopic(stream.filter, topic))
+    .filter((stream) => tenantOf(stream) === tenant)
+    .filter(({ filter, extraFilters }) => [filter, ...extraFilters].some((each) => matchesTopic(each, topic)))
     .map((stream) => ({ ...stream, kind: "stream" as const }))
     .toSorted((one, other) => rank(one).localeCompare(rank(other)));
 }

@@ -1,7 +1,7 @@
 // The subcommands that `akasa streams` and `akasa queues` have in common.
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { formatSize, nameInProxiedPath } from "../../base/mod.ts";
-import { destinationNameProblem, queueKeys, streamKeys } from "../../config/mod.ts";
+import { destinationFilters, destinationNameProblem, queueKeys, streamKeys } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
 import { confirm } from "../confirm.ts";
@@ -17,7 +17,7 @@ interface Key {
   readonly description: string;
   readonly type?: string | readonly string[];
   readonly enum?: readonly string[];
-  readonly default?: string | number | null;
+  readonly default?: string | number | null | readonly [];
 }
 
 interface PurgeOptions extends ApiOptions {
@@ -122,7 +122,12 @@ export function addDestinationCommands<Item extends Destination>(
   addDestinationOptions(list).action((options: ApiOptions) =>
     printList<Item>(options, `/${kind}s`, {
       head: [kind.toUpperCase(), "FILTER", "SOURCE", ...head],
-      rowOf: (item) => [nameWithTenant(item.name, item.tenant), safeText(item.filter), item.source, ...rowOf(item)],
+      rowOf: (item) => [
+        nameWithTenant(item.name, item.tenant),
+        safeText(destinationFilters(item).join(" ")),
+        item.source,
+        ...rowOf(item),
+      ],
     }),
   );
   const show = namedCommand(parent, "show", `Show the settings and the state of a ${kind}.`);
@@ -208,8 +213,14 @@ function addDefine(parent: Command, kind: Kind, action: "create" | "update"): vo
 function optionOf(name: string, key: Key, action: "create" | "update"): Option {
   const flag = `--${name.replaceAll("_", "-")}`;
   const text = key.description.replace("null:", `${none}:`);
-  const help = action === "create" && key.default !== undefined ? `${text} Default: ${key.default ?? none}.` : text;
+  const help =
+    action === "create" && key.default !== undefined ? `${text} Default: ${String(key.default ?? "") || none}.` : text;
   if (key.enum !== undefined) return new Option(`${flag} <choice>`, help).choices(key.enum);
+  if (key.type === "array") {
+    const collect = (value: string, others: readonly string[] = []): string[] =>
+      value === none ? [] : [...others, value];
+    return new Option(`${flag} <filter>`, `${help} May be repeated; ${none} removes them.`).argParser(collect);
+  }
   if (key.type === "string") return new Option(`${flag} <${name}>`, help).makeOptionMandatory(action === "create");
   if (key.type?.includes("string") === true) return new Option(`${flag} <key>`, help);
   const mayBeNone = key.type?.includes("null") === true;

@@ -19,7 +19,7 @@ export function settingsOf(body: object): object {
 interface Key {
   readonly description: string;
   readonly enum?: readonly string[];
-  readonly default?: string | number | null;
+  readonly default?: string | number | null | readonly [];
   readonly unit?: string;
 }
 
@@ -28,7 +28,7 @@ function settingFields(keys: Readonly<Record<string, Key>>, use: "request" | "re
     const { default: fallback, unit: _, ...rest } = definition;
     const schema = rest.enum === undefined ? rest : { type: "string", ...rest };
     if (use === "response" || fallback === undefined) return [camelCase(key), Type.Unsafe(schema)];
-    const description = `${schema.description} Default: ${fallback}.`;
+    const description = `${schema.description} Default: ${String(fallback) || "none"}.`;
     return [camelCase(key), Type.Optional(Type.Unsafe({ ...schema, description }))];
   });
   return Object.fromEntries(fields);

@@ -152,6 +152,7 @@ export class DestinationChanges {
     if (before === null && streams.destinations.all.size >= destinationsMax) {
       throw new OperationFailure("limit", `a broker can have at most ${destinationsMax} streams and queues`);
     }
+    if ("extraFilters" in definition) await lookup.requireUpgrade(streams, "extra_filters");
     if ("orderBy" in definition) await lookup.requireUpgrade(streams, "order_by");
     const condition = checkQuota(streams, definition, args.settings);
     // Lower limits are the way to free space in a store that is full.
@@ -248,6 +249,12 @@ function check({ name, settings }: DefineArgs<{ readonly filter: string }>, keys
 function expectationOf({ type, enum: names, pattern, minimum = 0, maximum = 0 }: Key, value: unknown): string | null {
   if (names !== undefined) return names.some((name) => name === value) ? null : `one of ${names.join(", ")}`;
   if (value === null && type?.includes("null") === true) return null;
+  if (type === "array") {
+    const { maxItems } = streamKeys.extra_filters;
+    if (!Array.isArray(value) || value.length > maxItems) return `a list of at most ${maxItems} topic filters`;
+    const problems = value.flatMap((each) => destinationFilterProblem(typeof each === "string" ? each : "") ?? []);
+    return problems[0]?.replace(/^expected /, "") ?? null;
+  }
   if (pattern !== undefined) {
     return typeof value === "string" && new RegExp(pattern).test(value) ? null : `a string that matches ${pattern}`;
   }

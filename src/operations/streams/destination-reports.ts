@@ -268,6 +268,7 @@ function streamReport(
     ...identityOf(destination),
     settings: {
       filter: localName(definition.filter),
+      extra_filters: (definition.extraFilters ?? []).map((filter) => localName(filter)),
       max_age_seconds: definition.ageSecondsMax,
       max_bytes: definition.bytesMax,
       max_messages: definition.messagesMax,
@@ -297,6 +298,7 @@ function queueReport({ destination, status: { next, queue } }: KnownDestination,
     ...identityOf(destination),
     settings: {
       filter: localName(definition.filter),
+      extra_filters: (definition.extraFilters ?? []).map((filter) => localName(filter)),
       max_attempts: definition.attemptsMax,
       ack_timeout_seconds: definition.ackTimeoutSeconds,
       retry_delay_seconds: definition.retryDelaySeconds ?? queueKeys.retry_delay_seconds.default,

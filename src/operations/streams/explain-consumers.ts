@@ -1,4 +1,5 @@
 // The parts of explanations that concern `$stream` and `$queue` filters.
+import { destinationFilters } from "../../config/mod.ts";
 import {
   type Address,
   localName,
@@ -47,7 +48,8 @@ export async function consumersOf(
     if (found === null) return [];
     const { definition, declaredBy } = found.destination;
     const passes = found.filter === null || topicMatches(qualified(tenant, found.filter as TopicFilter), topic);
-    return passes && declaredBy?.length !== 0 && topicMatches(definition.filter, topic) ? [{ ...found, text }] : [];
+    const isStored = destinationFilters(definition).some((filter) => topicMatches(filter, topic));
+    return passes && declaredBy?.length !== 0 && isStored ? [{ ...found, text }] : [];
   });
 }
 

@@ -5,6 +5,8 @@ interface CommonDefinition {
   /** Qualified if the destination belongs to a tenant, like {@link filter}. Unique among destinations of one kind. */
   readonly name: string;
   readonly filter: TopicFilter;
+  /** Absent if there are none. */
+  readonly extraFilters?: readonly TopicFilter[];
   /** Null: no limit. */
   readonly messagesMax: number | null;
   /** Counts topics, properties and payloads, and some bytes of overhead per message. Null: no limit. */

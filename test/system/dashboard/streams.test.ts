@@ -194,3 +194,18 @@ scenario("streams with the same name in different tenants stay apart", async () 
   await page.getByText("max 200 · 1 value").waitFor();
   assert.deepEqual(dashboard.errors, []);
 });
+
+scenario("editing a queue keeps its other settings", async () => {
+  await using api = await startTestApi(stored());
+  const body = { filter: "a", extraFilters: ["b", "c,d"], orderBy: "levels:1", retryDelaySeconds: 0, minWorkerQos: 1 };
+  const before = await api.json("/queues/q", { method: "PUT", body });
+  await using dashboard = await openAs(api, "admin", "streams");
+  const { page } = dashboard;
+  await page.getByRole("link", { name: "q", exact: true }).click();
+  await button(page, "Edit").click();
+  await page.getByLabel("Maximum attempts").fill("4321");
+  assert.deepEqual(await dashboard.faults(), []);
+  await confirmDialog(page, "Save");
+  await page.getByText("4,321").waitFor();
+  assert.deepEqual(await api.json("/queues/q"), { ...before, maxAttempts: 4321 });
+});
