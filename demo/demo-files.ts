@@ -88,7 +88,15 @@ export function writeDemoFiles(folder: string, { mqttPort, httpPort, settings, h
     flows_dir: join(folder, "flows"),
     rules_dir: join(folder, "rules"),
     streams: { [scene.stream.name]: { filter: scene.stream.filter, max_age_seconds: 86_400, max_bytes: 5_000_000 } },
-    queues: { [scene.queue.name]: { filter: scene.queue.topic, max_attempts: 3, max_messages: 1000 } },
+    queues: {
+      [scene.queue.name]: {
+        filter: scene.queue.topic,
+        max_attempts: 3,
+        retry_delay_seconds: 0,
+        min_worker_qos: 1,
+        max_messages: 1000,
+      },
+    },
     ...settings,
   };
   return {

@@ -108,7 +108,10 @@ it("a missing queue, a QoS 0 worker and a second position are granted, and each 
     { logger },
   );
   await broker.start();
-  const client = await RawClient.connected({ host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0 }, 5);
+  const client = await RawClient.connected(
+    { host: "127.0.0.1", port: broker.listeners[0]?.port ?? 0, adopt: () => {} },
+    5,
+  );
   for (const each of [
     "$stream/s",
     "$stream/s/a",

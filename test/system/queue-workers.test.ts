@@ -60,7 +60,7 @@ scenario("workQueue keeps a job that runs longer than the timeout", async () => 
 scenario("akasa queues work passes the payload on standard input, retries a failure, and reconnects", async () => {
   await using broker = await withJobs(["$(one)", "hang"]);
   const script =
-    'job=$(cat); echo "$AKASA_TOPIC $job $AKASA_ATTEMPT"; case $job$AKASA_ATTEMPT in hang1) sleep 50;; *1) exit 3;; esac';
+    'job=$(cat); echo "$JOB_TOPIC $job $JOB_ATTEMPT"; case $job$JOB_ATTEMPT in hang1) sleep 50;; *1) exit 3;; esac';
   await using worker = work(broker, "-i", "w", "--", "sh", "-c", script);
   for (const line of [/^jobs\/a \$\(one\) 1$/, /\(one\) 2$/, /hang 1$/]) await worker.line(line);
   await RawClient.connected(broker, 5, { clientId: "w" });

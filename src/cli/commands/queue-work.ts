@@ -16,7 +16,7 @@ interface WorkOptions extends ClientOptions {
 }
 
 const more = `
-The command runs without a shell, and gets the payload on standard input. AKASA_TOPIC, AKASA_OFFSET and AKASA_ATTEMPT
+The command runs without a shell, and gets the payload on standard input. JOB_TOPIC, JOB_OFFSET and JOB_ATTEMPT
 are in its environment. Exit code 0 acknowledges the job; any other exit is a failed attempt. SIGINT or SIGTERM stops
 the worker after the running job, and a second signal kills that job.
 
@@ -65,9 +65,9 @@ function run(
   const { promise, resolve, reject } = Promise.withResolvers<void>();
   const env = {
     ...process.env,
-    AKASA_TOPIC: job.topic,
-    AKASA_OFFSET: `${job.offset}`,
-    AKASA_ATTEMPT: `${job.attempt}`,
+    JOB_TOPIC: job.topic,
+    JOB_OFFSET: `${job.offset}`,
+    JOB_ATTEMPT: `${job.attempt}`,
   };
   // In its own process group, the job is not interrupted by Ctrl-C, and can be killed with its children.
   const detached = process.platform !== "win32";

@@ -25,7 +25,7 @@ export interface StreamDefinition extends CommonDefinition {
 /** The limits of a stream. */
 export type StreamLimits = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
 
-/** The settings of a queue. Its limits include its dead letters. An optional setting is absent if it has its default. */
+/** The settings of a queue. Its limits include its dead letters. Optional settings omit their defaults. */
 export interface QueueDefinition extends CommonDefinition {
   readonly kind: "queue";
   readonly attemptsMax: number;

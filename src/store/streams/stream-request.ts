@@ -124,7 +124,7 @@ interface Reads {
     QueueRange & { readonly includesClaimed?: boolean; readonly search?: WorkerSearch },
     QueuePage<AvailableMessage> | null,
   ];
-  /** Returns the messages that a claim holds, each with the number of this attempt. A blocked message must be released. */
+  /** Returns the messages that a claim holds, each with the number of this attempt. Release blocked messages. */
   granted: [
     { readonly id: number; readonly slot: number; readonly claim: number; readonly offsets: readonly number[] },
     readonly (readonly [offset: number, attempt: number, isBlocked: boolean])[] | null,

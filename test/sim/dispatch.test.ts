@@ -1,20 +1,20 @@
 // Runs workers and readers on a real store with a manual clock, and counts what they cost.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
-import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger, systemClock } from "../base/mod.ts";
-import { type QueueConfig, queueDefinition, streamDefinition } from "../config/mod.ts";
-import { type TopicFilter, topicName } from "../protocol/mod.ts";
-import { noVisitor } from "../store/contract/journal-kind.ts";
-import { DiskStore } from "../store/folder/disk-store.ts";
-import { type DestinationDefinition, Publication, type QueueStatus, type ReadStreams } from "../store/mod.ts";
-import { LocalJournal } from "../store/writer/local-journal.ts";
-import { Destinations, type KnownDestination } from "./destinations.ts";
-import { type PumpDependencies, QueuePump } from "./queue-pump.ts";
-import type { QueueDelivery, QueueWorker } from "./queue-worker.ts";
-import { Readers } from "./readers.ts";
-import { StreamAccess } from "./stream-access.ts";
-import type { StreamOutput } from "./stream-reader.ts";
+import { temporaryFolder } from "../kit/temporary-folder.ts";
+import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
+import { type QueueConfig, queueDefinition, streamDefinition } from "../../src/config/mod.ts";
+import { type TopicFilter, topicName } from "../../src/protocol/mod.ts";
+import { noVisitor } from "../../src/store/contract/journal-kind.ts";
+import { DiskStore } from "../../src/store/folder/disk-store.ts";
+import { type DestinationDefinition, Publication, type QueueStatus, type ReadStreams } from "../../src/store/mod.ts";
+import { LocalJournal } from "../../src/store/writer/local-journal.ts";
+import { Destinations, type KnownDestination } from "../../src/streams/destinations.ts";
+import { type PumpDependencies, QueuePump } from "../../src/streams/queue-pump.ts";
+import type { QueueDelivery, QueueWorker } from "../../src/streams/queue-worker.ts";
+import { Readers } from "../../src/streams/readers.ts";
+import { StreamAccess } from "../../src/streams/stream-access.ts";
+import type { StreamOutput } from "../../src/streams/stream-reader.ts";
 
 const id = 1;
 
