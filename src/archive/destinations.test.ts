@@ -20,7 +20,14 @@ const message = {
   arrived: time,
   publisher: "p",
 };
-const common = { filter: "#", messagesMax: null, bytesMax: null, source: "api", nextOffset: 10_000 };
+const common = {
+  filter: "#",
+  extraFilters: ["$SYS/#"],
+  messagesMax: null,
+  bytesMax: null,
+  source: "api",
+  nextOffset: 10_000,
+};
 const stream = { kind: "stream", name: "s", ...common, ageSecondsMax: null };
 const queue = {
   kind: "queue",

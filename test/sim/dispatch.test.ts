@@ -392,3 +392,20 @@ it("the first command in an empty queue wakes only its own worker", async () => 
   site.publish("cmd/499");
   assert.deepEqual([named(await site.take()), site.operations < 25], [["0#1"], true]);
 });
+
+for (const order_by of [null, "topic"]) {
+  it(`with order_by ${order_by}, the jobs beyond the memory limit of the index are delivered`, async () => {
+    await using site = await Site.queue({ order_by });
+    site.worker(1000, "a/#");
+    await site.pass();
+    for (let key = 0; key < 130; key++) site.publish(`a/${key}${"/".repeat(2000)}`, 2);
+    const rounds: number[][] = [];
+    for (let jobs = await site.take(); jobs.length > 0; jobs = await site.take()) {
+      rounds.push(jobs.map(({ offset }) => offset));
+      for (const job of jobs) job.worker.settle(job, null);
+    }
+    const roundOf = (offset: number): number => rounds.findIndex((round) => round.includes(offset));
+    assert.deepEqual([rounds.flat().length, site.status.messages, rounds.length > 2], [260, 0, order_by !== null]);
+    for (let key = 0; order_by !== null && key < 130; key++) assert.ok(roundOf(2 * key) < roundOf(2 * key + 1));
+  });
+}

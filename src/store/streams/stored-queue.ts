@@ -106,6 +106,11 @@ export class StoredWorkQueue {
     this.committed = this.#status();
   }
 
+  /** Estimated memory of the index. */
+  get indexBytes(): number {
+    return this.#indexer?.index.bytes ?? 0;
+  }
+
   configure(settings: Settings): void {
     if (settings.orderBy !== this.#settings.orderBy) this.#indexer = null;
     this.#settings = settings;
@@ -349,8 +354,8 @@ export class StoredWorkQueue {
 
   async #index(source: QueueSource): Promise<QueueIndex> {
     for (;;) {
-      const indexer = (this.#indexer ??= new QueueIndexer(this.id, this.#settings.orderBy, this.#claimed));
-      await indexer.fill(source);
+      const indexer = (this.#indexer ??= new QueueIndexer(this.id, this.#settings.orderBy, this.#claimed, source));
+      await indexer.fill();
       if (indexer === this.#indexer) return indexer.index;
     }
   }

@@ -146,7 +146,8 @@ describe("retention", () => {
     await site.run({ kind: "define", definition: streamOf({ messagesMax: 100 }), now: site.now });
     await site.start();
     await site.append(2);
-    assert.deepEqual([await site.range(), (await site.timestamps()).length], [[9, 12], 3]);
+    const page = await site.journal.readStreams({ kind: "read", id, from: 0, filter: null });
+    assert.deepEqual([await site.range(), page?.start], [[9, 12], 9]);
   });
 
   it("applies a limit that an unlimited stream gets later", async () => {

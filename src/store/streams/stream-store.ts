@@ -172,7 +172,11 @@ export class StreamStore {
     const data = this.#catalog.committed.get(request.id)?.data;
     const [stream, queue] = [data instanceof StoredStream ? data : null, data instanceof StoredWorkQueue ? data : null];
     const { database, time } = this.#dependencies;
-    const source: QueueSource = { database, between: (run) => this.#betweenCommits(run) };
+    const source: QueueSource = {
+      database,
+      between: (run) => this.#betweenCommits(run),
+      indexBytes: () => this.#indexBytes(),
+    };
     switch (request.kind) {
       case "read":
         return stream && stream.read(request.from, request.filter);
@@ -191,6 +195,12 @@ export class StreamStore {
       case "deadLetters":
         return queue && queue.deadLetters(database, request);
     }
+  }
+
+  #indexBytes(): number {
+    let bytes = 0;
+    for (const { data } of this.#catalog.entries) if (data instanceof StoredWorkQueue) bytes += data.indexBytes;
+    return bytes;
   }
 
   async #watch(after: number, noticesAfter = -1): Promise<StreamChanges> {
