@@ -8,18 +8,16 @@ import type { Problem } from "./problem.ts";
 /** Maximum number of streams and queues together. Each stream keeps its newest block in memory. */
 export const destinationsMax = 1000;
 
-const extra_filters = {
-  type: "array",
-  items: { type: "string" },
-  maxItems: 15,
-  default: [],
-  description: "Further topic filters. A message that matches several filters is stored once.",
-} as const;
-
 /** The keys of a stream. */
 export const streamKeys = {
   filter: { type: "string", description: "Topic filter of the messages to keep." },
-  extra_filters,
+  extra_filters: {
+    type: "array",
+    items: { type: "string" },
+    maxItems: 15,
+    default: [],
+    description: "Further topic filters. A message that matches several filters is stored once.",
+  },
   max_age_seconds: {
     type: ["integer", "null"],
     minimum: 1,
@@ -48,7 +46,13 @@ export const streamKeys = {
 /** The keys of a queue. */
 export const queueKeys = {
   filter: { type: "string", description: "Topic filter of the messages to queue." },
-  extra_filters,
+  extra_filters: {
+    type: "array",
+    items: { type: "string" },
+    maxItems: 15,
+    default: [],
+    description: "Further topic filters. A message that matches several filters is stored once.",
+  },
   max_attempts: {
     type: "integer",
     minimum: 1,
