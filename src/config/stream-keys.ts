@@ -13,7 +13,7 @@ export const streamKeys = {
   filter: { type: "string", description: "Topic filter of the messages to keep." },
   extra_filters: {
     type: "array",
-    items: { type: "string" },
+    items: { type: "string", description: "A topic filter." },
     maxItems: 15,
     default: [],
     description: "Further topic filters. A message that matches several filters is stored once.",
@@ -48,7 +48,7 @@ export const queueKeys = {
   filter: { type: "string", description: "Topic filter of the messages to queue." },
   extra_filters: {
     type: "array",
-    items: { type: "string" },
+    items: { type: "string", description: "A topic filter." },
     maxItems: 15,
     default: [],
     description: "Further topic filters. A message that matches several filters is stored once.",
@@ -173,7 +173,8 @@ export function destinationProblems(config: Config): Problem[] {
     const ofName =
       tenant === undefined || isTenantName(tenant) ? destinationNameProblem(name) : "expected NAME or TENANT/NAME";
     const ofFilter = destinationFilterProblem(settings.filter);
-    const ofExtras = (settings.extra_filters ?? []).flatMap((extra) => destinationFilterProblem(extra) ?? []);
+    const extras: readonly string[] = settings.extra_filters ?? [];
+    const ofExtras = extras.flatMap((extra) => destinationFilterProblem(extra) ?? []);
     return [
       ...(ofName === null ? [] : [{ path, message: ofName }]),
       ...(ofFilter === null ? [] : [{ path: [...path, "filter"], message: ofFilter }]),

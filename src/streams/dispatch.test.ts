@@ -1,20 +1,18 @@
 // Runs workers and readers on a real store with a manual clock, and counts what they cost.
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { temporaryFolder } from "../kit/temporary-folder.ts";
-import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger, systemClock } from "../../src/base/mod.ts";
-import { type QueueConfig, queueDefinition, streamDefinition } from "../../src/config/mod.ts";
-import { type TopicFilter, topicName } from "../../src/protocol/mod.ts";
-import { noVisitor } from "../../src/store/contract/journal-kind.ts";
-import { DiskStore } from "../../src/store/folder/disk-store.ts";
-import { type DestinationDefinition, Publication, type QueueStatus, type ReadStreams } from "../../src/store/mod.ts";
-import { LocalJournal } from "../../src/store/writer/local-journal.ts";
-import { Destinations, type KnownDestination } from "../../src/streams/destinations.ts";
-import { type PumpDependencies, QueuePump } from "../../src/streams/queue-pump.ts";
-import type { QueueDelivery, QueueWorker } from "../../src/streams/queue-worker.ts";
-import { Readers } from "../../src/streams/readers.ts";
-import { StreamAccess } from "../../src/streams/stream-access.ts";
-import type { StreamOutput } from "../../src/streams/stream-reader.ts";
+import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
+import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger } from "../base/mod.ts";
+import { type QueueConfig, queueDefinition, streamDefinition } from "../config/mod.ts";
+import { type TopicFilter, topicName } from "../protocol/mod.ts";
+import { restoredJournal } from "../store/contract/restored-journal.ts";
+import { type DestinationDefinition, Publication, type QueueStatus, type ReadStreams } from "../store/mod.ts";
+import { Destinations, type KnownDestination } from "./destinations.ts";
+import { type PumpDependencies, QueuePump } from "./queue-pump.ts";
+import type { QueueDelivery, QueueWorker } from "./queue-worker.ts";
+import { Readers } from "./readers.ts";
+import { StreamAccess } from "./stream-access.ts";
+import type { StreamOutput } from "./stream-reader.ts";
 
 const id = 1;
 
@@ -33,7 +31,7 @@ class Site implements AsyncDisposable {
   pump!: QueuePump;
   readers!: Readers;
   readonly #path = temporaryFolder("dispatch");
-  #journal!: LocalJournal;
+  #journal!: Awaited<ReturnType<typeof restoredJournal>>;
   #running = 0;
   #steps = 0;
 
@@ -51,10 +49,8 @@ class Site implements AsyncDisposable {
 
   async start(definition: DestinationDefinition): Promise<this> {
     const { clock } = this;
-    const services = { clock, pace: systemClock, logger: silentLogger };
-    const journal = new LocalJournal(await DiskStore.open(this.#path), { storeBytesMax: 1e12 }, services);
+    const journal = await restoredJournal(this.#path, clock);
     this.#journal = journal;
-    await journal.restore(noVisitor);
     const loop = { now: () => clock.now(), after: clock.after.bind(clock), wake: () => void this.#steps++ };
     const read: ReadStreams = async (request) => {
       if (request.kind === "watch") return journal.readStreams(request);
