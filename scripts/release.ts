@@ -4,6 +4,7 @@ import { parseArgs } from "node:util";
 import { writeBillOfMaterials } from "./release/bill-of-materials.ts";
 import { writeChecksums } from "./release/checksums.ts";
 import { buildContainerImage } from "./release/container-image.ts";
+import { buildEtcdArchive } from "./release/etcd-programs.ts";
 import { buildHomeAssistantAddOn } from "./release/home-assistant.ts";
 import { buildNpmPackage } from "./release/npm-package.ts";
 import { Parts } from "./release/parts.ts";
@@ -16,7 +17,8 @@ Builds the release artifacts into release/, with checksums and a bill of materia
 except the image:
   npm              the package for npm, pnpm and yarn; with a native transport for Linux (x64, arm64, glibc, musl)
   binary           akasa-linux-x64 (or arm64 on such a host): a self-contained executable
-  deb              the Debian package for this architecture
+  etcd             etcd for cluster nodes that use the npm package or the executable; needs Go
+  deb              the Debian package for this architecture, with etcd; needs Go
   home-assistant   the Home Assistant add-on for this architecture
   image            the container image; needs Podman and mmdebstrap
 `;
@@ -24,6 +26,7 @@ except the image:
 /** The release targets. */
 const targets = {
   npm: async ({ output, packageFolder }: Parts) => buildNpmPackage(output, await packageFolder),
+  etcd: async ({ output, etcdFolder }: Parts) => buildEtcdArchive(output, await etcdFolder),
   deb: ({ debianPackage }: Parts) => debianPackage,
   binary: async ({ output, applicationFolder }: Parts) => buildSingleExecutable(output, await applicationFolder),
   "home-assistant": async ({ output, debianPackage }: Parts) => buildHomeAssistantAddOn(output, await debianPackage),

@@ -57,6 +57,7 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
     "src/flow/sinks/{databases,influxdb,kafka,mqtt-driver,servers}.test.ts",
     "src/flow/sinks/database-access.test.ts",
     "src/cli/mosquitto/dynamic-security.test.ts",
+    "src/cluster/etcd/etcd-process.test.ts",
     "src/cluster/node/unready-reason.test.ts",
     "src/store/engine/quota.test.ts",
   ],

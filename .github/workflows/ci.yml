@@ -25,4 +25,9 @@ jobs:
         with:
           # The upgrade test runs the last release.
           fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          # Builds etcd.
+          go-version: "1.26"
+          cache: false
       - run: bash .ci/run

@@ -2,7 +2,8 @@
 #   docker build -f packaging/container/Dockerfile -t akasa .
 ARG BASE=debian:bookworm-slim
 FROM $BASE
-# A cluster node runs etcd as a child process. policy-rc.d keeps the packages from starting their services.
+# Akasa's package includes the current etcd. Debian's etcd 3.4 is for clusters that have not upgraded etcd yet.
+# policy-rc.d keeps the packages from starting their services.
 RUN --mount=type=bind,source=release,target=/release \
     useradd --system --user-group --uid 1883 --home-dir /var/lib/akasa --shell /usr/sbin/nologin akasa && \
     install -d -o akasa /var/cache/akasa && \

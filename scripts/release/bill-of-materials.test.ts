@@ -15,7 +15,7 @@ it("the bill of materials lists the libraries of the broker and the dashboard, b
   writeBillOfMaterials(folder);
   const text = readFileSync(join(folder, `akasa-${version()}.cdx.json`), "utf8");
   const names = new Set((JSON.parse(text) as { components: { name: string }[] }).components.map(({ name }) => name));
-  const contained = ["fastify", "node", "preact", "uplot", "@lezer/common", "@fontsource-variable/inter"];
+  const contained = ["fastify", "node", "etcd", "preact", "uplot", "@lezer/common", "@fontsource-variable/inter"];
   assert.deepEqual(
     [...contained, "vite", "typescript"].filter((name) => names.has(name)),
     contained,

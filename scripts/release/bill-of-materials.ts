@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { dashboardPackages } from "../build-dashboard.ts";
+import { etcdModule, etcdReleases } from "./etcd-programs.ts";
 import { packagesInside, readLock } from "./package-places.ts";
 import { run, sourceTime, version } from "./run.ts";
 
@@ -31,6 +32,7 @@ export function writeBillOfMaterials(folder: string): void {
   for (const component of bill.components) {
     component.properties = component.properties.filter(({ name }) => name !== "cdx:npm:package:development");
   }
+  bill.components.push(...etcdReleases.map(etcdComponent));
   bill.dependencies = bill.dependencies
     .filter(({ ref }) => inside.has(ref))
     .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((needed) => inside.has(needed)) }));
@@ -42,6 +44,18 @@ export function writeBillOfMaterials(folder: string): void {
   const groups = [digest.slice(0, 8), digest.slice(8, 12), `5${digest.slice(13, 16)}`, `8${digest.slice(17, 20)}`];
   bill.serialNumber = `urn:uuid:${groups.join("-")}-${digest.slice(20, 32)}`;
   writeFileSync(join(folder, `akasa-${version()}.cdx.json`), `${JSON.stringify(bill, null, 2)}\n`);
+}
+
+function etcdComponent(release: string): Component {
+  const purl = `pkg:golang/${etcdModule}@v${release}`;
+  const details = {
+    type: "application",
+    name: "etcd",
+    version: release,
+    licenses: [{ license: { id: "Apache-2.0" } }],
+    purl,
+  };
+  return { "bom-ref": `etcd@${release}`, ...details, properties: [] };
 }
 
 /** Returns `name@version` for Akasa, the packages in its artifacts and its dashboard, and the bundled Node.js. */

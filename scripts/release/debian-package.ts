@@ -9,14 +9,16 @@ const packaging = join(root, "packaging/debian");
 
 const architectures: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
 
-/** Builds the Debian package for this architecture from the application directory. Returns the package file. */
-export function buildDebianPackage(output: string, application: string): string {
+/** Builds the Debian package for this architecture from the application and etcd directories. Returns its file. */
+export function buildDebianPackage(output: string, application: string, etcd: string): string {
   const architecture = architectures[process.arch];
   if (architecture === undefined) throw new Error(`there is no Debian package for ${process.arch}`);
   tell("Debian package");
   const tree = join(root, "node_modules/.cache/release/debian");
   rmSync(tree, { recursive: true, force: true });
   fillTree(tree, application);
+  // Akasa finds etcd beside its Node.js.
+  cpSync(etcd, join(tree, "usr/lib/akasa"), { recursive: true });
   writeControl(tree, architecture);
   tidyModes(tree);
   const file = join(output, `akasa_${version()}_${architecture}.deb`);
@@ -81,6 +83,7 @@ function writeControl(tree: string, architecture: string): void {
     Maintainer: maintainer,
     "Installed-Size": sizes.reduce((sum, size) => sum + size, 0),
     Depends: "adduser, libatomic1, libc6 (>= 2.28), libgcc-s1, libstdc++6",
+    // A cluster that was created on etcd 3.4 needs that version until it is upgraded.
     Suggests: "etcd-server",
     Provides: "mqtt-broker",
     Section: "net",
@@ -113,7 +116,9 @@ function filesOf(folder: string): string[] {
 function tidyModes(tree: string): void {
   for (const entry of readdirSync(tree, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
-    const program = /\/(usr\/bin\/akasa|usr\/lib\/akasa\/node|DEBIAN\/(postinst|prerm|postrm))$/.test(path);
+    const program = /\/(usr\/bin\/akasa|usr\/lib\/akasa\/(node|etcd-3\.\d+)|DEBIAN\/(postinst|prerm|postrm))$/.test(
+      path,
+    );
     if (!entry.isSymbolicLink()) chmodSync(path, entry.isDirectory() || program ? 0o755 : 0o644);
   }
   chmodSync(tree, 0o755);

@@ -1,5 +1,6 @@
 import { applicationFolder } from "./application-folder.ts";
 import { buildDebianPackage } from "./debian-package.ts";
+import { etcdFolder } from "./etcd-programs.ts";
 import { packageFolder } from "./npm-package.ts";
 
 /** Intermediate outputs shared by several release artifacts. Each is built once, on first use. */
@@ -8,6 +9,7 @@ export class Parts {
   readonly output: string;
   #packageFolder: Promise<string> | null = null;
   #applicationFolder: Promise<string> | null = null;
+  #etcdFolder: Promise<string> | null = null;
   #debianPackage: Promise<string> | null = null;
 
   constructor(output: string) {
@@ -26,9 +28,17 @@ export class Parts {
     return this.#applicationFolder;
   }
 
+  /** A directory with the etcd executables for this platform. */
+  get etcdFolder(): Promise<string> {
+    this.#etcdFolder ??= etcdFolder();
+    return this.#etcdFolder;
+  }
+
   /** The Debian package file. */
   get debianPackage(): Promise<string> {
-    this.#debianPackage ??= this.applicationFolder.then((folder) => buildDebianPackage(this.output, folder));
+    this.#debianPackage ??= this.applicationFolder.then(async (folder) =>
+      buildDebianPackage(this.output, folder, await this.etcdFolder),
+    );
     return this.#debianPackage;
   }
 }

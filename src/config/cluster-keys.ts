@@ -35,7 +35,7 @@ export const clusterKeys = {
     default: [],
     description: [
       "Endpoints of a dedicated external etcd cluster (3.4 or later). Empty: each storage node runs an etcd member,",
-      "using `etcd` from the PATH, on the two ports after the node's port.",
+      "using the included etcd or `etcd` from the PATH, on the two ports after the node's port.",
     ],
   },
   storage_nodes: {

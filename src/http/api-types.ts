@@ -72,13 +72,22 @@ export interface ApiSchemas {
   readonly Cluster: {
     readonly node: string;
     readonly unreadyMessage: string | null;
-    readonly unreadyReason: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | null;
+    readonly unreadyReason: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | "etcdMember" | null;
     /** @deprecated */
     readonly obstacle: string | null;
     /** @deprecated */
-    readonly obstacleCause: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | null;
+    readonly obstacleCause: "dead" | "full" | "cutOff" | "noData" | "noQuorum" | "noSpace" | "noPeers" | "copying" | "starting" | "draining" | "etcdMember" | null;
     readonly leader: string | null;
     readonly etcdRestarts: number;
+    readonly etcd: {
+      readonly members: readonly {
+        readonly url: string;
+        readonly version: string | null;
+        readonly state: "healthy" | "stalled" | "learner" | "down";
+      }[];
+      readonly hasQuorum: boolean;
+      readonly failuresTolerated: number;
+    } | null;
     readonly wireVersion: number | null;
     readonly logVersion: number | null;
     readonly nodes: readonly ApiSchemas["ClusterNode"][];

@@ -19,7 +19,9 @@ const conditions: readonly (readonly [text: string, applies: (node: NodeStatus) 
  * Returns the cluster warnings for /health. The endpoint is unauthenticated: node names already appear in /metrics, but
  * rejected machines are only counted.
  */
-export function clusterWarnings({ nodes, leader, refused, drift = [], storeRepairs = 0 }: ClusterStatus): string[] {
+export function clusterWarnings(status: ClusterStatus): string[] {
+  const { nodes, leader, etcd, refused, drift = [], storeRepairs = 0 } = status;
+  const unhealthy = etcd?.members.filter(({ state }) => state !== "healthy").length ?? 0;
   const ofNodes = nodes.flatMap((node) =>
     conditions.flatMap(([text, applies]) => (applies(node) ? [`cluster: ${node.name} ${text}`] : [])),
   );
@@ -32,6 +34,7 @@ export function clusterWarnings({ nodes, leader, refused, drift = [], storeRepai
     ...(leader === null ? ["cluster: etcd has no leader"] : []),
     ...(storeRepairs === 0 ? [] : ["store: was corrupt and has been replaced; check the disk of this node"]),
     ...ofNodes,
+    ...(unhealthy === 0 ? [] : [`cluster: etcd members that are not healthy: ${unhealthy}`]),
     ...Array.from(new Set(drift.map(({ node }) => node)), (node) => `cluster: ${node} has configuration drift`),
     ...(refused.length === 0 ? [] : [`cluster: machines that could not join: ${refused.length}`]),
   ];

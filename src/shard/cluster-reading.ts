@@ -31,6 +31,24 @@ export interface NodeStatus {
   readonly clockAheadSeconds: number | null;
 }
 
+/** The status of an etcd member, as the reporting node sees it. */
+export interface EtcdMemberStatus {
+  /** The member's client URL, or its peer URL if it has never started. */
+  readonly url: string;
+  /** Null if the member does not respond. */
+  readonly version: string | null;
+  /** `stalled`: responds, but has no quorum or lags. `learner`: is new and does not vote yet. */
+  readonly state: "healthy" | "stalled" | "learner" | "down";
+}
+
+/** The status of the etcd that the nodes run. */
+export interface EtcdStatus {
+  readonly members: readonly EtcdMemberStatus[];
+  readonly hasQuorum: boolean;
+  /** How many more members can fail without a loss of the quorum. */
+  readonly failuresTolerated: number;
+}
+
 /** A node that failed to join the cluster in the last few minutes. */
 export interface RefusedNode {
   /** The node name that it claimed. */
@@ -46,7 +64,7 @@ export interface RefusedNode {
  * Reasons why a node is not ready for new clients. `dead`: it was evicted. `full`: its disk writes fail. `cutOff`: it
  * cannot reach etcd. `noData`: it is stateless and no storage node is available. `noQuorum`: etcd has no quorum.
  * `noSpace`: etcd is full. `noPeers`: it waits for other nodes. `copying`: it needs a snapshot. `starting`: it is
- * joining. `draining`: it moves its clients to other nodes.
+ * joining. `draining`: it moves its clients to other nodes. `etcdMember`: its etcd member is not healthy.
  */
 export const obstacleCauses = [
   "dead",
@@ -59,6 +77,7 @@ export const obstacleCauses = [
   "copying",
   "starting",
   "draining",
+  "etcdMember",
 ] as const;
 
 /** One of {@link obstacleCauses}. */
@@ -76,6 +95,8 @@ export interface ClusterStatus {
   readonly leader: string | null;
   /** Number of unexpected exits of this node's etcd member. */
   readonly etcdRestarts: number;
+  /** Null or absent with an external etcd, and until the node has joined. */
+  readonly etcd?: EtcdStatus | null;
   /** The version of the frames between nodes. Null or absent if unknown. */
   readonly wireVersion?: number | null;
   /** The version of new log records. Null or absent if unknown. */
@@ -122,10 +143,11 @@ export interface ClusterAddresses {
 
 /**
  * `start` makes this node reject new clients and move its clients to other nodes, until `cancel`. `shutdown` is the
- * drain before the broker stops, and resolves when it has ended. `read` changes nothing.
+ * drain before the broker stops, and resolves when it has ended. `read` changes nothing. `force` starts a drain
+ * even if the quorum needs this node.
  */
 export type DrainChange =
-  | { readonly kind: "start"; readonly clientsPerSecond?: number | undefined }
+  | { readonly kind: "start"; readonly clientsPerSecond?: number | undefined; readonly force?: boolean | undefined }
   | { readonly kind: "cancel" | "shutdown" | "read" };
 
 /** The state of this node's drain. */

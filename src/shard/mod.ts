@@ -17,6 +17,8 @@ export {
   type ClusterStatus,
   type DrainChange,
   type DrainStatus,
+  type EtcdMemberStatus,
+  type EtcdStatus,
   noCluster,
   type NodeStatus,
   type ObstacleCause,

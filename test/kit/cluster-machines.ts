@@ -127,6 +127,11 @@ export class ClusterMachines implements AsyncDisposable {
     return this.numbers.slice(0, this.#options.stores);
   }
 
+  /** True if the nodes run the etcd members. */
+  get hasOwnEtcd(): boolean {
+    return this.#options.ownEtcd === true;
+  }
+
   /** The directory with the programs' output. */
   get logs(): string {
     return this.#options.logs;

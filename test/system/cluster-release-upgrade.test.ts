@@ -3,13 +3,14 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import type { ConfigSettings } from "../../src/config/mod.ts";
 import { type ClusterVersions, encodings, supportedBy } from "../../src/cluster/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
-import { askEtcd } from "../kit/etcd.ts";
-import { SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
+import { askEtcd, currentEtcd, needShippedEtcd } from "../kit/etcd.ts";
+import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";
 import { eventually } from "./cluster-processes.ts";
 import { FlowSink } from "./flow-sink.ts";
@@ -18,6 +19,9 @@ import { startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
 const release = "690a1324";
+
+// The release runs Debian's etcd 3.4.
+process.env["TEST_ETCD"] = "debian";
 
 // The log is then retained for a stopped node only up to 4 MiB.
 process.env["ETCD_QUOTA_BACKEND_BYTES"] = `${16 * 1024 * 1024}`;
@@ -125,12 +129,26 @@ async function versionsOf(machines: ClusterMachines): Promise<readonly number[]>
   return [wire, log];
 }
 
+/** Runs a command with the configuration of a node, and returns its output. */
+async function akasa({ logs }: ClusterMachines, node: number, args: string[], path = process.env["PATH"]) {
+  const argv = [process.execPath, akasaMain, ...args, "--config", join(logs, `node-${node}.yaml`)];
+  const command = run("/usr/bin/env", ["-u", "AKASA_DURABILITY", `PATH=${path}`, ...argv], { within: 300_000 });
+  const { output, errors } = await command.finished;
+  return output + errors;
+}
+
+async function checkEtcdVersion({ site }: ClusterMachines, pattern: RegExp): Promise<void> {
+  for (const member of site.machines)
+    assert.match(((await askEtcd(member, "maintenance/status")) as { version: string }).version, pattern);
+}
+
 scenario(
-  `a ${release} cluster is upgraded node by node under traffic, with snapshots in both directions`,
+  `a ${release} cluster and its etcd are upgraded node by node under traffic, with snapshots in both directions`,
   async () => {
     if (spawnSync("git", ["cat-file", "-e", release], { cwd: import.meta.dirname }).status !== 0) {
       throw new SkipTest(`the git history does not contain commit ${release}`);
     }
+    needShippedEtcd();
     using checkout = checkOut(release);
     const old = { main: join(checkout.path, "src/cli/main.ts") };
     const folder = temporaryFolder("release-upgrade");
@@ -194,9 +212,18 @@ scenario(
     await checkStore(1, "copied-by-old");
     assert.match(await restart(1, "new", "short"), /store migration finished/);
     assert.deepEqual(await versionsOf(machines), versionsBefore);
-    assert.match(await restart(2, "new", "short"), /store migration finished/);
+    assert.match(await akasa(machines, 0, ["cluster", "upgrade-etcd"]), /upgrade Akasa on all nodes first/);
+    await machines.end(2, "node", "SIGTERM");
+    assert.match(
+      await akasa(machines, 2, ["start"], dirname(currentEtcd)),
+      /uses etcd 3\.4, but this node has only 3\.7/,
+    );
+    assert.match(await restart(2, "new", "short"), /store migration finished[^]*etcd 3\.4 is outdated/);
     const { wire, log } = supportedBy(encodings);
     await eventually(async () => assert.deepEqual(await versionsOf(machines), [wire.max, log.max]));
+    await checkEtcdVersion(machines, /^3\.4\./);
+    assert.match(await akasa(machines, 0, ["cluster", "upgrade-etcd"]), /all members run etcd 3\.7/);
+    await checkEtcdVersion(machines, /^3\.7\./);
     await traffic.flows();
     await traffic.stop();
 

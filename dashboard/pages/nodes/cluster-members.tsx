@@ -12,6 +12,7 @@ import { Notice, Problem } from "../../ui/problem.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform } from "../../ui/toast.tsx";
+import { EtcdMembers } from "./etcd-members.tsx";
 import { texts } from "./texts.ts";
 
 type Member = ApiSchemas["ClusterNode"];
@@ -91,6 +92,7 @@ export function ClusterMembers() {
       >
         <Table label={labels.members} columns={columns} rows={cluster?.nodes ?? null} rowKey={({ name }) => name} />
       </Card>
+      {cluster?.etcd && <EtcdMembers etcd={cluster.etcd} />}
     </>
   );
 }

@@ -40,6 +40,7 @@ export const texts = defineTexts({
       copying: "this node is copying a snapshot.",
       starting: "this node is starting.",
       draining: "this node is draining.",
+      etcdMember: "this node's etcd member is not healthy.",
     },
     unreadyHelp: {
       dead: "It rejoins automatically.",
@@ -52,7 +53,16 @@ export const texts = defineTexts({
       copying: "It rejoins when it has copied the data of a running storage node.",
       starting: "It joins the cluster automatically.",
       draining: "Run akasa cluster drain --cancel to accept clients again.",
+      etcdMember: "See its log, and stop no other storage node. A damaged member is replaced automatically.",
     },
+    etcdMembers: "etcd members",
+    etcdStates: { healthy: "Healthy", stalled: "Stalled", learner: "Catching up", down: "Down" },
+    tolerance: (count: number) =>
+      count === 0
+        ? "The cluster survives no further failure."
+        : `The cluster survives ${count} more ${count === 1 ? "failure" : "failures"}.`,
+    quorumLost: "The quorum is lost. If a majority has lost its data, stop all nodes and run akasa cluster recover.",
+    etcdOutdated: "Outdated. Run akasa cluster upgrade-etcd.",
     drift: "Configuration drift",
     couldNotJoin: "Could not join",
     lag: "Replication lag",
@@ -112,6 +122,7 @@ export const texts = defineTexts({
       copying: "此节点正在复制快照。",
       starting: "此节点正在启动。",
       draining: "此节点正在排空客户端。",
+      etcdMember: "此节点的 etcd 成员状态异常。",
     },
     unreadyHelp: {
       dead: "它会自动重新加入。",
@@ -124,7 +135,13 @@ export const texts = defineTexts({
       copying: "从运行中的存储节点复制完数据后，它会重新加入。",
       starting: "它会自动加入集群。",
       draining: "运行 akasa cluster drain --cancel 可重新接受客户端。",
+      etcdMember: "请查看其日志，且不要停止其他存储节点。损坏的成员会被自动替换。",
     },
+    etcdMembers: "etcd 成员",
+    etcdStates: { healthy: "正常", stalled: "停滞", learner: "正在同步", down: "未运行" },
+    tolerance: (count) => (count === 0 ? "集群无法再承受任何故障。" : `集群还能承受 ${count} 个成员故障。`),
+    quorumLost: "已失去法定人数。如果多数成员的数据已丢失，请停止所有节点并运行 akasa cluster recover。",
+    etcdOutdated: "版本过旧，请运行 akasa cluster upgrade-etcd。",
     drift: "配置漂移",
     couldNotJoin: "无法加入",
     lag: "复制延迟",

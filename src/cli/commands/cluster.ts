@@ -48,6 +48,7 @@ export function addCluster(program: Command): void {
     .description("Make the node at --url reject new clients, and move its clients to the other nodes.")
     .option("--rate <clients>", "clients to disconnect per second (default: cluster.drain_clients_per_second)")
     .option("--no-wait", "return without waiting until all clients have been disconnected")
+    .option("--force", "drain even if stopping this node would lose the quorum")
     .option("--cancel", "end the drain and accept clients again");
   addApiOptions(drain).action(async (options: DrainOptions) => {
     const { drainNode } = await import("./drain-node.ts");
@@ -61,6 +62,15 @@ export function addCluster(program: Command): void {
     .action(async (options: { readonly config: string; readonly ifRunning?: boolean }) => {
       const { resizeTo } = await import("./resize-cluster.ts");
       await resizeTo(options);
+    });
+  cluster
+    .command("upgrade-etcd")
+    .description("Upgrade the etcd members of a running cluster, one at a time. Needs no API key.")
+    .requiredOption("-c, --config <file>", "a node's configuration file")
+    .option("--to <version>", "the minor version of etcd, such as 3.6 (default: the version that Akasa ships)")
+    .action(async (options: { readonly config: string; readonly to?: string }) => {
+      const { upgradeEtcdOf } = await import("./upgrade-etcd.ts");
+      await upgradeEtcdOf(options);
     });
   cluster
     .command("recover")
@@ -101,8 +111,14 @@ async function showStatus(options: ApiOptions): Promise<void> {
       Object.hasOwn(node, "shards") ? String(shards) : "-",
     ];
   });
+  // Older versions do not report the etcd members.
+  const { etcd = null } = response as Partial<ClusterResponse>;
+  const members = etcd?.members.map(({ url, state, version }) => [url, state, version ?? "-"]) ?? [];
   const problems = [
-    ...(response.leader === null ? [quorumAdvice(response)] : []),
+    ...(response.leader === null || etcd?.hasQuorum === false ? [quorumAdvice(response)] : []),
+    ...(etcd === null ? [] : etcdAdvice(etcd)),
+    // A node that restarts without a quorum never learns the states of the members.
+    ...(etcd?.hasQuorum === false || response.unreadyReason === "noQuorum" ? [recoveryAdvice] : []),
     ...response.nodes.flatMap((node) => adviceFor(node, response).map((text) => `${node.name}: ${text}`)),
     // Older versions do not report drift.
     ...((response as Partial<ClusterResponse>).drift ?? []).map(
@@ -113,6 +129,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
   const lines = [
     `node     ${response.node}${response.obstacle === null ? "" : ` (${response.obstacle})`}`,
     `etcd     ${response.leader === null ? "no leader" : `leader ${response.leader}`}`,
+    ...(etcd === null ? [] : [`quorum   ${toleranceOf(etcd)}`]),
     ...(response.wireVersion ? [`versions wire ${response.wireVersion}, log ${response.logVersion}`] : []),
     ...(rows.length === 0
       ? []
@@ -120,6 +137,7 @@ async function showStatus(options: ApiOptions): Promise<void> {
           "",
           ...tableLines([["NODE", "STATE", "STORAGE", "VERSION", "CLIENTS", "LAG", "OWNED SLOTS", "SHARDS"], ...rows]),
         ]),
+    ...(etcd === null ? [] : ["", ...tableLines([["ETCD MEMBER", "STATE", "VERSION"], ...members])]),
     ...(problems.length === 0 ? [] : ["", ...problems]),
   ];
   process.stdout.write(`${lines.map(safeText).join("\n")}\n`);
@@ -128,6 +146,25 @@ async function showStatus(options: ApiOptions): Promise<void> {
 /** Replication lag, in log entries, above which a node is reported as slow. */
 const lagEntriesMax = 1000;
 const clockSecondsMax = 1;
+
+type EtcdResponse = NonNullable<ClusterResponse["etcd"]>;
+
+const recoveryAdvice =
+  "etcd: if a majority has lost its data, stop all nodes and run akasa cluster recover on a node that has its data";
+
+function toleranceOf({ hasQuorum, failuresTolerated: count }: EtcdResponse): string {
+  if (!hasQuorum) return "lost";
+  return count === 0 ? "survives no further failure" : `survives ${count} more ${count === 1 ? "failure" : "failures"}`;
+}
+
+function etcdAdvice({ members, hasQuorum, failuresTolerated }: EtcdResponse): string[] {
+  const advice: string[] = [];
+  if (hasQuorum && failuresTolerated === 0 && members.some(({ state }) => state !== "healthy"))
+    advice.push("etcd: a member is not healthy; see the log of its node, and stop no other storage node");
+  if (members.some(({ version }) => version?.startsWith("3.4.") === true))
+    advice.push("etcd: version 3.4 is outdated; run akasa cluster upgrade-etcd");
+  return advice;
+}
 
 function quorumAdvice({ nodes }: ClusterResponse): string {
   // A node that has not reached etcd yet knows no nodes, and its cluster may never have had a quorum.

@@ -11,6 +11,7 @@ type DrainResponse = ApiSchemas["ClusterDrain"];
 export interface DrainOptions extends ApiOptions {
   readonly rate?: string;
   readonly cancel?: boolean;
+  readonly force?: boolean;
   readonly wait: boolean;
 }
 
@@ -26,7 +27,8 @@ export async function drainNode(options: DrainOptions): Promise<void> {
   const ask = async (request?: Parameters<typeof callApi>[2]): Promise<DrainResponse> =>
     (await (await callApi(options, "/cluster/drain", request)).json()) as DrainResponse;
   const print = (line: string): void => void (json || process.stdout.write(`${safeText(line)}\n`));
-  const body = rate === undefined ? {} : { clientsPerSecond: Number(rate) };
+  // Undefined fields are omitted, so that a node of an earlier release accepts the request.
+  const body = { clientsPerSecond: rate === undefined ? undefined : Number(rate), force: options.force };
   let status = await ask(cancel ? { method: "DELETE" } : { method: "POST", json: body });
   const { node, remainingClients, clientsPerSecond } = status;
   if (cancel) print(`${node} accepts clients`);

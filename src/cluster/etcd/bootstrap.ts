@@ -86,6 +86,8 @@ export interface EmptyOptions {
   readonly founders: readonly string[];
   readonly tls: NodeTls | null;
   readonly logger: Logger;
+  /** The minor versions of etcd that this node has; see `programForFounder`. Default: not reported. */
+  readonly installed?: readonly number[];
   /** Called with the peer URL of an etcd member that contacts this address because it expects another member here. */
   readonly onCalled: (peer: string) => void;
 }
@@ -100,12 +102,13 @@ export async function serveEmptyStatus({
   founders,
   tls,
   logger,
+  installed,
   onCalled,
 }: EmptyOptions): Promise<AsyncDisposable> {
-  const answer: RequestListener = ({ headers }, response) => {
+  const answer: RequestListener = ({ headers, url }, response) => {
     const [peer = ""] = String(headers["x-peerurls"] ?? "").split(",");
     if (URL.parse(peer)?.protocol === (tls === null ? "http:" : "https:")) onCalled(peer);
-    response.writeHead(emptyStatus).end(JSON.stringify(founders));
+    response.writeHead(emptyStatus).end(JSON.stringify(url === "/version" ? { installed } : founders));
   };
   const server =
     tls === null

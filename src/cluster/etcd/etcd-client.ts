@@ -71,6 +71,11 @@ export const callMilliseconds = 2000;
 /** gRPC codes on which the request is retried on another member: DEADLINE_EXCEEDED and UNAVAILABLE. */
 const retryableCodes = new Set([4, 14]);
 
+/** Since etcd 3.5, a learner rejects requests with a code that other errors have too. */
+function isRetryable({ code, message }: EtcdError): boolean {
+  return retryableCodes.has(code) || message.includes("not supported for learner");
+}
+
 /**
  * A client for etcd 3.4 and later, with failover between members. It uses gRPC for bulk data and the JSON gateway for
  * everything else. The gateway encodes 64-bit integers as strings and bytes as base64.
@@ -168,7 +173,7 @@ export class EtcdClient {
       try {
         return await ask(member);
       } catch (error) {
-        if (error instanceof EtcdError && !retryableCodes.has(error.code)) throw error;
+        if (error instanceof EtcdError && !isRetryable(error)) throw error;
         last = error instanceof Error ? error.message : String(error);
         this.skipMember(member);
       }

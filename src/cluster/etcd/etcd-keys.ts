@@ -13,6 +13,9 @@ export const bansKey = "akasa/bans";
 /** Key of the wire and log versions in use; see `ClusterVersions`. */
 export const versionsKey = "akasa/versions";
 
+/** Key of the pending order of `akasa cluster upgrade-etcd`. */
+export const upgradeKey = "akasa/etcd-upgrade";
+
 /** Prefixes of Akasa's other etcd keys. */
 export const Prefix = {
   /** `node/<node>`: a running node, attached to its lease; see `NodeEntry`. */

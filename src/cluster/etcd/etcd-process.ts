@@ -1,9 +1,10 @@
-import { type ChildProcess, execFile, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
-import { promisify } from "node:util";
-import { type Clock, type Logger, AkasaError } from "../../base/mod.ts";
+import type { Clock, Logger } from "../../base/mod.ts";
 import { portOf } from "./etcd-members.ts";
+import type { EtcdProgram } from "./etcd-programs.ts";
+import { inheritedVariables, tunedVariables } from "./etcd-variables.ts";
 
 /** How an etcd member starts. A member with data always uses the member list in that data. */
 export type MemberStartMode =
@@ -25,28 +26,8 @@ export interface MemberSettings {
   /** Paths of PEM files. Clients and peers must present a certificate too. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
   readonly beginning: MemberStartMode;
+  readonly program: EtcdProgram;
 }
-
-const program = "etcd";
-
-/** Overrides of etcd's defaults. The same variables in Akasa's environment take precedence. */
-const tuning = {
-  // Half of etcd's defaults, which halves the pause in durable writes after a leader failure.
-  ETCD_HEARTBEAT_INTERVAL: "50",
-  ETCD_ELECTION_TIMEOUT: "500",
-  // A member that rejoins does not force an election.
-  ETCD_PRE_VOTE: "true",
-  // etcd keeps all Raft entries since the last snapshot in memory, by default 100,000.
-  ETCD_SNAPSHOT_COUNT: "1000",
-  // The log may grow to half of the quota while a running node is slow or copies a snapshot.
-  ETCD_QUOTA_BACKEND_BYTES: `${8 * 1024 ** 3}`,
-  // Files of 64 MB that are kept although a snapshot covers them. Default: 5.
-  ETCD_MAX_WALS: "2",
-  // Go collects a small heap rarely, and a heap that is full of Raft entries as often as the limit requires.
-  GOGC: "200",
-  GOMEMLIMIT: "256MiB",
-  ETCD_LOG_LEVEL: "warn",
-} as const;
 
 /**
  * Shell script that runs a program and kills it if descriptor 3 closes without a line of input, which happens when this
@@ -71,20 +52,6 @@ const refusal = /^rejected connection|cluster ID mismatch|x509: /;
 /** A member that exits because it was removed from the cluster logs only a warning. */
 const removal = /permanently removed/;
 
-/** @throws AkasaError `config_invalid` if etcd is not in the PATH or is too old */
-export async function checkEtcdExecutable(): Promise<void> {
-  const advice =
-    "install etcd 3.4 or later (on Debian: apt-get install etcd-server), or set cluster.etcd to an external cluster";
-  const { stdout } = await promisify(execFile)(program, ["--version"], { env: inherited() }).catch((error: unknown) => {
-    const isMissing = error instanceof Error && "code" in error && error.code === "ENOENT";
-    const what = isMissing ? "is not in the PATH" : `failed to run (${String(error).trim()})`;
-    throw new AkasaError("config_invalid", `cluster.etcd: not set, and etcd ${what}: ${advice}`);
-  });
-  const [version = "", major = "0", minor = "0"] = /(\d+)\.(\d+)/.exec(stdout) ?? [];
-  if (Number(major) * 1000 + Number(minor) >= 3004) return;
-  throw new AkasaError("config_invalid", `cluster.etcd: not set, and etcd ${version} is too old: ${advice}`);
-}
-
 /** An etcd member that runs as a child process. */
 export class EtcdProcess {
   /** Resolves with the exit reason when the process has exited. */
@@ -101,7 +68,8 @@ export class EtcdProcess {
   constructor(settings: MemberSettings, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#clock = clock;
     this.#logger = logger;
-    const env = { ...tuning, ...inherited(), ...variablesOf(settings) };
+    const { path: program, minor } = settings.program;
+    const env = { ...tunedVariables(minor, inheritedVariables("all")), ...variablesOf(settings) };
     // Use a separate process group so that Ctrl-C reaches only the node, which needs etcd until it has shut down.
     // Windows terminates child processes with their parent.
     const child =
@@ -142,7 +110,8 @@ export class EtcdProcess {
     const { level, msg, error, "remote-addr": from } = readLine(line);
     const said = [msg, from, error].filter((part) => part !== undefined).join(": ");
     // The cause of an exit is followed by shutdown warnings or a stack trace, which must not replace it.
-    const isFatal = ["error", "fatal", "panic"].includes(level) || line.startsWith("panic:") || removal.test(said);
+    const isFatal =
+      ["error", "fatal", "panic"].includes(level) || /^(?:panic|fatal error):/.test(line) || removal.test(said);
     if (isFatal || (level === "other" && this.#exitReason === "")) this.#exitReason = said;
     const isProblem = level === "error" || refusal.test(said);
     const now = this.#clock.now();
@@ -170,14 +139,6 @@ function readLine(line: string): EtcdLine {
     // etcd prints plain text before its logger is set up, and when it crashes.
     return { level: "other", msg: line };
   }
-}
-
-/** The variables passed on to etcd. The full environment may hold secrets of flows and hooks, or proxy settings. */
-function inherited(): Record<string, string | undefined> {
-  const isWanted = /^(?:PATH|SystemRoot|GO(?:GC|MAXPROCS|MEMLIMIT)|ETCD_(?!CONFIG_FILE$).*)$/i;
-  const wanted = Object.entries(process.env).filter(([name]) => isWanted.test(name));
-  // etcd 3.4 requires this variable on every architecture except x64.
-  return { ...(process.arch === "arm64" ? { ETCD_UNSUPPORTED_ARCH: "arm64" } : {}), ...Object.fromEntries(wanted) };
 }
 
 /** Configures etcd through variables rather than flags, because an unknown variable causes only a warning. */

@@ -20,7 +20,7 @@ import { addressOf } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 
 /** Directory, addresses and certificates of an etcd member. */
-export type MemberConfig = Omit<MemberSettings, "beginning">;
+export type MemberConfig = Omit<MemberSettings, "beginning" | "program">;
 
 /** Subdirectory of the data directory that holds etcd's data. */
 export const membersFolder = "etcd";

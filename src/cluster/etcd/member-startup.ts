@@ -15,7 +15,10 @@ import {
   votersOf,
 } from "./etcd-members.ts";
 import { probePeer, bootstrapStep, type BootstrapStep, type ProbeResult, serveEmptyStatus } from "./bootstrap.ts";
-import { checkEtcdExecutable, type MemberSettings } from "./etcd-process.ts";
+import { readDataVersion } from "./data-version.ts";
+import type { MemberSettings } from "./etcd-process.ts";
+import { type EtcdProgram, findEtcdPrograms } from "./etcd-programs.ts";
+import { FounderVersions, probeVersion, programForMember } from "./version-choice.ts";
 import type { EtcdClient } from "./etcd-client.ts";
 import { foreignData } from "../log/replicated-writer.ts";
 import type { NodeTls } from "../peer/relay.ts";
@@ -66,12 +69,14 @@ export async function planMemberStartup(options: MemberOptions): Promise<MemberS
   const { config, name } = options;
   const folders = memberFolders(config, name);
   const isMember = await hasMemberData(folders.own);
+  // Fail before the store is opened and migrated, so that the previous release can still run on this node.
+  const program = isMember ? await programForRestart(options, folders.own) : null;
   const log = await logOf(config.data_dir, options.logger).catch((error: unknown) => {
     // A member repairs its store when it joins.
     if (isMember && isDamage(error)) return null;
     throw error;
   });
-  if (isMember) return restartMember(options, log);
+  if (program !== null) return restartMember(options, log, program);
   if (await hasMemberData(folders.other)) {
     const was = config.cluster.tls === null ? "with" : "without";
     const advice = "to change this, stop all nodes and use akasa cluster recover";
@@ -84,14 +89,15 @@ export async function planMemberStartup(options: MemberOptions): Promise<MemberS
   // A node with data belongs to an existing cluster and never bootstraps.
   const site = log === null && founders.includes(name) ? await siteOf(options) : null;
   const peers = site === null ? [] : founders.map((founder) => memberOf(config.cluster, founder).peer);
-  const step = await awaitOthers(options, site, peers);
+  const versions = new FounderVersions(site === null ? [] : await findEtcdPrograms(), options);
+  const step = await awaitOthers(options, site, peers, versions);
   if (step.kind === "found" && site !== null) {
     const token = founders.length === 1 ? randomToken() : bootstrapToken;
     options.logger.info("no node has data; bootstrapping a new cluster", { stores: founders.join(" ") });
     options.client.setUrls([
       ...new Set([site.client, ...founders.map((each) => memberOf(config.cluster, each).client)]),
     ]);
-    return { ...site, beginning: { kind: "new", peers, token } };
+    return { ...site, program: versions.choose(), beginning: { kind: "new", peers, token } };
   }
   return joinAsLearner(options, log, site);
 }
@@ -122,12 +128,16 @@ export async function logOf(folder: string, logger: Logger): Promise<bigint | nu
 }
 
 async function siteOf({ config, name, clock }: MemberOptions): Promise<MemberConfig> {
-  await checkEtcdExecutable();
+  await findEtcdPrograms();
   return prepareMemberConfig(config, name, clock);
 }
 
 /** A member with data starts even if no other node is running, because the others may need it for a quorum. */
-async function restartMember(options: MemberOptions, log: bigint | null): Promise<MemberSettings | null> {
+async function restartMember(
+  options: MemberOptions,
+  log: bigint | null,
+  program: EtcdProgram,
+): Promise<MemberSettings | null> {
   const { config, name, client } = options;
   const own = memberOf(config.cluster, name);
   const lists = (await probePeers(options)).flatMap((answer) => (answer.kind === "member" ? [answer.members] : []));
@@ -146,7 +156,33 @@ async function restartMember(options: MemberOptions, log: bigint | null): Promis
   }
   // Include nodes that are unreachable now, because the local member may turn out to be unusable.
   client.setUrls([...new Set([...others, own.client, ...etcdUrls(config.cluster)])]);
-  return { ...(await siteOf(options)), beginning: { kind: "again" } };
+  return { ...(await prepareMemberConfig(config, name, options.clock)), program, beginning: { kind: "again" } };
+}
+
+/**
+ * Chooses the etcd version for the data of the local member.
+ * @throws AkasaError `config_invalid` if no installed version is compatible with the cluster
+ */
+export async function programForRestart(options: MemberOptions, folder: string): Promise<EtcdProgram> {
+  const { cluster } = options.config;
+  const others = cluster.nodes.map(nodeName).filter((other) => other !== options.name);
+  const [programs, data, peers] = await Promise.all([
+    findEtcdPrograms(),
+    readDataVersion(folder),
+    Promise.all(others.map((other) => probeVersion(memberOf(cluster, other).peer, options))),
+  ]);
+  return programForMember(programs, data, peers);
+}
+
+/**
+ * Chooses the etcd version for a new member of the running cluster.
+ * @throws AkasaError `config_invalid` if no installed version is compatible; Error if no member responds
+ */
+export async function programForLearner(options: MemberOptions): Promise<EtcdProgram> {
+  const members = await listMembers(options.client);
+  const peers = await Promise.all(members.map((member) => probeVersion(peerUrlOf(member), options)));
+  if (!peers.some(({ kind }) => kind === "member")) throw new Error("no etcd member has reported its version");
+  return programForMember(await findEtcdPrograms(), { server: null, cluster: null }, peers);
 }
 
 /**
@@ -157,19 +193,21 @@ async function awaitOthers(
   options: MemberOptions,
   site: MemberConfig | null,
   founders: string[],
+  versions: FounderVersions,
 ): Promise<BootstrapStep> {
   const { config, name, client, tls, clock, logger } = options;
   const { peer } = memberOf(config.cluster, name);
   // Nodes that joined later may be missing from this node's configuration.
   const callers = new Set<string>();
   const onCalled = (caller: string): void => void (callers.size < callersMax && callers.add(caller));
-  const responder = { port: portOf(peer), founders, tls, logger, onCalled };
+  const responder = { port: portOf(peer), founders, tls, logger, onCalled, installed: versions.installed };
   await using _ = site === null ? null : await serveEmptyStatus({ ...responder, host: site.address });
   using _step = options.onWait?.({ cause: "noPeers", message: waitingMessage(site) });
   const since = clock.now();
   for (let polls = 0, wasFound = false; ; polls++) {
     const asking = Promise.all(Array.from(callers, (caller) => probePeer(caller, { tls, clock })));
-    const answers = await probePeers(options);
+    const others = founders.filter((founder) => founder !== peer);
+    const [answers] = await Promise.all([probePeers(options), versions.probe(others)]);
     const step = bootstrapStep(peer, founders, [...answers, ...(await asking)]);
     if (step.kind === "join") client.setUrls(clientUrlsOf(step.members));
     // Require the same result twice: a restarting member briefly reports that no member has ever run.
@@ -207,7 +245,7 @@ async function joinAsLearner(
   log: bigint | null,
   prepared: MemberConfig | null,
 ): Promise<MemberSettings | null> {
-  const { config, name, client, logger } = options;
+  const { config, name, client } = options;
   const { index, servesOnly } = await retryUntilAvailable(options, () => listedAs(name, client, config.cluster));
   if (servesOnly) {
     // The node may have been a storage node before it was removed and added again.
@@ -217,22 +255,30 @@ async function joinAsLearner(
   const state = await retryUntilAvailable(options, () => readClusterState(client));
   if (log !== null && state?.log !== log) throw foreignData(config.data_dir, { log });
   const site = prepared ?? (await siteOf(options));
+  const program = await retryUntilAvailable(options, () => programForLearner(options));
   await awaitAbsence(options, index);
   await rm(join(site.folder, "member"), { recursive: true, force: true });
-  const members = await retryUntilAvailable(options, async () => {
-    const before = await listMembers(client);
-    const own = before.find((member) => peerUrlOf(member) === site.peer);
-    if (own !== undefined && !hasRun(own)) return before;
-    if (own !== undefined) {
-      logger.warn("local etcd member lost its data; replacing it with a new member");
-      await removeMember(client, own);
-    }
-    return addLearner(client, site.peer).catch((error: unknown) => {
-      const advice = "all other members must have been running for 5 seconds; remove lost nodes from the cluster";
-      throw new Error(`etcd cannot add a member yet (${String(error)}): ${advice}`);
-    });
+  const members = await retryUntilAvailable(options, () => enrollLearner(options, site.peer));
+  return { ...site, program, beginning: { kind: "existing", peers: members.map(peerUrlOf) } };
+}
+
+/**
+ * Registers a member without data at a peer URL, in place of any member that has run there. etcd accepts one learner
+ * at a time. Can be repeated after a failure.
+ * @returns all members
+ */
+export async function enrollLearner({ client, logger }: MemberOptions, peer: string): Promise<readonly EtcdMember[]> {
+  const before = await listMembers(client);
+  const own = before.find((member) => peerUrlOf(member) === peer);
+  if (own !== undefined && !hasRun(own)) return before;
+  if (own !== undefined) {
+    logger.warn("local etcd member lost its data; replacing it with a new member");
+    await removeMember(client, own);
+  }
+  return addLearner(client, peer).catch((error: unknown) => {
+    const advice = "all other members must have been running for 5 seconds; remove lost nodes from the cluster";
+    throw new Error(`etcd cannot add a member yet (${String(error)}): ${advice}`);
   });
-  return { ...site, beginning: { kind: "existing", peers: members.map(peerUrlOf) } };
 }
 
 /**

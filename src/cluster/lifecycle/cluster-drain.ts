@@ -17,6 +17,8 @@ export interface ClusterDrainOptions {
   readonly shards: () => ReadonlyMap<number, DrainableShard>;
   /** Returns the nodes to which clients can move now. */
   readonly targets: () => readonly Pick<NodeEntry, "clientAddresses">[];
+  /** Rejects if the cluster needs this node for its quorum. Default: no check. */
+  readonly checkMayStop?: () => Promise<void> | undefined;
   /** Called when {@link ClusterDrain.isDraining} has changed. */
   readonly onChanged: () => void;
   readonly clock: Clock;
@@ -75,9 +77,11 @@ export class ClusterDrain {
     return this.#state.kind !== "serving";
   }
 
-  /** @throws AkasaError `usage` if no other node can take the clients, or if the node is shutting down */
+  /** @throws AkasaError `usage` if no other node can take the clients, the quorum needs this node, or it is stopping */
   async change(change: DrainChange): Promise<DrainStatus> {
-    const { settings, targets, clock, logger } = this.#options;
+    const { settings, targets, checkMayStop, clock, logger } = this.#options;
+    const isChecked = change.kind === "start" && change.force !== true && !this.isDraining && targets().length > 0;
+    if (isChecked && checkMayStop !== undefined) await checkMayStop();
     const state = this.#state;
     const isEnding = state.kind === "stopping" || state.kind === "stopped";
     if (isEnding && (change.kind === "start" || change.kind === "cancel")) {

@@ -1,6 +1,8 @@
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { paddingKey } from "../etcd/etcd-keys.ts";
-import { field } from "../etcd/protocol-buffers.ts";
+import { minorOf } from "../etcd/etcd-programs.ts";
+import { stableNamesMinor } from "../etcd/etcd-variables.ts";
+import { field, FieldReader } from "../etcd/protocol-buffers.ts";
 
 /** The average size of a Raft entry that this node causes. */
 const entryBytes = 16 * 1024;
@@ -8,17 +10,27 @@ const entryBytes = 16 * 1024;
 /** Requests in flight, which etcd commits with one fsync. */
 const concurrentRequests = 16;
 
+/** Padding requests between two checks of etcd's version, which changes in an upgrade. */
+const requestsPerCheck = 1000;
+
+/** The field of `StatusResponse` with the member's version. */
+const versionField = 2;
+
 /**
  * Bounds etcd's heap. A member keeps its last 5,000 Raft entries in memory whatever their size, and etcd 3.4 and 3.5
  * cannot be configured otherwise. Large entries are therefore followed by empty ones, which push old entries out.
  * Smaller parts would have the same effect, but add a round trip to most commits, and a read per part on every storage
- * node.
+ * node. Later versions have `--snapshot-catchup-entries`, and get no padding.
  */
 export class RaftPadding {
   readonly #client: Pick<EtcdClient, "callMethod">;
   /** Bytes by which recent entries exceed the average. */
   #excessBytes = 0;
   #inFlight = 0;
+  #requests = 0;
+  /** Resolves when the latest version check has ended. */
+  #checked: Promise<void> = Promise.resolve();
+  #isNeeded = true;
 
   constructor(client: Pick<EtcdClient, "callMethod">) {
     this.#client = client;
@@ -26,6 +38,7 @@ export class RaftPadding {
 
   /** Call after `bytes` were committed in this many entries. Pads in the background. */
   add(bytes: number, entries: number): void {
+    if (!this.#isNeeded) return;
     this.#excessBytes = Math.max(0, this.#excessBytes + bytes - entries * entryBytes);
     while (this.#excessBytes >= entryBytes && this.#inFlight < concurrentRequests) void this.#pad();
   }
@@ -39,9 +52,18 @@ export class RaftPadding {
     this.#inFlight++;
     while (this.#excessBytes >= entryBytes) {
       this.#excessBytes -= entryBytes;
+      if (this.#requests++ % requestsPerCheck === 0) this.#checked = this.#checkVersion().catch(() => this.cancel());
+      await this.#checked;
+      if (!this.#isNeeded) break;
       // Deleting a key that does not exist takes a Raft entry, but neither a revision nor space.
       await this.#client.callMethod("KV/DeleteRange", field(1, paddingKey)).catch(() => this.cancel());
     }
     this.#inFlight--;
+  }
+
+  async #checkVersion(): Promise<void> {
+    for (const fields = new FieldReader(await this.#client.callMethod("Maintenance/Status", [])); fields.next();) {
+      if (fields.field === versionField) this.#isNeeded = (minorOf(fields.bytes.toString()) ?? 0) < stableNamesMinor;
+    }
   }
 }

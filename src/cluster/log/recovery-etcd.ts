@@ -2,7 +2,10 @@ import { cp, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { pause, randomToken, AkasaError } from "../../base/mod.ts";
 import { clientUrlsOf } from "../etcd/etcd-members.ts";
-import { checkEtcdExecutable, EtcdProcess, type MemberSettings } from "../etcd/etcd-process.ts";
+import { readDataVersion, recordDataVersion } from "../etcd/data-version.ts";
+import { type EtcdProgram, findEtcdPrograms } from "../etcd/etcd-programs.ts";
+import { programForFounder, programForMember } from "../etcd/version-choice.ts";
+import { EtcdProcess, type MemberSettings } from "../etcd/etcd-process.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { readClusterState } from "../node/membership.ts";
 import { probePeers, type MemberOptions } from "../etcd/member-startup.ts";
@@ -24,8 +27,11 @@ export class RecoveryEtcd {
   readonly #options: MemberOptions;
   readonly #site: MemberConfig;
   #process: EtcdProcess | null = null;
+  /** A recovery keeps the version of the old member, which the other machines have too. */
+  #program: EtcdProgram;
 
-  private constructor(options: MemberOptions, site: MemberConfig) {
+  private constructor(options: MemberOptions, site: MemberConfig, program: EtcdProgram) {
+    this.#program = program;
     this.#options = options;
     this.#site = site;
   }
@@ -34,8 +40,8 @@ export class RecoveryEtcd {
   static async open(options: MemberOptions): Promise<RecoveryEtcd> {
     const { config, name, clock } = options;
     await checkAlone(options, config.cluster.nodes);
-    await checkEtcdExecutable();
-    return new RecoveryEtcd(options, await prepareMemberConfig(config, name, clock));
+    const program = programForFounder(await findEtcdPrograms(), []);
+    return new RecoveryEtcd(options, await prepareMemberConfig(config, name, clock), program);
   }
 
   /**
@@ -47,6 +53,7 @@ export class RecoveryEtcd {
     const { own, other } = memberFolders(this.#options.config, this.#options.name);
     const old = (await hasMemberData(own)) ? own : other;
     if (!(await hasMemberData(old))) return false;
+    this.#program = programForMember(await findEtcdPrograms(), await readDataVersion(old), []);
     const folder = this.#copy;
     await rm(folder, { recursive: true, force: true });
     await cp(old, folder, { recursive: true });
@@ -82,15 +89,17 @@ export class RecoveryEtcd {
     return `${this.#site.folder}.copy`;
   }
 
-  async #run(settings: MemberSettings): Promise<void> {
+  async #run(settings: Omit<MemberSettings, "program">): Promise<void> {
     const { client, clock, logger } = this.#options;
-    this.#process = new EtcdProcess(settings, { clock, logger });
+    await recordDataVersion(settings.folder, this.#program.minor);
+    this.#process = new EtcdProcess({ ...settings, program: this.#program }, { clock, logger });
     const life: { reason: string | null } = { reason: null };
     void this.#process.ended.then((reason) => (life.reason = reason));
     client.setUrls([settings.client]);
     for (const until = clock.now() + startMilliseconds; !(await hasQuorum(client));) {
       if (life.reason !== null || clock.now() > until) {
-        const advice = `delete ${dirname(this.#site.folder)} to recover from the local database only`;
+        const folder = dirname(this.#site.folder);
+        const advice = `recover on another storage node, or move ${folder} elsewhere to use only the local database`;
         throw new AkasaError("store_damaged", `etcd failed to start (${life.reason ?? "no response"}): ${advice}`);
       }
       await pause(clock, pollMilliseconds);

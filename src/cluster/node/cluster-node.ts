@@ -131,6 +131,7 @@ export class ClusterNode implements ClusterPeers {
       },
       targets: () =>
         this.#latest === null ? [] : drainTargets(this.#latest, this.#current?.run.relay.connected ?? []),
+      checkMayStop: () => etcd?.checkMayStop(),
       onChanged: () => this.#reconcileNow(),
     });
     this.#partitions = new PartitionResolver(this.#options);
@@ -191,6 +192,7 @@ export class ClusterNode implements ClusterPeers {
       ...(this.#refusesLogins ? { refusesLogins: true } : {}),
       leader: this.#status.leader,
       etcdRestarts: this.#etcd?.restarts ?? 0,
+      etcd: this.#etcd?.status ?? null,
       nodes,
       drift: this.configuration.driftAmong(nodes),
       refused: refusalsIn(this.#latest),
@@ -213,7 +215,9 @@ export class ClusterNode implements ClusterPeers {
       return rejoinObstacle(cause, this.#steps.current);
     }
     const obstacle = this.#current === null ? null : runningObstacle(this.#current.run);
-    return obstacle ?? (this.#drain.isDraining ? { cause: "draining", message: "this node is draining" } : null);
+    if (obstacle !== null) return obstacle;
+    if (this.#drain.isDraining) return { cause: "draining", message: "this node is draining" };
+    return this.#etcd?.obstacle ?? null;
   }
 
   /** Call when the first shards have started. Starts the reconcile loop, which manages the shards from now on. */

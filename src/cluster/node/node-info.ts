@@ -23,6 +23,8 @@ export interface NodeInfo {
   readonly newestFormat?: number;
   /** The log versions that the node supports. Default: version 1. */
   readonly logVersions?: VersionRange;
+  /** The etcd versions that were installed when the node started. Earlier releases do not report them. */
+  readonly etcdVersions?: readonly string[];
 }
 
 /** Describes this process. */

@@ -67,7 +67,9 @@ export async function connectNode<Node>(
       }
       if (servesOnly) logger.info("running as a stateless node");
       await etcd?.settle();
-      return join({ options: { ...member, index, servesOnly, shards }, etcd, steps });
+      const etcdVersions = (await etcd?.installedVersions()) ?? [];
+      const options = { ...member, about: { ...about, etcdVersions }, index, servesOnly, shards };
+      return join({ options, etcd, steps });
     });
   } catch (error) {
     if (error instanceof AkasaError) await keepProcessAlive(() => reportRefusal(common, error.message));

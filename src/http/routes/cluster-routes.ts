@@ -47,6 +47,20 @@ const RefusedNode = Type.Object(
   { $id: "RefusedNode" },
 );
 
+const etcdStatus = Type.Object({
+  members: Type.Array(
+    Type.Object({
+      url: Type.String({ description: "The client URL, or the peer URL of a member that has never started." }),
+      version: orNull(Type.String(), { description: "Null if the member does not respond." }),
+      state: oneOf(["healthy", "stalled", "learner", "down"], {
+        description: "stalled: responds, but has no quorum or lags. learner: is new and does not vote yet.",
+      }),
+    }),
+  ),
+  hasQuorum: Type.Boolean(),
+  failuresTolerated: Type.Integer({ description: "How many more members can fail without a loss of the quorum." }),
+});
+
 const Cluster = Type.Object(
   {
     node: Type.String({ description: "The responding node." }),
@@ -55,12 +69,13 @@ const Cluster = Type.Object(
     }),
     unreadyReason: orNull(oneOf(obstacleCauses), {
       description:
-        "Machine-readable reason. dead: the node was evicted. full: disk writes fail. cutOff: etcd is unreachable. noData: the node is stateless and no storage node is available. noQuorum: etcd has no quorum. noSpace: etcd is full. noPeers: the node waits for other nodes. copying: the node needs a snapshot. starting: the node is joining. draining: the node moves its clients to other nodes.",
+        "Machine-readable reason. dead: the node was evicted. full: disk writes fail. cutOff: etcd is unreachable. noData: the node is stateless and no storage node is available. noQuorum: etcd has no quorum. noSpace: etcd is full. noPeers: the node waits for other nodes. copying: the node needs a snapshot. starting: the node is joining. draining: the node moves its clients to other nodes. etcdMember: the etcd member of the node is not healthy.",
     }),
     obstacle: deprecatedField(orNull(Type.String()), "unreadyMessage"),
     obstacleCause: deprecatedField(orNull(oneOf(obstacleCauses)), "unreadyReason"),
     leader: orNull(Type.String(), { description: "Address of the etcd leader. Null if there is none." }),
     etcdRestarts: Type.Integer({ description: "Number of unexpected exits of this node's etcd member." }),
+    etcd: orNull(etcdStatus, { description: "Null with an external etcd, and until the node has joined." }),
     wireVersion: orNull(Type.Integer(), { description: "Version of the frames between nodes. Null if unknown." }),
     logVersion: orNull(Type.Integer(), { description: "Version of new log records. Null if unknown." }),
     nodes: Type.Array(Type.Ref("ClusterNode")),
@@ -107,7 +122,11 @@ const clientsPerSecond = Type.Integer({
   maximum: 1_000_000,
   description: "Default: cluster.drain_clients_per_second.",
 });
-const newDrain = Type.Object({ clientsPerSecond: Type.Optional(clientsPerSecond) }, { additionalProperties: false });
+const force = Type.Boolean({ description: "Drain even if stopping this node would lose the quorum. Default: false." });
+const newDrain = Type.Object(
+  { clientsPerSecond: Type.Optional(clientsPerSecond), force: Type.Optional(force) },
+  { additionalProperties: false },
+);
 
 const name = Type.String({ minLength: 1, maxLength: 300, description: "host or host:port" });
 const newNode = Type.Object({ name }, { additionalProperties: false });
@@ -135,6 +154,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
       return {
         ...cluster,
         nodes,
+        etcd: cluster.etcd ?? null,
         wireVersion: cluster.wireVersion ?? null,
         logVersion: cluster.logVersion ?? null,
         drift: cluster.drift ?? [],
@@ -205,7 +225,7 @@ function addDrainRoutes(api: FastifyInstance, broker: Broker): void {
         response,
       },
     },
-    ({ body }) => respond({ kind: "start", clientsPerSecond: body?.clientsPerSecond }),
+    ({ body }) => respond({ kind: "start", clientsPerSecond: body?.clientsPerSecond, force: body?.force }),
   );
   api.delete(
     "/cluster/drain",

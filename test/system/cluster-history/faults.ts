@@ -5,6 +5,7 @@ import { type ClusterMachines, leadingMachine, type MachineProgram } from "../..
 import type { Release } from "../../kit/next-release.ts";
 import { fillDisk } from "../../kit/small-disk.ts";
 import type { SplitNetwork } from "../split-network.ts";
+import { etcdFaults } from "./etcd-faults.ts";
 import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
 
@@ -22,6 +23,8 @@ export interface World {
   readonly releases: Map<number, Release>;
   /** True if the history checks the clients of healthy nodes; see `HealthyClients`. Default: false. */
   readonly checksHealthy?: boolean;
+  /** True if the nodes have started their members on Debian's etcd. Default: false. */
+  readonly hasOldEtcd?: boolean;
   /** Makes all clients reconnect to their next nodes, and resolves while sessions move. Set by the history. */
   moveClients?: () => Promise<void>;
 }
@@ -36,6 +39,10 @@ export interface Fault {
   readonly goesOn?: false;
   /** True if only one node fails, so that the clients of the other nodes must not be affected. */
   readonly isSingleNode?: true;
+  /** True if the machine must have an etcd member. */
+  readonly needsMember?: true;
+  /** Default: always. */
+  readonly isPossible?: (world: World) => boolean;
   /** Begins it; the answer puts it right. */
   readonly strike: (world: World, machine: number) => Promise<() => Promise<void> | void>;
 }
@@ -177,6 +184,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     },
   },
   ...lifecycleFaults(startNode),
+  ...etcdFaults,
   ...handoffFaults(startNode),
   "two-machines-die": {
     what: "machine N and another one lose their power",

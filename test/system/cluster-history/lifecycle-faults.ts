@@ -21,7 +21,7 @@ function othersOf({ machines }: World, machine: number) {
 async function askOtherMember({ machines }: World, machine: number, path: string, body: object = {}) {
   const other = machines.site.machines[machines.storing.find((each) => each !== machine) ?? 0];
   const response = await askEtcd(other ?? { etcd: "" }, path, body).catch(() => ({}));
-  return response as { readonly header?: { readonly revision: string; readonly member_id: string }; error?: string };
+  return response as { readonly header?: { readonly revision: string; readonly member_id: string }; message?: string };
 }
 
 /** @param startNode starts the node of a machine */
@@ -90,8 +90,8 @@ export function lifecycleFaults(startNode: (world: World, machine: number) => vo
         const grow = async (): Promise<true | null> => {
           await Promise.all([ballast, ballast, ballast, ballast].map(retain));
           const body = { key: "YQ==", revision: `${Number(revision) + 1}` };
-          const { error = "" } = await askOtherMember(world, machine, "kv/range", body);
-          return error.includes("compacted") || null;
+          const { message = "" } = await askOtherMember(world, machine, "kv/range", body);
+          return message.includes("compacted") || null;
         };
         await changes.attempts(grow, () => "the log is compacted past the position of the stopped node");
         await retain(Buffer.alloc(0));

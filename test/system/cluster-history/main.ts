@@ -31,6 +31,7 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --overloaded     does not check the clients of healthy nodes, because any node may lose its lease
   --logs FOLDER    keeps there what the programs print
 
+TEST_ETCD=debian starts on Debian's etcd 3.4, which etcd-upgrade needs together with --own-etcd.
 Root gets networks that can be cut, and disks that can be full; nothing of them is to be seen outside.
 `;
 
@@ -175,18 +176,21 @@ async function run(words: Words): Promise<number> {
     filled: new Set(),
     releases: new Map(),
     checksHealthy: !words.isOverloaded,
+    hasOldEtcd: ownEtcd && process.env["TEST_ETCD"] === "debian",
   };
   const history = await History.begin(world);
   const possible = names
     .map((name) => faults[name] as Fault)
-    .filter(({ needsSeparation }) => needsSeparation !== true || separate !== null);
+    .filter(({ needsSeparation }) => needsSeparation !== true || separate !== null)
+    .filter(({ isPossible }) => isPossible?.(world) ?? true);
+  if (possible.length === 0) throw new SkipTest("none of these faults is possible with these options");
   // A generator of its own, because the history draws a timing-dependent number of values.
   const plan = new SeededRandom(seed);
   const unused: Fault[] = [];
   for (let round = 1; round <= rounds; round++) {
     if (unused.length === 0) unused.push(...possible);
     const fault = unused.splice(plan.below(unused.length), 1)[0] as Fault;
-    const machine = plan.below(machines.numbers.length);
+    const machine = plan.below(fault.needsMember === true ? stores : machines.numbers.length);
     const what = `round ${round} (seed ${seed}): ${fault.what.replace(/\bN\b/, `${machine}`)}`;
     const since = performance.now();
     try {

@@ -28,6 +28,11 @@ scenario("the Nodes page shows each node with advice, and the configuration of a
     unreadyReason: "cutOff",
     drift: [{ node: "mqtt-1", document: "access", reason: "the file differs from other nodes" }],
     leader: "http://mqtt-1:2379",
+    etcd: {
+      hasQuorum: true,
+      failuresTolerated: 0,
+      members: [{ url: "http://mqtt-1:2379", state: "healthy", version: "3.4.23" }],
+    },
     nodes: [
       {
         ...common,
@@ -63,6 +68,8 @@ scenario("the Nodes page shows each node with advice, and the configuration of a
   await page.getByRole("cell", { name: "Down Stateless" }).waitFor();
   await page.getByRole("row", { name: "Running Draining" }).getByRole("link", { name: "archive" }).waitFor();
   await page.getByText("Configuration drift: mqtt-1, access").waitFor();
+  await page.getByText("The cluster survives no further failure.").waitFor();
+  await page.getByRole("row", { name: "Healthy 3.4.23 Outdated" }).waitFor();
   const lines = await page
     .getByRole("rowheader", { name: "192.0.2.102:7883" })
     .locator("code")

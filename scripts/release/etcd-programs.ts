@@ -1,0 +1,68 @@
+// Builds etcd from the Go module that its makers publish.
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { dirname, join } from "node:path";
+import { root, run, runStep, sourceTime } from "./run.ts";
+
+/** The Go module of the etcd server. */
+export const etcdModule = "go.etcd.io/etcd/server/v3";
+
+/** The current etcd, last, and the versions through which a 3.4 cluster is upgraded. etcd cannot skip a version. */
+export const etcdReleases: readonly string[] = ["3.5.37", "3.6.18", "3.7.5"];
+
+/** The name under which Akasa finds a release, such as `etcd-3.7`. */
+export function etcdName(release: string): string {
+  return `etcd-${release.split(".", 2).join(".")}`;
+}
+
+/** The directory of a built release. It is outside node_modules, because a build takes minutes. */
+export function builtEtcdFolder(release: string): string {
+  return join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "akasa-etcd", release, "finished");
+}
+
+/** Builds a static executable, unless it is cached. Returns a directory with the executable and its licenses. */
+export async function buildEtcd(release: string): Promise<string> {
+  const finished = builtEtcdFolder(release);
+  const cwd = dirname(finished);
+  const unfinished = join(cwd, "unfinished");
+  if (existsSync(finished)) return finished;
+  rmSync(cwd, { recursive: true, force: true });
+  mkdirSync(unfinished, { recursive: true });
+  // `go install` refuses the module, because its go.mod has replace directives.
+  writeFileSync(join(cwd, "go.mod"), `module etcd\n\ngo 1.26.0\n\nrequire ${etcdModule} v${release}\n`);
+  const options = { cwd, env: { CGO_ENABLED: "0", GOFLAGS: "-mod=mod -trimpath -buildvcs=false" } };
+  const program = join(unfinished, etcdName(release));
+  await runStep(`etcd ${release}`, "go", ["build", "-ldflags=-s -w", "-o", program, etcdModule], options);
+  const modules = run("go", ["list", "-deps", "-f", "{{with .Module}}{{.Path}}\t{{.Dir}}{{end}}", etcdModule], options);
+  writeFileSync(`${program}.licenses.txt`, [...new Set(modules.trim().split(/\n+/))].map(licensesOf).join(""));
+  renameSync(unfinished, finished);
+  return finished;
+}
+
+function licensesOf(line: string): string {
+  const [name = "", folder = ""] = line.split("\t");
+  const files = readdirSync(folder).filter((file) => /^(?:LICENSE|NOTICE|COPYING)(?:\.\w+)?$/.test(file));
+  return files.map((file) => `=== ${name}: ${file}\n\n${readFileSync(join(folder, file), "utf8")}\n`).join("");
+}
+
+/** Returns a directory with all of {@link etcdReleases}. */
+export async function etcdFolder(): Promise<string> {
+  const folder = join(root, "node_modules/.cache/release/etcd");
+  rmSync(folder, { recursive: true, force: true });
+  for (const release of etcdReleases) cpSync(await buildEtcd(release), folder, { recursive: true });
+  return folder;
+}
+
+/** Packs etcd for users of the npm package and of the single executable. Returns the archive. */
+export function buildEtcdArchive(output: string, folder: string): string {
+  const file = join(output, `akasa-etcd-${process.platform}-${process.arch}.tar.gz`);
+  const reproducible = [
+    "--owner=0",
+    "--group=0",
+    "--numeric-owner",
+    "--mode=u+w,go-w,a+rX",
+    `--mtime=@${sourceTime()}`,
+  ];
+  run("tar", [...reproducible, "-czf", file, ...readdirSync(folder).toSorted()], { cwd: folder });
+  return file;
+}
