@@ -28,7 +28,7 @@ for (const minor of [4, 5, 6, 7]) {
     let output = "";
     const debug: Logger["debug"] = (_, fields) => {
       output += `${JSON.stringify(fields)}\n`;
-      if (output.includes("cluster version is updated") && output.includes("ready to serve"))
+      if (output.includes("set initial cluster version") && output.includes("serving client traffic"))
         running.resolve("running");
     };
     const beginning = { kind: "new", peers: [peer], token: "test" } as const;
@@ -36,7 +36,8 @@ for (const minor of [4, 5, 6, 7]) {
     const etcd = new EtcdProcess(settings, { clock: systemClock, logger: { ...silentLogger, debug } });
     assert.equal(await Promise.race([running.promise, etcd.ended]), "running");
     // A hash of the database commits its pending changes.
-    await fetch(`${client}/v3/maintenance/hash`, { method: "POST", body: "{}" }).finally(() => etcd.stop());
+    await fetch(`${client}/v3/maintenance/hash`, { method: "POST", body: "{}" }).catch(() => null);
+    await etcd.stop();
     assert.doesNotMatch(output, /unrecognized/);
     assert.equal((await readDataVersion(folder)).cluster, minor);
   });

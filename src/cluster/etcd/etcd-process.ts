@@ -49,6 +49,9 @@ const problemsMax = 100;
  */
 const refusal = /^rejected connection|cluster ID mismatch|x509: /;
 
+/** Errors that etcd logs during every bootstrap, upgrade or promotion, and then retries. */
+const routine = /^failed to update storage version|^rejecting promote learner/;
+
 /** A member that exits because it was removed from the cluster logs only a warning. */
 const removal = /permanently removed/;
 
@@ -109,6 +112,7 @@ export class EtcdProcess {
   #onOutput(line: string): void {
     const { level, msg, error, "remote-addr": from } = readLine(line);
     const said = [msg, from, error].filter((part) => part !== undefined).join(": ");
+    if (routine.test(said) || removal.test(this.#exitReason)) return this.#logger.debug("etcd output", { said });
     // The cause of an exit is followed by shutdown warnings or a stack trace, which must not replace it.
     const isFatal =
       ["error", "fatal", "panic"].includes(level) || /^(?:panic|fatal error):/.test(line) || removal.test(said);

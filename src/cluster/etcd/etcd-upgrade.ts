@@ -40,7 +40,7 @@ interface UpgradedNode {
 const safeStepVersion = "3.5.26";
 
 /** Long enough for a leader election and for DNS. */
-const contactMilliseconds = 5000;
+const contactMilliseconds = 15_000;
 const stepMilliseconds = 180_000;
 const pollMilliseconds = 250;
 
@@ -127,9 +127,10 @@ class Upgrade {
       const entry = state.nodes.get(state.list.findIndex((node) => node.name === name && !node.hasLeft));
       const version = await probeVersion(memberOf(this.#cluster, name).peer, { tls: client.settings.tls, clock });
       if (entry === undefined || version.kind !== "member") throw new Error(`${name} is not running`);
+      if (version.isMigrating === true) throw new Error(`the etcd member of ${name} is migrating its data`);
       return { ...version, name, installed: entry.etcdVersions };
     });
-    return Promise.all(nodes);
+    return await Promise.all(nodes);
   }
 
   async #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {

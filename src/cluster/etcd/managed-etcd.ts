@@ -3,6 +3,7 @@ import type { EtcdStatus } from "../../shard/mod.ts";
 import {
   clientUrlsOf,
   type EtcdMember,
+  leaderOf,
   listMembers,
   majorityOf,
   type NumberedMember,
@@ -11,6 +12,7 @@ import {
   removeMember,
   votersOf,
 } from "./etcd-members.ts";
+import { EtcdClient } from "./etcd-client.ts";
 import type { MemberSettings } from "./etcd-process.ts";
 import { findEtcdPrograms, minorOf } from "./etcd-programs.ts";
 import { takeUpgradeOrder } from "./etcd-upgrade.ts";
@@ -293,7 +295,7 @@ export class ManagedEtcd {
 
   /** Restarts the member on the next minor version if `akasa cluster upgrade-etcd` has ordered that. */
   async #upgradeIfOrdered(member: LocalMember, { members }: EtcdStatus): Promise<void> {
-    const { client, name, logger } = this.#options;
+    const { client, name, clock, logger } = this.#options;
     const { minor, version: from } = member.settings.program;
     if (members.some(({ state, version }) => state !== "healthy" || (minorOf(version) ?? 0) < minor)) return;
     if ((await takeUpgradeOrder(client, name)) !== minor + 1) return;
@@ -301,6 +303,15 @@ export class ManagedEtcd {
     if (program === undefined) return logger.error("etcd upgrade skipped: the next version is not installed", { from });
     logger.info("upgrading the local etcd member", { from, to: program.version });
     this.#state = "down";
+    // etcd transfers leadership only after its clients have left, but this node keeps its streams open.
+    const successor = this.#health.members.find((each) => peerUrlOf(each) !== member.settings.peer);
+    if (successor !== undefined && (await leaderOf(client).catch(() => null)) === member.settings.client) {
+      const own = new EtcdClient({ ...client.settings, urls: [member.settings.client], clock });
+      await own.call("/v3/maintenance/transfer-leadership", { targetID: successor.ID }).catch(() => {
+        // The other members hold an election instead.
+      });
+      own.close();
+    }
     await member.stop();
     this.#run({ ...member.settings, program, beginning: { kind: "again" } });
   }

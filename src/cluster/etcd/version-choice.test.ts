@@ -23,6 +23,7 @@ test("an upgraded member keeps its version while the upgrade is incomplete", () 
 
 test("a member that was restored from before an upgrade runs the new version", () => {
   assert.equal(programForMember(all, { server: 4, cluster: 4 }, [member(7)]).minor, 7);
+  assert.equal(programForMember(all, { server: 7, cluster: 7 }, [member(4)]).minor, 7);
 });
 
 test("the next minor version replaces a version that is no longer installed", () => {
@@ -33,7 +34,7 @@ test("a version that is too old or too new for the cluster is refused", () => {
   assert.throws(() => programForMember(installed(6, 7), noData, [member(4)]), /uses etcd 3\.4/);
   assert.throws(() => programForMember(installed(6), { server: 5, cluster: 4 }, []), /uses etcd 3\.5/);
   assert.throws(() => programForMember(installed(4), noData, [member(7)]), /uses etcd 3\.7/);
-  assert.throws(() => programForMember(all, { server: 7, cluster: 7 }, [member(4)]), /other members run 3\.4/);
+  assert.throws(() => programForMember(all, { server: 7, cluster: null }, [member(4)]), /other members run 3\.4/);
 });
 
 test("a new cluster uses the newest tested version that all of its nodes have", () => {

@@ -7,8 +7,13 @@ import { currentMinor, type EtcdProgram, minorOf, oldestMinor } from "./etcd-pro
 
 /** What another node's etcd peer URL reports about versions. */
 export type PeerVersion =
-  /** Minor versions. `cluster` is null until the members have agreed on it. */
-  | { readonly kind: "member"; readonly server: number; readonly cluster: number | null }
+  /** Minor versions. `cluster` is null until the members have agreed on it; 3.6 and later then migrate their data. */
+  | {
+      readonly kind: "member";
+      readonly server: number;
+      readonly cluster: number | null;
+      readonly isMigrating?: boolean;
+    }
   /** A node that waits to bootstrap. `installed` is null if it runs an earlier release of Akasa. */
   | { readonly kind: "empty"; readonly installed: readonly number[] | null }
   | { readonly kind: "silent" };
@@ -34,9 +39,11 @@ export async function probeVersion(
       timeout: { clock, milliseconds: probeMilliseconds },
     });
     const response = JSON.parse(body.toString()) as Readonly<Record<string, unknown>>;
-    const { etcdserver, etcdcluster, installed } = response;
+    const { etcdserver, etcdcluster, storage = etcdcluster, installed } = response;
     const server = minorOf(etcdserver);
-    if (server !== null) return { kind: "member", server, cluster: minorOf(etcdcluster) };
+    const cluster = minorOf(etcdcluster);
+    if (server !== null)
+      return { kind: "member", server, cluster, isMigrating: server === cluster && minorOf(storage) !== cluster };
     if (Array.isArray(installed)) return { kind: "empty", installed: installed.map(Number) };
     return Array.isArray(response) ? { kind: "empty", installed: null } : { kind: "silent" };
   } catch {
@@ -59,7 +66,9 @@ export function programForMember(
   const known = agreed.length > 0 ? Math.max(...agreed) : servers.length > 0 ? Math.min(...servers) : null;
   // Without any evidence, the oldest version is the only one that cannot harm other members.
   const wanted = Math.max(known ?? 0, data.server ?? 0) || (programs[0]?.minor ?? oldestMinor);
-  const newest = Math.min(Math.max(wanted, (known ?? 0) + 1), ...servers.map((server) => server + 1));
+  const tolerated = Math.min(Math.max(wanted, (known ?? 0) + 1), ...servers.map((server) => server + 1));
+  // A peer that was restored from before an upgrade must not keep the upgraded members from starting.
+  const newest = Math.max(tolerated, known ?? 0);
   const program = programs.find(({ minor }) => minor >= wanted && minor <= newest);
   if (program !== undefined) return program;
   if (wanted > newest) {

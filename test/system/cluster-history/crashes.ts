@@ -6,10 +6,17 @@ import type { ClusterMachines } from "../../kit/cluster-machines.ts";
 const defects =
   /^.* ERROR .*(uncaught|crashed|internal error|thread failed|messages lost|corrupt|streams? (or|and) queue).*$/m;
 
-/** Throws if a node has logged an error that no fault justifies. */
-export function checkLogs({ numbers, logs }: ClusterMachines): void {
+/** How an etcd member exits after it has lost acknowledged entries. */
+const lostEntries = /^.*local etcd member exited.*tocommit.*$/gm;
+
+/**
+ * Throws if a node has logged an error that no fault justifies.
+ * @param restored the machines whose etcd members were restored from a snapshot
+ */
+export function checkLogs({ numbers, logs }: ClusterMachines, restored: readonly number[] = []): void {
   for (const machine of numbers) {
-    const line = defects.exec(readFileSync(join(logs, `node-${machine}.log`), "utf8"))?.[0];
+    const log = readFileSync(join(logs, `node-${machine}.log`), "utf8");
+    const line = defects.exec(restored.includes(machine) ? log.replaceAll(lostEntries, "") : log)?.[0];
     if (line !== undefined) throw new Error(`node ${machine} has logged a defect: ${line}`);
   }
 }

@@ -110,6 +110,7 @@ export const etcdFaults: Readonly<Record<string, Fault>> = {
     async strike(world, machine) {
       const { machines } = world;
       const [folder, snapshot] = [memberFolderIn(machines.dataOf(machine)), join(machines.logs, "snapshot")];
+      world.restored = [...(world.restored ?? []), machine];
       await makeLeader(world, (machine + 1) % machines.storing.length);
       machines.signal(machine, "etcd", "SIGSTOP");
       cpSync(folder, snapshot, { recursive: true, filter: (path) => !path.endsWith(".tmp") });

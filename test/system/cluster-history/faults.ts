@@ -25,6 +25,8 @@ export interface World {
   readonly checksHealthy?: boolean;
   /** True if the nodes have started their members on Debian's etcd. Default: false. */
   readonly hasOldEtcd?: boolean;
+  /** Machines whose etcd members were restored from a snapshot. Default: none. */
+  restored?: readonly number[];
   /** Makes all clients reconnect to their next nodes, and resolves while sessions move. Set by the history. */
   moveClients?: () => Promise<void>;
 }

@@ -140,7 +140,7 @@ export class History {
     this.#endPhase("race");
     await this.#agree();
     await this.#configuration.converges();
-    checkLogs(machines);
+    checkLogs(machines, this.#world.restored);
     this.#endPhase("comparison");
     for (const publisher of this.#publishers) publisher.resume();
   }
