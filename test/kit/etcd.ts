@@ -43,11 +43,12 @@ export function etcdArguments(
 }
 
 /**
- * Returns the etcd for tests, and lets nodes find it: the current version, or Debian's if TEST_ETCD is `debian`.
+ * Returns the etcd for tests, and lets nodes find it: the current version if it has been built, or else Debian's.
+ * TEST_ETCD=debian selects Debian's.
  * @throws SkipTest it is not installed
  */
 export function needEtcd(): string {
-  if (process.env["TEST_ETCD"] !== "debian") {
+  if (process.env["TEST_ETCD"] !== "debian" && shipped.every((path) => existsSync(path))) {
     needShippedEtcd();
     return currentEtcd;
   }

@@ -7,6 +7,8 @@ test("an exit counts as damage only if a new member would not fail in the same w
     "discovery failed: walpb: crc mismatch",
     "panic: tocommit(90) is out of range [lastIndex(12)]. Was the raft log corrupted, truncated, or lost?",
     "failed to open database: invalid database",
+    "panic: assertion failed: page 6: has unexpected type/flags: 55",
+    "fatal error: fault",
   ];
   const others = [
     "SIGKILL",

@@ -6,15 +6,20 @@ import { basename, dirname } from "node:path";
 export const damagedCopiesMax = 3;
 
 /** Failures of the machine or of the settings, which a new member would have too. */
-const environmentFailure =
-  /no space left|quota exceeded|read-only file|permission denied|too many open|input\/output error|memory$|bind: |already locked|x509|tls: |\bflags?\b|invalid value|downgrade/i;
+const environmentFailures = [
+  /no space left|quota exceeded|read-only file|permission denied|too many open|input\/output error|memory$/i,
+  /bind: |already locked|x509|tls: |verify flags|invalid value|conflicting|downgrade/i,
+];
 
-const dataFailure =
-  /\b(?:wal|walpb|crc|snap|snapshot|b?bolt|backend|database|freepages|unmarshal|proto)\b|corrupt|out of range|unexpected EOF|permanently removed|^panic: |^unexpected fault address|^fatal error: fault/i;
+const dataFailures = [
+  /\b(?:wal|walpb|crc|snap|snapshot|b?bolt|backend|database|freepages|unmarshal|proto)\b/i,
+  /corrupt|out of range|unexpected EOF|permanently removed|^panic: |^fatal error: fault/i,
+];
 
 /** True if etcd's reason for exiting points at its data. */
 export function isDataFailure(reason: string): boolean {
-  return dataFailure.test(reason) && !environmentFailure.test(reason);
+  const matches = (pattern: RegExp): boolean => pattern.test(reason);
+  return dataFailures.some(matches) && !environmentFailures.some(matches);
 }
 
 /** The number of damaged directories that are kept beside a member's directory. */

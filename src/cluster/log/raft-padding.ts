@@ -51,10 +51,11 @@ export class RaftPadding {
   async #pad(): Promise<void> {
     this.#inFlight++;
     while (this.#excessBytes >= entryBytes) {
-      this.#excessBytes -= entryBytes;
       if (this.#requests++ % requestsPerCheck === 0) this.#checked = this.#checkVersion().catch(() => this.cancel());
       await this.#checked;
-      if (!this.#isNeeded) break;
+      // The padding may have been cancelled, or sent by a concurrent loop, during the check.
+      if (!this.#isNeeded || this.#excessBytes < entryBytes) break;
+      this.#excessBytes -= entryBytes;
       // Deleting a key that does not exist takes a Raft entry, but neither a revision nor space.
       await this.#client.callMethod("KV/DeleteRange", field(1, paddingKey)).catch(() => this.cancel());
     }
