@@ -110,7 +110,7 @@ export class NodeLog {
     this.#options = options;
     this.#key = `${Prefix.log}${options.node}`;
     this.#leader = new LeaderWatch(options.client, options.clock);
-    this.#padding = new RaftPadding(options.client);
+    this.#padding = new RaftPadding(options.client, options.clock);
   }
 
   /** True while appends wait for space in etcd. */

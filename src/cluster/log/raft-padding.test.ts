@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { ManualClock } from "../../base/mod.ts";
 import { field } from "../etcd/protocol-buffers.ts";
 import { RaftPadding } from "./raft-padding.ts";
 
@@ -11,7 +12,9 @@ async function paddingFor(bytes: number, entries: number, version = "3.4.23"): P
     requests++;
     return Promise.resolve(Buffer.alloc(0));
   };
-  new RaftPadding({ callMethod }).add(bytes, entries);
+  const clock = new ManualClock();
+  new RaftPadding({ callMethod }, clock).add(bytes, entries);
+  clock.advance(1);
   await setImmediate();
   return requests;
 }

@@ -1,3 +1,4 @@
+import { type Clock, pause } from "../../base/mod.ts";
 import type { EtcdClient } from "../etcd/etcd-client.ts";
 import { paddingKey } from "../etcd/etcd-keys.ts";
 import { minorOf } from "../etcd/etcd-programs.ts";
@@ -24,6 +25,7 @@ const versionField = 2;
  */
 export class RaftPadding {
   readonly #client: Pick<EtcdClient, "callMethod">;
+  readonly #clock: Clock;
   /** Bytes by which recent entries exceed the average. */
   #excessBytes = 0;
   #inFlight = 0;
@@ -32,7 +34,8 @@ export class RaftPadding {
   #checked: Promise<void> = Promise.resolve();
   #isNeeded = true;
 
-  constructor(client: Pick<EtcdClient, "callMethod">) {
+  constructor(client: Pick<EtcdClient, "callMethod">, clock: Clock) {
+    this.#clock = clock;
     this.#client = client;
   }
 
@@ -63,6 +66,12 @@ export class RaftPadding {
   }
 
   async #checkVersion(): Promise<void> {
+    // Start no request in the turn of the commit, in which the caller may close the log and its connection.
+    await pause(this.#clock, 0);
+    if (this.#excessBytes < entryBytes) {
+      this.#requests = 0;
+      return;
+    }
     for (const fields = new FieldReader(await this.#client.callMethod("Maintenance/Status", [])); fields.next();) {
       if (fields.field === versionField) this.#isNeeded = (minorOf(fields.bytes.toString()) ?? 0) < stableNamesMinor;
     }
