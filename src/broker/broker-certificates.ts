@@ -9,14 +9,18 @@ const dayMilliseconds = 86_400_000;
 /** Statistics are read many times a second, but certificate files are checked at most this often. */
 const scanMilliseconds = 2000;
 
+/** A cluster node, with the expiry of the certificate that it uses. */
+type RenewingNode = AutomaticCertificateOptions["cluster"] & { readonly expiresAt?: () => number | null };
+
 /** Runs automatic TLS for a broker, and reports when its other certificates expire. */
 export class BrokerCertificates implements CertificateService {
   readonly #services: { readonly clock: Clock; readonly logger: Logger };
   #config: Config;
   #automatic: AutomaticCertificate | null = null;
   #files: Promise<CertificateFiles> | null = null;
-  /** Read once, like the cluster reads them: a renewed file has no effect until a restart. */
+  /** The files at startup. The node reports later renewals, because it may reject a changed file. */
   #ofCluster: readonly DatedFile[] = [];
+  #node: RenewingNode | null = null;
   #scan: { readonly at: number; readonly result: Promise<readonly DatedFile[]> } | null = null;
 
   constructor(config: Config, services: { readonly clock: Clock; readonly logger: Logger }) {
@@ -25,7 +29,8 @@ export class BrokerCertificates implements CertificateService {
   }
 
   /** Call when the broker runs, and therefore owns its data directory. */
-  async start(cluster: AutomaticCertificateOptions["cluster"]): Promise<void> {
+  async start(cluster: RenewingNode | null): Promise<void> {
+    this.#node = cluster;
     if (cluster !== null) this.#ofCluster = await (await this.#loadFiles()).ofCluster(this.#config);
     const { acme: config } = this.#config;
     const files = acmeFilesOf(this.#config);
@@ -41,7 +46,10 @@ export class BrokerCertificates implements CertificateService {
   }
 
   async read(): Promise<CertificateStats> {
-    const dated = [...this.#ofCluster, ...(await this.#scanFiles())];
+    const ofCluster = this.#ofCluster.map((file) =>
+      file.use === "cluster" ? { ...file, expiresAt: this.#node?.expiresAt?.() ?? file.expiresAt } : file,
+    );
+    const dated = [...ofCluster, ...(await this.#scanFiles())];
     const now = this.#services.clock.wallTime();
     const files = dated.map(({ expiresAt, ...file }) => ({ ...file, daysLeft: (expiresAt - now) / dayMilliseconds }));
     return { acme: this.#automatic?.status ?? null, files };

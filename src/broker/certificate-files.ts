@@ -34,7 +34,7 @@ export class CertificateFiles {
   #cache = new Map<string, { readonly signature: string; readonly value: unknown }>();
   #used = new Set<string>();
 
-  /** The certificates between nodes, which a process reads only when it starts. */
+  /** The certificates between nodes. */
   ofCluster({ cluster }: Config): Promise<DatedFile[]> {
     const tls = cluster?.tls ?? null;
     if (tls === null) return Promise.resolve([]);

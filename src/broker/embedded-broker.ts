@@ -99,6 +99,8 @@ class StartedOnce extends BrokerMethods implements EmbeddedBroker {
     return this.#running.changeCluster(change);
   }
 
+  readonly changeRebalance: Broker["changeRebalance"] = (change) => this.#running.changeRebalance(change);
+
   changeDrain(change: DrainChange): Promise<DrainStatus> {
     return this.#running.changeDrain(change);
   }

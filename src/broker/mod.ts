@@ -9,6 +9,7 @@ export type {
   ClusterChange,
   ClusterStatus,
   DrainChange,
+  RebalanceChange,
   DrainStatus,
   EmbeddedGauges,
   EmbeddedStats,

@@ -113,7 +113,11 @@ async function startNode(
       host.loaders.add(() => broker.reload());
       node.onLeft = onLeft ?? ((): void => void broker.stop());
       node.supervise(broker.threads);
-      await certificates.start({ node: node.cluster.node, documentOf: (id) => node.acmeDocument(id) });
+      await certificates.start({
+        node: node.cluster.node,
+        documentOf: (id) => node.acmeDocument(id),
+        expiresAt: () => node.certificateExpiresAt,
+      });
       if (shardCount > 1) logger.info("shards started", { shards: node.homeSlots.length });
       return broker;
     } catch (error) {

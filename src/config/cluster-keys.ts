@@ -38,6 +38,25 @@ export const clusterKeys = {
       "using the included etcd or `etcd` from the PATH, on the two ports after the node's port.",
     ],
   },
+  etcd_user: {
+    type: ["string", "null"],
+    default: null,
+    description: "User name for an external etcd that has authentication enabled. The user needs the `root` role.",
+  },
+  etcd_password_file: {
+    type: ["string", "null"],
+    default: null,
+    description: "File with the password of `etcd_user`.",
+  },
+  bootstrap: {
+    type: "string",
+    enum: ["all", "majority"],
+    default: "all",
+    description: [
+      "The storage nodes that must be running and empty before they form a new cluster with managed etcd. Set `majority`",
+      "only for the first start: with it, two nodes that have lost their disks ignore the data of a stopped third node.",
+    ],
+  },
   storage_nodes: {
     type: "integer",
     minimum: 1,

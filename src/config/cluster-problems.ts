@@ -36,6 +36,11 @@ export function clusterProblems({ cluster, durability }: Config): Problem[] {
     else if (url.startsWith("https:") && tls === null)
       refuse("tls", "expected a section, because cluster.etcd has an https:// URL");
   }
+  if ((cluster.etcd_user === null) !== (cluster.etcd_password_file === null)) {
+    refuse("etcd_user", "expected both etcd_user and etcd_password_file, or neither");
+  } else if (cluster.etcd_user !== null && cluster.etcd.length === 0) {
+    refuse("etcd_user", "expected null, because cluster.etcd lists no external etcd");
+  }
   const open = all.find((name) => {
     const address = parseNodeAddress(name);
     return address !== null && !isLocal({ kind: "tcp", ...address });

@@ -104,6 +104,11 @@ export interface ApiSchemas {
     readonly clientsPerSecond: number | null;
     readonly remainingClients: number;
   };
+  readonly ClusterRebalance: {
+    readonly state: "none" | "running" | "finished" | "aborted";
+    readonly plannedClients: number;
+    readonly movedClients: number;
+  };
   readonly ClusterAddresses: {
     readonly nodes: readonly string[];
     readonly etcd: readonly string[];

@@ -159,6 +159,20 @@ export interface DrainStatus {
   readonly remainingClients: number;
 }
 
+/** `start` evens out the clients of the ready nodes, and replaces a rebalance in progress. `read` changes nothing. */
+export type RebalanceChange =
+  | { readonly kind: "start"; readonly clientsPerSecond?: number | undefined }
+  | { readonly kind: "cancel" | "read" };
+
+/** The state of the cluster's latest rebalance. */
+export interface RebalanceStatus {
+  /** `none`: never started, or cancelled. `aborted`: a node has stopped, is draining, or has not responded. */
+  readonly state: "none" | "running" | "finished" | "aborted";
+  /** Clients to disconnect; 0 until all nodes have counted their clients. */
+  readonly plannedClients: number;
+  readonly movedClients: number;
+}
+
 /** Rejects a cluster change on a standalone broker. */
 export function noCluster(): Promise<never> {
   return Promise.reject(new AkasaError("usage", "this broker is not a cluster node"));

@@ -11,6 +11,8 @@ export interface DrainStep {
   readonly references: Readonly<Record<string, readonly string[]>>;
   /** Time that a disconnected client has to reconnect before its will is published. */
   readonly willDelayMilliseconds: number;
+  /** True for a step of a rebalance, which does not make the shard reject connections. Default: false. */
+  readonly isRebalance?: boolean;
 }
 
 /** The state of a shard after a {@link DrainStep}. */
@@ -29,7 +31,9 @@ export interface DrainProgress {
  */
 export function drainShard(shard: Shard, step: DrainStep | null): DrainProgress {
   const { context, sessions, statistics, turn } = shard;
-  shard.isDraining = step !== null;
+  const isRebalance = step?.isRebalance === true;
+  const reason = isRebalance ? "the cluster is rebalancing" : "this node is draining";
+  if (!isRebalance) shard.isDraining = step !== null;
   turn.begin();
   let moved = 0;
   for (const connection of context.connections) {
@@ -39,9 +43,12 @@ export function drainShard(shard: Shard, step: DrainStep | null): DrainProgress 
     const references = Object.hasOwn(step.references, connection.listener.name)
       ? (step.references[connection.listener.name] ?? [])
       : [];
-    const serverReference = references[statistics.clients % references.length];
+    // Count per listener, and only the clients that receive a reference, so that no order of clients favors a node.
+    const sent = shard.sentReferences.get(connection.listener.name) ?? 0;
+    if (connection.version === 5) shard.sentReferences.set(connection.listener.name, sent + 1);
+    const serverReference = references[sent % references.length];
     sessions.awaited.hold(connection.session, step.willDelayMilliseconds);
-    closeConnection(connection, ReasonCode.useAnotherServer, { reason: "this node is draining", serverReference });
+    closeConnection(connection, ReasonCode.useAnotherServer, { reason, serverReference });
     moved++;
   }
   return { moved, remaining: statistics.clients, heldWills: sessions.awaited.size };

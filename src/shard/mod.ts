@@ -16,6 +16,8 @@ export {
   type ClusterChange,
   type ClusterStatus,
   type DrainChange,
+  type RebalanceChange,
+  type RebalanceStatus,
   type DrainStatus,
   type EtcdMemberStatus,
   type EtcdStatus,

@@ -42,6 +42,7 @@ export class RunningShard extends BrokerMethods implements OneShard {
   readonly cluster = null;
   readonly changeCluster: Broker["changeCluster"] = noCluster;
   readonly changeClusterBans: Broker["changeClusterBans"] = noCluster;
+  readonly changeRebalance: Broker["changeRebalance"] = noCluster;
   readonly changeDrain: Broker["changeDrain"] = noCluster;
   readonly #dependencies: RunningShardDependencies;
 

@@ -118,6 +118,8 @@ export class Shard {
   readonly sharedLimits: SharedLimits | null;
   /** True while new connections are rejected because the node is draining. */
   isDraining = false;
+  /** The number of Server References that drains have sent, by listener name. */
+  readonly sentReferences: Map<string, number> = new Map();
   readonly #clock: Clock;
   readonly #random: Random;
   readonly #background: BackgroundWork;

@@ -31,7 +31,15 @@ import type { OperatorBans } from "./kept-bans.ts";
 import type { ShardNode } from "./cluster-flows.ts";
 import { disabledPoints, hookLimitsOf, HookSet } from "./hook-set.ts";
 import type { BrokerStats, EmbeddedStats } from "./broker-reading.ts";
-import type { ClusterAddresses, ClusterChange, ClusterStatus, DrainChange, DrainStatus } from "./cluster-reading.ts";
+import type {
+  ClusterAddresses,
+  ClusterChange,
+  ClusterStatus,
+  DrainChange,
+  DrainStatus,
+  RebalanceChange,
+  RebalanceStatus,
+} from "./cluster-reading.ts";
 import type { DrainProgress, DrainStep } from "./drain-shard.ts";
 import type { CertificateService } from "./certificate-service.ts";
 import type { ClusterFiles } from "./cluster-files.ts";
@@ -133,6 +141,11 @@ export interface Broker extends AsyncDisposable, Omit<HookBroker, "logger" | "cl
    * @throws AkasaError `usage`: no other node can take the clients, or this broker is not a cluster node
    */
   changeDrain(change: DrainChange): Promise<DrainStatus>;
+  /**
+   * Starts, cancels or reads a rebalance, which moves clients from nodes with many clients to nodes with few.
+   * @throws AkasaError `usage` without a second ready node; `broker_unreachable` without a quorum
+   */
+  changeRebalance(change: RebalanceChange): Promise<RebalanceStatus>;
   /** The cluster-wide bans, in the format of a bans file. Empty or absent for a standalone broker. */
   readonly clusterBans?: string;
   /** Changes configuration files on all nodes. Null or absent for a standalone broker. */

@@ -40,6 +40,8 @@ export interface ClusterPeers {
   readonly cluster: ClusterStatus;
   /** Adds or removes a node. @throws AkasaError `usage`, `broker_unreachable` */
   change(change: ClusterChange): Promise<ClusterAddresses>;
+  /** See `Broker.changeRebalance`. */
+  readonly changeRebalance: Broker["changeRebalance"];
   /** See `Broker.changeDrain`. */
   readonly changeDrain: Broker["changeDrain"];
   /** The cluster-wide bans. */

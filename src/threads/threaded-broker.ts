@@ -111,6 +111,8 @@ export class ThreadedBroker extends BrokerMethods implements Broker {
 
   readonly attachWebSocket: Broker["attachWebSocket"] = noAttachment;
 
+  readonly changeRebalance: Broker["changeRebalance"] = (change) => this.#peers?.changeRebalance(change) ?? noCluster();
+
   readonly changeDrain: Broker["changeDrain"] = (change) => this.#peers?.changeDrain(change) ?? noCluster();
 
   get transport(): Broker["transport"] {

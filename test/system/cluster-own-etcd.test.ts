@@ -19,6 +19,7 @@ import {
   temporaryFolder,
   transportUnderTest,
 } from "../kit/mod.ts";
+import { presentedSerial } from "../kit/presented-serial.ts";
 import { TestAuthority } from "../kit/test-certificates.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
@@ -38,7 +39,8 @@ class Machines {
   readonly #folder = temporaryFolder("own-etcd");
   /** For clients, and behind those for the HTTP API. */
   readonly #ports: readonly number[];
-  readonly #tls = certificatesOf(new TestAuthority());
+  readonly #authority = new TestAuthority();
+  readonly #tls = certificatesOf(this.#authority);
   readonly #key = makeApiKey("test", "admin");
 
   private constructor(names: readonly string[], ports: readonly number[]) {
@@ -120,6 +122,17 @@ class Machines {
     const port = Number(this.names[machine]?.split(":")[1]) + 1;
     const client = new EtcdClient({ urls: [`https://127.0.0.1:${port}`], clock: systemClock, tls: { ca, cert, key } });
     return (await readClusterState(client).finally(() => client.close())) !== null;
+  }
+
+  /** Replaces the certificate, and waits until the storage nodes and their etcd members present it. */
+  async renew(days: number): Promise<void> {
+    const { serial } = this.#authority.issue("server", { subject: "/CN=localhost", names: "IP:127.0.0.1", days });
+    for (const name of this.names.slice(0, 3)) {
+      for (const offset of [0, 1, 2]) {
+        const address = name.replace(/\d+$/, (port) => `${Number(port) + offset}`);
+        await eventually(async () => assert.equal(await presentedSerial(address, this.#tls), serial));
+      }
+    }
   }
 
   /** `akasa cluster`, asked of the node that only serves clients. */
@@ -209,6 +222,15 @@ describe("nodes that run their etcd themselves", () => {
       await (await machines.get("/api/v1/backup")).text(),
       /is stateless; request the backup from a storage node/,
     );
+  });
+
+  step("use a renewed certificate without disconnecting clients, and report its expiry", async (machines) => {
+    await using bystander = await machines.client(0, "bystander");
+    await machines.renew(5);
+    await eventually(async () =>
+      assert.match(await (await machines.get("/health")).text(), /this node expires in 4 days/),
+    );
+    await bystander.client.publishAsync("other", "still connected", { qos: 1 });
   });
 
   step("start a member again that has ended", async (machines) => {

@@ -5,13 +5,14 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "nod
 import { open } from "node:fs/promises";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { test, type TestContext } from "node:test";
 import type { IClientOptions } from "mqtt";
 import { makeApiKey } from "../../src/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, etcdArguments, needEtcd } from "../kit/etcd.ts";
+import { folderOfFormat } from "../kit/folder-of-format.ts";
 import { freePortRow } from "../kit/free-ports.ts";
 import {
   type Finished,
@@ -39,6 +40,7 @@ function persistent(clientId: string): IClientOptions {
 
 /** The machines of one cluster, all on loopback. */
 class Site implements AsyncDisposable {
+  bootstrap: "all" | "majority" = "all";
   readonly folder = temporaryFolder("restore");
   /** Settings for all brokers. */
   settings: object = {};
@@ -128,7 +130,13 @@ class Site implements AsyncDisposable {
       auth: { enable: false },
       durability: "quorum",
       data_dir: this.dataOf(machine),
-      cluster: { nodes: this.#names, node: this.#names[machine], etcd: this.#etcd, lease_seconds: 30 },
+      cluster: {
+        nodes: this.#names,
+        node: this.#names[machine],
+        etcd: this.#etcd,
+        lease_seconds: 30,
+        bootstrap: this.bootstrap,
+      },
       ...transportUnderTest(),
       ...this.settings,
       ...changes,
@@ -194,19 +202,6 @@ async function listening(...brokers: readonly RealClient[]): Promise<void> {
 function filesOf(folder: string): Map<string, Buffer> {
   const files = readdirSync(folder, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   return new Map(files.map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name))]));
-}
-
-/** Unpacks a data directory that an earlier release wrote. */
-function folderOfFormat(format: number): string {
-  const folder = temporaryFolder(`restore-format-${format}`);
-  const recorded = readFileSync(new URL(`../../src/archive/format-${format}.ndjson`, import.meta.url), "utf8");
-  for (const line of recorded.trimEnd().split("\n")) {
-    const { file, content = "" } = JSON.parse(line) as { file?: string; content?: string };
-    if (file === undefined) continue;
-    mkdirSync(dirname(join(folder, file)), { recursive: true });
-    writeFileSync(join(folder, file), Buffer.from(content, "base64"));
-  }
-  return folder;
 }
 
 function withEtcd(name: string, body: () => Promise<void>): void {
@@ -371,7 +366,19 @@ withEtcd("a restored node refuses to run next to another cluster", async () => {
   await assertFails(site.start(0), conflict);
   await second.stop();
 
+  site.bootstrap = "majority";
   await listening(site.start(1, { data_dir: join(site.folder, "empty") }), site.start(2));
   await assertFails(site.start(0), conflict);
   assert.deepEqual(filesOf(site.dataOf(0)), restored);
+});
+
+withEtcd("two empty nodes wait for a restored node that starts late", async () => {
+  await using site = await Site.create(3);
+  await site.restore(0, folderOfFormat(1));
+  const empty = [site.start(1), site.start(2)];
+  await Promise.any(empty.map((node) => node.line(/bootstrap needs all storage nodes.*: empty/)));
+  await listening(site.start(0), ...empty);
+  const reader = await site.client(2);
+  await reader.client.subscribeAsync("retained/6");
+  assert.equal((await reader.next()).text, "value 6");
 });

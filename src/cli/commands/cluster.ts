@@ -54,6 +54,16 @@ export function addCluster(program: Command): void {
     const { drainNode } = await import("./drain-node.ts");
     await drainNode(options);
   });
+  const rebalance = cluster
+    .command("rebalance")
+    .description("Move clients from nodes that have more than the average to nodes that have fewer.")
+    .option("--rate <clients>", "clients to disconnect per second (default: cluster.drain_clients_per_second)")
+    .option("--no-wait", "return without waiting until the clients have been disconnected")
+    .option("--cancel", "end the rebalance");
+  addApiOptions(rebalance).action(async (options: DrainOptions) => {
+    const { rebalanceCluster } = await import("./rebalance-cluster.ts");
+    await rebalanceCluster(options);
+  });
   cluster
     .command("resize")
     .description("Add and remove nodes until the cluster matches cluster.nodes. Needs no API key.")

@@ -20,10 +20,7 @@ const pollMilliseconds = 250;
 /** `akasa cluster drain`: starts or cancels the drain of the node that serves the API. */
 export async function drainNode(options: DrainOptions): Promise<void> {
   const { rate, cancel = false, wait, json = false } = options;
-  if (rate !== undefined && (cancel || !/^\s*[1-9]\d*\s*$/.test(rate))) {
-    const problem = cancel ? "cannot be combined with --cancel" : "expected a positive integer";
-    throw new CommandError(ExitCode.usage, `--rate: ${problem}`);
-  }
+  checkRate(options);
   const ask = async (request?: Parameters<typeof callApi>[2]): Promise<DrainResponse> =>
     (await (await callApi(options, "/cluster/drain", request)).json()) as DrainResponse;
   const print = (line: string): void => void (json || process.stdout.write(`${safeText(line)}\n`));
@@ -42,4 +39,12 @@ export async function drainNode(options: DrainOptions): Promise<void> {
     print(`${node} has no clients; stop it, or run akasa cluster drain --cancel`);
   }
   if (json) process.stdout.write(`${JSON.stringify(status)}\n`);
+}
+
+/** @throws CommandError if `--rate` is invalid */
+export function checkRate({ rate, cancel = false }: DrainOptions): void {
+  if (rate !== undefined && (cancel || !/^\s*[1-9]\d*\s*$/.test(rate))) {
+    const problem = cancel ? "cannot be combined with --cancel" : "expected a positive integer";
+    throw new CommandError(ExitCode.usage, `--rate: ${problem}`);
+  }
 }

@@ -3,6 +3,14 @@ import type { FileReport, Head, NodeReport } from "./document.ts";
 
 const absent: FileReport = { version: 0, digest: "" };
 
+/** A node that does not configure these files accepts no API key or login, so it cannot admit a removed account. */
+const optionalDocuments: ReadonlySet<string> = new Set(["api-keys", "dashboard-users"]);
+
+/** A node omits a document that it has no file for, or reports its latest version as failed without a problem. */
+function isConfigured(file: FileReport | undefined): boolean {
+  return file !== undefined && (file.failedVersion === undefined || file.problem !== undefined);
+}
+
 /**
  * Finds the files that lack the latest version, or differ from the files of most other nodes. Without a single most
  * common content, the files of all nodes are reported.
@@ -15,7 +23,9 @@ export function driftIn(
   const documents = new Set([...reports.values()].flatMap((report) => Object.keys(report)));
   return [...documents].toSorted().flatMap((document) => {
     const version = heads.get(document)?.version ?? 0;
-    const files = Array.from(reports, ([node, report]) => ({ node, ...(report[document] ?? absent) }));
+    const files = [...reports]
+      .filter(([, report]) => !optionalDocuments.has(document) || isConfigured(report[document]))
+      .map(([node, report]) => ({ node, ...(report[document] ?? absent) }));
     const failed = files.flatMap(({ node, problem }) => (problem === undefined ? [] : [{ node, reason: problem }]));
     // A node that is still applying a change has not drifted.
     const settled = files.filter(

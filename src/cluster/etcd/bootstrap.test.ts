@@ -22,8 +22,15 @@ test("a node without data begins no cluster because the others are silent: they 
   assert.equal(bootstrapStep(own, founders, [silent, silent]).kind, "wait");
 });
 
-test("a cluster bootstraps when most founders are empty, or one founder has learned that they are", () => {
-  assert.equal(bootstrapStep(own, founders, [empty, silent]).kind, "found");
+test("an empty majority waits for the last founder, unless the operator allows a majority", () => {
+  assert.equal(bootstrapStep(own, founders, [empty, silent]).kind, "wait");
+  assert.equal(bootstrapStep(own, founders, [empty, silent], "majority").kind, "found");
+  assert.equal(bootstrapStep(own, founders, [silent, silent], "majority").kind, "wait");
+  assert.equal(bootstrapStep(own, founders, [empty, running], "majority").kind, "join");
+});
+
+test("a cluster bootstraps when all founders are empty, or one founder has learned that they are", () => {
+  assert.equal(bootstrapStep(own, founders, [empty, empty]).kind, "found");
   assert.equal(bootstrapStep(own, founders, [beginning, silent]).kind, "found");
   assert.equal(bootstrapStep(own, [own], []).kind, "found");
 });
@@ -34,7 +41,7 @@ test("one node that has run outweighs a majority of empty ones", () => {
 
 test("nodes with different lists begin no cluster together", () => {
   const other: ProbeResult = { kind: "empty", founders: founders.slice(0, 2) };
-  assert.equal(bootstrapStep(own, founders, [other, silent]).kind, "wait");
+  assert.equal(bootstrapStep(own, founders, [other, silent], "majority").kind, "wait");
 });
 
 test("a node that has data, or only serves clients, begins no cluster", () => {

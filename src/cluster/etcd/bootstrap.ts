@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
 import { cannotListen, type Clock, type Logger } from "../../base/mod.ts";
 import { sendHttpRequest } from "../../runtime/mod.ts";
 import { type EtcdMember, hasRun, majorityOf, peerUrlOf } from "./etcd-members.ts";
-import type { NodeTls } from "../peer/relay.ts";
+import { followRenewals, type NodeTls } from "../peer/node-tls.ts";
 
 /** The result of probing another node's etcd peer URL. */
 export type ProbeResult =
@@ -36,24 +36,27 @@ const answerMilliseconds = 1000;
 /**
  * Chooses the next step from the probe results. A member that lost its data must never restart under its old identity:
  * its vote could elect a leader that lacks acknowledged writes. Unreachable peers are therefore no reason to bootstrap.
- * A majority of the initial members must confirm that they are empty too.
+ * The other initial members must confirm that they are empty too: a silent node may have the only copy of the data.
  * @param own peer URL of this node's member
  * @param founders peer URLs of the initial members in this node's configuration; empty if this node has data
+ * @param needed the initial members that must be empty; see `cluster.bootstrap`
  */
 export function bootstrapStep(
   own: string,
   founders: readonly string[],
   answers: readonly ProbeResult[],
+  needed: "all" | "majority" = "all",
 ): BootstrapStep {
   const lists = answers.flatMap((answer) => (answer.kind === "member" ? [answer.members] : []));
   const members = lists.find((list) => list.some(hasRun));
   if (members !== undefined) return { kind: "join", members };
   if (!founders.includes(own)) return { kind: "wait" };
   const isSame = (others: readonly string[]): boolean => others.toSorted().join() === founders.toSorted().join();
-  // Another initial member has already seen an empty majority and bootstrapped.
+  // Another initial member has already seen enough empty nodes and bootstrapped.
   if (lists.some((list) => isSame(list.map(peerUrlOf)))) return { kind: "found", founders };
   const empty = answers.filter((answer) => answer.kind === "empty" && isSame(answer.founders)).length;
-  return empty + 1 >= majorityOf(founders.length) ? { kind: "found", founders } : { kind: "wait" };
+  const emptyMin = needed === "all" ? founders.length : majorityOf(founders.length);
+  return empty + 1 >= emptyMin ? { kind: "found", founders } : { kind: "wait" };
 }
 
 /** Probes an etcd peer URL. An unreachable peer yields the result `silent`. */
@@ -114,6 +117,7 @@ export async function serveEmptyStatus({
     tls === null
       ? createHttpServer(answer)
       : createHttpsServer({ ...tls, requestCert: true, rejectUnauthorized: true }, answer);
+  followRenewals(server, tls);
   // The server does not track sockets during the TLS handshake, and an etcd member would keep its socket open.
   const sockets = new Set<Socket>();
   server.on("connection", (socket: Socket) => {

@@ -10,10 +10,14 @@ export interface EtcdOptions {
   /** Client URLs of the etcd members, such as `http://10.0.0.1:2379`. */
   readonly urls: readonly string[];
   readonly clock: Clock;
-  /** For HTTPS: the CA of the members' certificates, and a client certificate with its key. PEM. */
+  /** For HTTPS: the CA of the members' certificates, and a client certificate with its key. Read for each connection. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
   /** The pinned cluster ID; see {@link EtcdClient.pin}. Default: none. */
   readonly pinned?: string | null;
+  /** A user of an external etcd. Default: none. */
+  readonly login?: { readonly name: string; readonly password: string } | null;
+  /** A token that another client has obtained for `login`. Default: none. */
+  readonly token?: string;
 }
 
 /** The options with which another thread can create a client for the same cluster. */
@@ -65,6 +69,8 @@ export interface StreamEvents {
 /** Package prefix of etcd's gRPC methods. */
 const service = "etcdserverpb.";
 
+const loginPath = "/v3/auth/authenticate";
+
 /** Default timeout of a request to one member. */
 export const callMilliseconds = 2000;
 
@@ -75,6 +81,15 @@ const retryableCodes = new Set([4, 14]);
 function isRetryable({ code, message }: EtcdError): boolean {
   return retryableCodes.has(code) || message.includes("not supported for learner");
 }
+
+/** etcd reports a missing, expired or outdated token with several codes that other errors have too. */
+function needsToken(error: unknown): error is EtcdError {
+  const pattern = /user name is empty|invalid auth token|revision of auth store is old|revision in header is old/;
+  return error instanceof EtcdError && pattern.test(error.message);
+}
+
+/** How long a rejected login is not repeated. etcd hashes the password for each attempt. */
+const loginPauseMilliseconds = 1000;
 
 /**
  * A client for etcd 3.4 and later, with failover between members. It uses gRPC for bulk data and the JSON gateway for
@@ -91,20 +106,31 @@ export class EtcdClient {
   /** Cluster ID in the latest response; empty before the first response. */
   #cluster: string;
   #isPinned: boolean;
+  /** Empty until etcd has asked for authentication. */
+  #token: string;
+  /** The login in progress, or a login that was just rejected. */
+  #login: Promise<void> | null = null;
+  #isClosed = false;
 
   constructor(options: EtcdOptions) {
     this.#options = options;
     const { tls, urls, pinned = null } = options;
     this.#cluster = pinned ?? "";
+    this.#token = options.token ?? "";
     this.#isPinned = pinned !== null;
     const isSecure = urls.some((url) => url.startsWith("https:"));
-    this.#agent = keepAliveAgent(isSecure ? "https:" : "http:", isSecure ? { ...tls } : {});
+    this.#agent = keepAliveAgent(isSecure ? "https:" : "http:", {});
     this.#urls = urls;
     this.#connections = urls.map((url) => new GrpcConnection(url, tls));
   }
 
   get settings(): EtcdSettings {
-    return { urls: this.#urls, tls: this.#options.tls, pinned: this.#isPinned ? this.#cluster : null };
+    const { tls, login = null } = this.#options;
+    return { urls: this.#urls, tls, login, token: this.#token, pinned: this.#isPinned ? this.#cluster : null };
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** Pins the current cluster ID. From now on, a member of any other cluster counts as unreachable. */
@@ -134,7 +160,7 @@ export class EtcdClient {
   async callMember(offset: number, path: string, body: object, timeoutMilliseconds: number): Promise<unknown> {
     const urls = this.#urls;
     const member = (this.#member + offset) % urls.length;
-    const response = await this.#ask(member, path, body, timeoutMilliseconds);
+    const response = await this.#withLogin(member, () => this.#ask(member, path, body, timeoutMilliseconds));
     if (urls === this.#urls) this.#member = member;
     return response;
   }
@@ -160,10 +186,38 @@ export class EtcdClient {
   async readMetrics(): Promise<string> {
     const { body } = await sendHttpRequest({
       url: new URL("/metrics", this.#urls[this.#member]),
-      connection: { agent: this.#agent },
+      connection: { ...this.#options.tls, agent: this.#agent },
       timeout: { clock: this.#options.clock, milliseconds: callMilliseconds },
     });
     return body.toString();
+  }
+
+  /** Logs in and repeats the request if etcd has rejected it for its token. */
+  async #withLogin<T>(member: number, ask: (member: number) => Promise<T>): Promise<T> {
+    const token = this.#token;
+    try {
+      return await ask(member);
+    } catch (error) {
+      if (!needsToken(error)) throw error;
+      const { login = null } = this.#options;
+      if (login === null) {
+        throw new EtcdError(error.code, "etcd requires a login: set cluster.etcd_user and cluster.etcd_password_file");
+      }
+      if (token === this.#token) await (this.#login ??= this.#logIn(member, login));
+      return ask(member);
+    }
+  }
+
+  async #logIn(member: number, login: object): Promise<void> {
+    const finish = (): void => void (this.#login = null);
+    try {
+      this.#token = ((await this.#ask(member, loginPath, login, callMilliseconds)) as { token: string }).token;
+      finish();
+    } catch (error) {
+      if (error instanceof EtcdError && !isRetryable(error)) this.#options.clock.after(loginPauseMilliseconds, finish);
+      else finish();
+      throw error;
+    }
   }
 
   async #withFailover<T>(ask: (member: number) => Promise<T>): Promise<T> {
@@ -171,7 +225,7 @@ export class EtcdClient {
     for (let tried = 0; tried < this.#urls.length; tried++) {
       const member = this.#member;
       try {
-        return await ask(member);
+        return await this.#withLogin(member, ask);
       } catch (error) {
         if (error instanceof EtcdError && !isRetryable(error)) throw error;
         last = error instanceof Error ? error.message : String(error);
@@ -196,7 +250,11 @@ export class EtcdClient {
     const onMessage = (answer: Buffer): void => {
       if (open) onAnswer(answer);
     };
-    const { stream, ended } = connection.call(`${service}${method}`, message, { onMessage, isOpen: true });
+    const { stream, ended } = connection.call(`${service}${method}`, message, {
+      onMessage,
+      isOpen: true,
+      token: this.#token,
+    });
     void ended.then(() => {
       connection.close();
       if (!open) return;
@@ -215,6 +273,7 @@ export class EtcdClient {
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#agent.destroy();
     for (const connection of this.#connections) connection.close();
   }
@@ -228,6 +287,7 @@ export class EtcdClient {
     const answers: Buffer[] = [];
     const { stream, ended } = connection.call(`${service}${method}`, message, {
       onMessage: (answer) => void answers.push(answer),
+      token: this.#token,
     });
     let reason = `connection closed, or no response within ${timeoutMilliseconds} ms`;
     const giveUp = (): void => {
@@ -247,21 +307,34 @@ export class EtcdClient {
   }
 
   async #ask(member: number, path: string, body: object, timeoutMilliseconds: number): Promise<unknown> {
+    const hasToken = this.#token !== "" && path !== loginPath;
     const { status, body: response } = await sendHttpRequest({
       url: new URL(path, this.#urls[member]),
       method: "POST",
-      headers: { "content-type": "application/json" },
+      headers: { "content-type": "application/json", ...(hasToken ? { authorization: this.#token } : {}) },
       body: JSON.stringify(body),
-      connection: { agent: this.#agent },
+      connection: { ...this.#options.tls, agent: this.#agent },
       timeout: { clock: this.#options.clock, milliseconds: timeoutMilliseconds },
     });
-    const answer = JSON.parse(response.toString()) as JsonAnswer;
+    const answer = parseResponse(status, response.toString());
     const cluster = (answer.result ?? answer).header?.cluster_id ?? this.#cluster;
     if (this.#isPinned && cluster !== this.#cluster) throw new Error("the member belongs to a different etcd cluster");
     this.#cluster = cluster;
+    const { error } = answer;
+    if (typeof error === "object") throw new EtcdError(error.code ?? error.grpc_code ?? 0, error.message);
     if (status === 200) return answer;
-    throw new EtcdError(answer.code ?? 0, answer.message ?? answer.error ?? `status ${status}`);
+    throw new EtcdError(answer.code ?? 0, answer.message ?? error ?? `status ${status}`);
   }
+}
+
+/** @throws Error with advice if the response is not from etcd's JSON gateway */
+function parseResponse(status: number | undefined, text: string): JsonAnswer {
+  if (text.startsWith("{")) return JSON.parse(text) as JsonAnswer;
+  if (text.includes("CommonName")) {
+    throw new Error("with authentication, etcd's JSON gateway needs a client certificate without a common name");
+  }
+  const advice = "check the client URL, and start etcd with --enable-grpc-gateway=true";
+  throw new Error(`the server has no etcd JSON gateway (HTTP status ${status}): ${advice}`);
 }
 
 interface JsonAnswer {
@@ -270,5 +343,6 @@ interface JsonAnswer {
   readonly result?: JsonAnswer;
   readonly code?: number;
   readonly message?: string;
-  readonly error?: string;
+  /** An object in the response of a streaming method. */
+  readonly error?: string | { readonly code?: number; readonly grpc_code?: number; readonly message: string };
 }

@@ -34,6 +34,8 @@ export const Prefix = {
   contender: "akasa/contender/",
   /** `refused/<name> <host>`: a machine that failed to join; see `Refusal`. */
   refused: "akasa/refused/",
+  /** `rebalance/order` and `rebalance/<node>`: the latest rebalance and its progress; see `ClusterRebalance`. */
+  rebalance: "akasa/rebalance/",
   /** `config/head/<document>`: the current version of a replicated configuration file; see `Head`. */
   configHead: "akasa/config/head/",
 } as const;

@@ -41,12 +41,13 @@ export class GrpcConnection {
    * @param onMessage called for each response message
    * @param isOpen keeps the request stream open, so that the server keeps streaming responses
    */
-  call(method: string, message: Pieces, { onMessage, isOpen = false }: GrpcEvents): GrpcCall {
+  call(method: string, message: Pieces, { onMessage, isOpen = false, token = "" }: GrpcEvents): GrpcCall {
     const stream = this.#open().request({
       ":method": "POST",
       ":path": `/${method}`,
       "content-type": "application/grpc",
       te: "trailers",
+      ...(token === "" ? {} : { token }),
     });
     const { promise: ended, resolve } = Promise.withResolvers<GrpcStatus | null>();
     const take = (headers: IncomingHttpHeaders): void => {
@@ -102,4 +103,6 @@ export class GrpcConnection {
 export interface GrpcEvents {
   readonly onMessage: (message: Buffer) => void;
   readonly isOpen?: boolean;
+  /** etcd's authentication token. Default: none. */
+  readonly token?: string;
 }

@@ -1,22 +1,15 @@
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir } from "node:fs/promises";
 import { type AddressInfo, createServer } from "node:net";
 import { join, resolve } from "node:path";
-import {
-  cannotListen,
-  type Clock,
-  pause,
-  readPemFile,
-  systemReason,
-  AkasaError,
-  withoutSystemEntries,
-} from "../../base/mod.ts";
+import { cannotListen, type Clock, pause, systemReason, AkasaError, withoutSystemEntries } from "../../base/mod.ts";
 import type { MemberSettings } from "./etcd-process.ts";
 import { portOf } from "./etcd-members.ts";
 import { memberOf } from "../../config/mod.ts";
 import { DiskStore, holdsStore } from "../../store/mod.ts";
-import { addressOf } from "../node/cluster-connection.ts";
+import { writeMemberTls } from "./member-tls.ts";
+import { addressOf, readClusterTls } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 
 /** Directory, addresses and certificates of an etcd member. */
@@ -65,7 +58,8 @@ export async function prepareMemberConfig(
   const folder = memberFolders(config, name).own;
   try {
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    return { folder, client, peer, address, tls: await pemFiles(config, folder) };
+    const tls = readClusterTls(config.cluster);
+    return { folder, client, peer, address, tls: tls && (await writeMemberTls(folder, tls)) };
   } catch (error) {
     if (error instanceof AkasaError) throw error;
     throw new AkasaError("file_unwritable", `${folder}: cannot be written (${systemReason(error)})`, { cause: error });
@@ -101,20 +95,4 @@ async function awaitPort(host: string, port: number, { until, clock }: { until: 
       await pause(clock, pollMilliseconds);
     }
   }
-}
-
-/** Paths of PEM files that etcd can read. Files with a byte-order mark or in UTF-16 are copied as plain text. */
-async function pemFiles({ cluster: { tls } }: ClusterNodeConfig, folder: string): Promise<MemberConfig["tls"]> {
-  if (tls === null) return null;
-  const readable = async (path: string, name: string): Promise<string> => {
-    const text = readPemFile(path);
-    if ((await readFile(path)).equals(Buffer.from(text))) return resolve(path);
-    await writeFile(`${folder}.${name}.pem`, text, { mode: 0o600 });
-    return `${folder}.${name}.pem`;
-  };
-  return {
-    ca: await readable(tls.ca_file, "ca"),
-    cert: await readable(tls.cert_file, "cert"),
-    key: await readable(tls.key_file, "key"),
-  };
 }

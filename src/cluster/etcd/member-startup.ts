@@ -208,7 +208,9 @@ async function awaitOthers(
     const asking = Promise.all(Array.from(callers, (caller) => probePeer(caller, { tls, clock })));
     const others = founders.filter((founder) => founder !== peer);
     const [answers] = await Promise.all([probePeers(options), versions.probe(others)]);
-    const step = bootstrapStep(peer, founders, [...answers, ...(await asking)]);
+    // A caller may be listed too, and must not count as two empty nodes.
+    const members = (await asking).filter(({ kind }) => kind === "member");
+    const step = bootstrapStep(peer, founders, [...answers, ...members], config.cluster.bootstrap);
     if (step.kind === "join") client.setUrls(clientUrlsOf(step.members));
     // Require the same result twice: a restarting member briefly reports that no member has ever run.
     if (step.kind === "join" || (step.kind === "found" && wasFound)) return step;
@@ -227,7 +229,7 @@ function logWaiting(
   const others = answers.map((answer, at) => {
     if (answer.kind === "silent") return `${names[at]}: ${answer.reason.trim()}`;
     const members = answer.kind === "empty" ? answer.founders : answer.members.map(peerUrlOf);
-    return `${names[at]}: empty, waiting for a majority of ${members.join(" ")}`;
+    return `${names[at]}: empty, waiting for ${members.join(" ")}`;
   });
   logger.warn(waitingMessage(site), { others: others.join("; ") });
 }
@@ -236,7 +238,7 @@ function logWaiting(
 function waitingMessage(site: MemberConfig | null): string {
   return site === null
     ? "waiting for a storage node; if all storage nodes are permanently lost, use akasa cluster recover"
-    : "waiting for peers: bootstrap needs a majority of the storage nodes, all with the same cluster.nodes";
+    : "waiting for peers: bootstrap needs all storage nodes (see cluster.bootstrap), with the same cluster.nodes";
 }
 
 /** Adds a new member for this node to the etcd cluster that `client` is connected to. */

@@ -10,7 +10,7 @@ import {
 } from "../etcd/etcd-client.ts";
 import { Prefix } from "../etcd/etcd-keys.ts";
 import type { LogEntry } from "../log/log-messages.ts";
-import { fenceValue } from "../log/node-log.ts";
+import { fenceValue } from "../log/fence.ts";
 import { field, FieldReader, numberField, type Pieces } from "../etcd/protocol-buffers.ts";
 import { Lane, type Life, type Timeline } from "../../base/fuzz/timeline.ts";
 
@@ -167,9 +167,9 @@ export class SimulatedEtcd {
   }
 
   /** Handles a request from `NodeLog`. The numbers are field numbers in etcd's rpc.proto. */
-  answer(method: string, message: Buffer): Pieces {
+  answer(method: string, message: Buffer): Pieces | "compacted" {
     if (method === "Maintenance/Status") return [...numberField(4, 1), ...numberField(6, this.term)];
-    if (method === "KV/Range") return this.#last === undefined ? [] : field(2, entryBytes(this.#last));
+    if (method === "KV/Range") return this.#range(message);
     // Padding changes nothing.
     if (method === "KV/DeleteRange") return [];
     this.#checkSpace();
@@ -179,6 +179,19 @@ export class SimulatedEtcd {
     if (succeeds) this.#put(key, find(message, 2, 2, 2).bytes);
     const header = field(1, [...numberField(3, this.log.length), ...numberField(4, this.term)]);
     return [...header, ...(succeeds ? numberField(2, 1) : field(3, field(1, field(2, entryBytes(last)))))];
+  }
+
+  /** Returns only the latest of the matching records. */
+  #range(message: Buffer): Pieces | "compacted" {
+    let [at, from] = [this.log.length, 0];
+    for (const fields = new FieldReader(message); fields.next();) {
+      if (fields.field === 4 && fields.value > 0) at = fields.value;
+      if (fields.field === 10) from = fields.value;
+    }
+    if (at < this.compactedTo) return "compacted";
+    const last = this.log.findLast((entry) => entry.revision <= at && isRecord(entry));
+    const header = field(1, numberField(3, this.log.length));
+    return last === undefined || last.revision < from ? header : [...header, ...field(2, entryBytes(last))];
   }
 
   #fence(node: number): number {
@@ -246,6 +259,7 @@ export class SimulatedEtcdClient extends EtcdClient {
     const lost = new Promise<null>((resolve) => isLost?.addEventListener("abort", () => resolve(null)));
     const asked = await Promise.race([this.ask(() => this.#etcd.answer(method, request), timeoutMilliseconds), lost]);
     if (asked === null) throw new EtcdUnavailable("no etcd member is reachable");
+    if (asked.answer === "compacted") throw new EtcdError(compactedCode, "compacted");
     return Buffer.concat(asked.answer);
   }
 

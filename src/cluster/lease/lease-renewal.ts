@@ -15,10 +15,10 @@ export interface LeaseThreadData {
   readonly statisticsFile: string | null;
 }
 
-/** A message to the lease thread. The response to a ping carries the current etcd members. */
+/** A message to the lease thread. The response to a ping carries the current etcd members and certificate. */
 export type ToLeaseThread =
   | { readonly kind: "renew"; readonly id: string }
-  | { readonly kind: "pong"; readonly urls: readonly string[] };
+  | { readonly kind: "pong"; readonly urls: readonly string[]; readonly tls: EtcdSettings["tls"] };
 
 /** A message from the lease thread. */
 export type FromLeaseThread =
@@ -65,7 +65,7 @@ export class LeaseRenewal {
     this.#worker = new Worker(program, { workerData, execArgv: [] });
     this.#worker.on("message", (message: FromLeaseThread) => {
       if (this.#closed) return;
-      if (message.kind === "ping") this.#send({ kind: "pong", urls: client.settings.urls });
+      if (message.kind === "ping") this.#send({ kind: "pong", urls: client.settings.urls, tls: client.settings.tls });
       if (message.kind === "renewed") onRenewed();
       if (message.kind === "expired") onExpired();
       if (message.kind === "failed") logger.debug("lease renewal failed", { error: message.error });

@@ -38,7 +38,6 @@ async function renewAt(id: string, member: number): Promise<boolean> {
   const timeout = Math.min(callMilliseconds, leaseMilliseconds / 3);
   try {
     const response = (await client.callMember(member, "/v3/lease/keepalive", { ID: id }, timeout)) as LeaseResponse;
-    // etcd reports errors of streaming methods in the body of a successful response.
     if (response.result === undefined) throw new Error(JSON.stringify(response));
     if (Number(response.result.TTL ?? 0) === 0) return false;
     // Responses can arrive out of order.
@@ -99,5 +98,6 @@ port.on("message", (message: ToLeaseThread) => {
   if (message.kind === "renew") return void keepRenewing(message.id);
   monitor.responded();
   client.setUrls(message.urls);
+  if (etcd.tls !== null) Object.assign(etcd.tls, message.tls);
 });
 post({ kind: "loaded" });

@@ -5,7 +5,7 @@ import { type ClusterConfig, etcdUrls, memberOf, nodeName } from "../../config/m
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { clientUrlsOf, listMembers, peerUrlOf } from "../etcd/etcd-members.ts";
 import { leaveCheck } from "../etcd/leave-check.ts";
-import { readClusterTls } from "../node/cluster-connection.ts";
+import { readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
 import { isLive } from "../node/incarnation.ts";
 import { type ClusterState, readClusterState, replicasIn } from "../node/membership.ts";
 import { addToNodeList, namesOf, removeFromNodeList } from "../node/node-list.ts";
@@ -33,7 +33,12 @@ const pollMilliseconds = 250;
  * @throws AkasaError `usage` if a change is not safe; `broker_unreachable` if a change does not complete in time
  */
 export async function resizeCluster(cluster: ClusterConfig, options: ResizeOptions): Promise<ResizeResult> {
-  const client = new EtcdClient({ urls: etcdUrls(cluster), clock: options.clock, tls: readClusterTls(cluster) });
+  const client = new EtcdClient({
+    urls: etcdUrls(cluster),
+    login: readEtcdLogin(cluster),
+    clock: options.clock,
+    tls: readClusterTls(cluster),
+  });
   try {
     return await keepProcessAlive(() => new Resize(client, cluster, options).run());
   } finally {

@@ -20,7 +20,7 @@ import {
   StoreWriter,
   skipFlowNumbers,
 } from "../../store/mod.ts";
-import { ownName, readClusterTls } from "../node/cluster-connection.ts";
+import { ownName, readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { membersFolder } from "../etcd/member-config.ts";
 import { keepProcessAlive } from "../node/retry.ts";
@@ -106,7 +106,12 @@ export class ClusterRecovery {
     await checkOwner(path);
     const folder = await readFolder(path, dependencies);
     const tls = readClusterTls(cluster);
-    const client = new EtcdClient({ urls: etcdUrls(cluster), clock: dependencies.clock, tls });
+    const client = new EtcdClient({
+      urls: etcdUrls(cluster),
+      login: readEtcdLogin(cluster),
+      clock: dependencies.clock,
+      tls,
+    });
     let etcd: RecoveryEtcd | null = null;
     try {
       const options = { ...dependencies, config, name: node, tls, client, isStopping: () => false };

@@ -77,6 +77,33 @@ export function readFirst(answer: Buffer): LogEntry | null {
   return entry === null ? null : readEntry(entry);
 }
 
+/**
+ * `RangeRequest`: reads the keys that were modified after the revision `after`, as they were at the revision `at`.
+ * @param at 0 for the current revision
+ * @param from `member` needs no quorum, but fails if the member has not reached `at`
+ */
+export function modified(keys: KeyRange, after: number, at: number, from: "member" | "quorum"): Pieces {
+  const options = [...numberField(4, at), ...numberField(7, Number(from === "member")), ...numberField(10, after + 1)];
+  return [...field(1, keys.from), ...field(2, keys.to), ...options];
+}
+
+/** Log entries in the order of their revisions, as of an etcd revision. */
+export interface LogEntries {
+  readonly entries: readonly LogEntry[];
+  readonly revision: number;
+}
+
+/** Reads a `RangeResponse`. The revision is etcd's current revision. */
+export function readRange(answer: Buffer): LogEntries {
+  const entries: LogEntry[] = [];
+  let revision = 0;
+  for (const fields = new FieldReader(answer); fields.next();) {
+    if (fields.field === 1) revision = readHeader(fields.bytes).revision;
+    if (fields.field === 2) entries.push(readEntry(fields.bytes));
+  }
+  return { entries: entries.toSorted((one, other) => one.revision - other.revision), revision };
+}
+
 /** Keys with one prefix. */
 export interface KeyRange {
   readonly from: string;
@@ -95,19 +122,23 @@ export interface Watched {
   readonly entries: readonly LogEntry[];
   /** True if the start revision of the watch has been compacted. */
   readonly isCompacted: boolean;
+  /** True if etcd has ended or rejected the watch, for example because of an expired token. */
+  readonly isCanceled: boolean;
 }
 
 /** Reads a `WatchResponse`. */
 export function readWatched(answer: Buffer): Watched {
   const entries: LogEntry[] = [];
   let isCompacted = false;
+  let isCanceled = false;
   for (const fields = new FieldReader(answer); fields.next();) {
+    if (fields.field === 4) isCanceled = fields.value > 0;
     if (fields.field === 5) isCompacted = fields.value > 0;
     if (fields.field !== 11) continue;
     const entry = inner(fields.bytes, 2);
     if (entry !== null) entries.push(readEntry(entry));
   }
-  return { entries, isCompacted };
+  return { entries, isCompacted, isCanceled };
 }
 
 /** `ResponseHeader` */

@@ -2,6 +2,8 @@ import { type Clock, pause } from "../../base/mod.ts";
 import { compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
 import { encoded, Prefix, prefixEnd } from "../etcd/etcd-keys.ts";
 import { LeaderWatch } from "../etcd/leader-watch.ts";
+import { fenceKind } from "./fence.ts";
+import { LogGaps } from "./log-gaps.ts";
 import {
   entryAt,
   type LogEntry,
@@ -47,8 +49,8 @@ export interface LogFollower {
 
 /** Type of a log value, stored in its first byte. */
 const Kind = {
-  /** A fence, without content. */
-  mark: 0,
+  /** A fence; see fence.ts. */
+  mark: fenceKind,
   /** A complete record. */
   whole: 1,
   /** A record stored in parts: number of parts (2), then the first bytes of the record. */
@@ -76,9 +78,6 @@ const logKeys = { from: Prefix.log, to: prefixEnd(Prefix.log) };
 const appendMilliseconds = 1000;
 const pauseMilliseconds = 100;
 
-/** The fence value. Writing it to a node's key makes all further appends by the current incarnation fail. */
-export const fenceValue: string = encoded(Buffer.of(Kind.mark));
-
 /**
  * The cluster's replicated log. Each node has one etcd key, which it overwrites with each new record, and the revision
  * history of these keys is the log. An append succeeds only if no other node has written the key since the previous
@@ -89,6 +88,7 @@ export class NodeLog {
   readonly #key: string;
   readonly #leader: LeaderWatch;
   readonly #padding: RaftPadding;
+  readonly #gaps = new LogGaps(logKeys, (request) => this.#range(request));
   /** Bytes that may be appended before the next {@link setRoom}. */
   #roomBytes = Infinity;
   /** Revision of this node's latest record, initially set by {@link begin}. */
@@ -165,9 +165,13 @@ export class NodeLog {
 
   /** Returns the position of the latest record of any node. Retries until etcd responds; rejects once closed. */
   async end(): Promise<number> {
+    return readFirst(await this.#range(newest(logKeys)))?.revision ?? 0;
+  }
+
+  async #range(request: Pieces): Promise<Buffer> {
     while (!this.#closed) {
-      const answer = await this.#call("KV/Range", newest(logKeys), () => {});
-      if (answer !== null) return readFirst(answer)?.revision ?? 0;
+      const answer = await this.#call("KV/Range", request, () => {});
+      if (answer !== null) return answer;
     }
     throw new Error("the log is closed");
   }
@@ -180,7 +184,7 @@ export class NodeLog {
       while (!this.#closed) if ((await this.#attempt(ask, () => {})) !== null) break;
       return true;
     } catch {
-      return false;
+      return (await this.#gaps.acrossCompaction(position).catch(() => null)) !== null;
     }
   }
 
@@ -223,35 +227,53 @@ export class NodeLog {
     const { client, clock } = this.#options;
     this.#reopen = () => this.#open(follower);
     const after = this.#receivedTo;
+    const onEnd = (): void => {
+      if (this.#closed || this.#stream !== current) return;
+      client.skipMember(current.member);
+      clock.after(pauseMilliseconds, () => {
+        if (!this.#closed && this.#stream === current) this.#open(follower);
+      });
+    };
     const current: Stream = client.stream("Watch/Watch", watch(logKeys, after + 1), {
       onAnswer: (answer) => {
-        const { entries, isCompacted } = readWatched(answer);
+        const { entries, isCompacted, isCanceled } = readWatched(answer);
         // The member may have lagged only over revisions that this node has skipped since.
         if (isCompacted && after < this.#receivedTo) {
           current.close();
           return this.#open(follower);
         }
-        if (isCompacted) return this.#lose(follower, "log records that this node needs have been compacted");
+        if (isCompacted) return void this.#skipCompacted(follower);
+        if (isCanceled) {
+          current.close();
+          return onEnd();
+        }
         for (const entry of entries) this.#arrived(entry, follower);
         if (this.#waiting > waitingMax) current.pause();
       },
-      onEnd: () => {
-        if (this.#closed || this.#stream !== current) return;
-        client.skipMember(current.member);
-        clock.after(pauseMilliseconds, () => {
-          if (!this.#closed && this.#stream === current) this.#open(follower);
-        });
-      },
+      onEnd,
     });
     this.#stream = current;
   }
 
+  /** Continues after compacted revisions, unless they contained a record. */
+  async #skipCompacted(follower: LogFollower): Promise<void> {
+    this.#stream?.close();
+    this.#stream = null;
+    const skipped = await this.#gaps.acrossCompaction(this.#receivedTo).catch(() => null);
+    if (skipped === null) return this.#lose(follower, "log records that this node needs have been compacted");
+    // The follower may be waiting to reach the end of the log, which can be a fence.
+    for (const fence of skipped.entries) if (fence.revision > this.#receivedTo) this.#arrived(fence, follower);
+    this.skipTo(skipped.revision);
+    return this.#closed ? undefined : this.#open(follower);
+  }
+
   #arrived(entry: LogEntry, follower: LogFollower): void {
+    const previous = this.#receivedTo;
     this.#receivedTo = entry.revision;
     const size = entry.value.length;
     this.#waiting += size;
     this.#delivering = this.#delivering
-      .then(() => (this.#closed ? undefined : this.#take(entry, follower)))
+      .then(() => (this.#closed ? undefined : this.#take(entry, previous, follower)))
       .catch((error: unknown) => this.#lose(follower, error instanceof Error ? error.message : String(error)))
       .then(() => {
         this.#waiting -= size;
@@ -265,10 +287,15 @@ export class NodeLog {
     follower.onLost(reason);
   }
 
-  async #take({ key, value, revision: position }: LogEntry, follower: LogFollower): Promise<void> {
+  async #take({ key, value, revision: position }: LogEntry, previous: number, follower: LogFollower): Promise<void> {
+    // Check before the record is applied, so that the replica stays intact and can read the missing records again.
+    if (position > previous + 1 && (await this.#gaps.hasRecordBetween(previous, position))) {
+      if (this.#stream !== null) this.#options.client.skipMember(this.#stream.member);
+      throw new Error(`etcd's watch has skipped log records between the revisions ${previous} and ${position}`);
+    }
     const node = Number(key.slice(Prefix.log.length));
     const bytes = await this.#recordOf(value, node, position);
-    if (bytes !== null) await follower.onRecord({ position, node, bytes });
+    if (bytes !== null && !this.#closed) await follower.onRecord({ position, node, bytes });
   }
 
   /**

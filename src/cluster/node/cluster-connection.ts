@@ -1,9 +1,9 @@
 import { lookup } from "node:dns/promises";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
-import { assert, readPemFile, AkasaError } from "../../base/mod.ts";
+import { assert, readPemFile, readTextFile, AkasaError } from "../../base/mod.ts";
 import { type ClusterConfig, isLocal, type NodeAddress, nodeName, parseNodeAddress } from "../../config/mod.ts";
-import type { EtcdClient } from "../etcd/etcd-client.ts";
+import type { EtcdClient, EtcdOptions } from "../etcd/etcd-client.ts";
 import { ensureNodeList, namesOf } from "./node-list.ts";
 import type { NodeTls } from "../peer/relay.ts";
 
@@ -95,4 +95,13 @@ export async function listedAs(name: string, client: EtcdClient, config: Cluster
 export function readClusterTls({ tls }: ClusterConfig): NodeTls | null {
   if (tls === null) return null;
   return { ca: readPemFile(tls.ca_file), cert: readPemFile(tls.cert_file), key: readPemFile(tls.key_file) };
+}
+
+/** The user of an external etcd. @throws AkasaError `file_missing`, `file_unreadable` */
+export function readEtcdLogin({
+  etcd_user: name,
+  etcd_password_file: file,
+}: ClusterConfig): Required<EtcdOptions>["login"] {
+  if (name === null || file === null) return null;
+  return { name, password: readTextFile(file, { bytesMax: 4096 }).replace(/\r?\n$/, "") };
 }

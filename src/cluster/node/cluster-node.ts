@@ -14,7 +14,9 @@ import {
 } from "../../threads/mod.ts";
 import { EtcdUnavailable } from "../etcd/etcd-client.ts";
 import type { ManagedEtcd } from "../etcd/managed-etcd.ts";
-import { ClusterDrain, drainTargets } from "../lifecycle/cluster-drain.ts";
+import { ClusterDrain, type ClusterDrainOptions, drainTargets } from "../lifecycle/cluster-drain.ts";
+import { ClusterRebalance } from "../lifecycle/cluster-rebalance.ts";
+import { expiryOf } from "../peer/node-tls.ts";
 import { raiseVersions } from "../lifecycle/stored-versions.ts";
 import { type ConfigurationHost, NodeConfiguration } from "../configuration/node-configuration.ts";
 import { acmeDocument } from "./acme-document.ts";
@@ -83,6 +85,7 @@ export class ClusterNode implements ClusterPeers {
   readonly #changes: NodeChanges;
   readonly #disk: DiskHealth;
   readonly #drain: ClusterDrain;
+  readonly #rebalance: ClusterRebalance;
   readonly #partitions: PartitionResolver;
   readonly #status: StatusRefresh;
   readonly #warnings: PeerWarnings;
@@ -120,15 +123,17 @@ export class ClusterNode implements ClusterPeers {
     this.configuration = new NodeConfiguration(options, host);
     this.#changes = new NodeChanges(this.#options, etcd, () => this.#latest);
     this.#disk = new DiskHealth(options);
+    const shards: ClusterDrainOptions["shards"] = () => {
+      const started = [...this.#threads].filter(([, thread]) => thread.isStarted);
+      return new Map(
+        started.map(([shard, thread]) => [shard, (step: DrainStep | null) => thread.call("moveClients", step)]),
+      );
+    };
+    this.#rebalance = new ClusterRebalance({ ...options, settings: options.config.cluster, shards });
     this.#drain = new ClusterDrain({
       ...options,
       settings: options.config.cluster,
-      shards: () => {
-        const started = [...this.#threads].filter(([, thread]) => thread.isStarted);
-        return new Map(
-          started.map(([shard, thread]) => [shard, (step: DrainStep | null) => thread.call("moveClients", step)]),
-        );
-      },
+      shards,
       targets: () =>
         this.#latest === null ? [] : drainTargets(this.#latest, this.#current?.run.relay.connected ?? []),
       checkMayStop: () => etcd?.checkMayStop(),
@@ -266,6 +271,13 @@ export class ClusterNode implements ClusterPeers {
 
   readonly changeDrain: ClusterPeers["changeDrain"] = (change) => keepProcessAlive(() => this.#drain.change(change));
 
+  readonly changeRebalance: ClusterPeers["changeRebalance"] = (change) => this.#rebalance.change(change);
+
+  /** When the certificate in use expires, in milliseconds since 1970; null without TLS. */
+  get certificateExpiresAt(): number | null {
+    return this.#options.tls && expiryOf(this.#options.tls);
+  }
+
   async readCounters(): Promise<readonly BrokerStats[]> {
     return ((await this.#current?.run.relay.askAll()) ?? []).map((answer) => deserialize(answer) as BrokerStats);
   }
@@ -390,6 +402,8 @@ export class ClusterNode implements ClusterPeers {
     if (threads.isStopping) return undefined;
     const isShardStarting = [...state.slots.keys()].some((slot) => threads.stateOf(slot) === "begins");
     if (!isShardStarting && failover.uptime > spareMilliseconds) this.#spare.prepare();
+    // Not awaited: a hung shard must not block the reconcile loop.
+    void this.#rebalance.step(state);
     await raiseVersions(this.#options, state);
     await this.bans.refresh(state.bansRevision);
     await this.#warnings.check(run, state);

@@ -43,7 +43,7 @@ test("a node that has lost its data meets one that starts later, which is to hav
     const header = { cluster_id: "1", revision: "9" };
     if (path === "/v3/lease/grant") return { body: JSON.stringify({ ID: "7" }) };
     if (path === "/v3/lease/keepalive") return { body: JSON.stringify({ result: { TTL: "10" } }) };
-    if (path === "/v3/kv/range") {
+    if (path === "/v3/kv/range" && body.includes("revision")) {
       // The log does not reach back to an empty folder. Only now does the other node start.
       isThere = true;
       return { status: 400, body: JSON.stringify({ code: 11, message: "compacted" }) };

@@ -17,7 +17,7 @@ import { LeaseRenewal, renewalMilliseconds } from "../lease/lease-renewal.ts";
 import type { ClusterVersions } from "../lifecycle/version-negotiation.ts";
 import type { NodeInfo } from "./node-info.ts";
 import type { ListedNode, NodeList } from "./node-list.ts";
-import { fenceValue } from "../log/node-log.ts";
+import { fenceOperation } from "../log/fence.ts";
 import type { Refusal } from "./refusal.ts";
 import { homesOf, type SlotHomes, slotsMax } from "./slot-homes.ts";
 
@@ -155,10 +155,7 @@ export class Membership {
     const key = { key: encoded(this.#nodeKey(index)) };
     const answer = (await this.#call("/v3/kv/txn", {
       compare: [{ ...key, target: "CREATE", result: "EQUAL", create_revision: "0" }],
-      success: [
-        this.#entry({ isReady: false, unreached: [] }),
-        { request_put: { key: encoded(this.#logKey(index)), value: fenceValue } },
-      ],
+      success: [this.#entry({ isReady: false, unreached: [] }), await this.#fence(index)],
     })) as EtcdTransaction;
     if (answer.succeeded !== true) return null;
     this.#hasEntered = true;
@@ -227,7 +224,7 @@ export class Membership {
       const entry: SlotEntry = { node: to, run, round: rounds[index] as number };
       return putOf(`${Prefix.slot}${slot}`, entry);
     });
-    const fences = gone.map((node) => ({ request_put: { key: encoded(this.#logKey(node)), value: fenceValue } }));
+    const fences = await Promise.all(gone.map((node) => this.#fence(node)));
     // For many slots, check that no slot has changed, and nest the writes.
     const isLarge = slots.length > slotsPerTransaction;
     const noneChanged = {
@@ -283,8 +280,8 @@ export class Membership {
     return `${Prefix.node}${node}`;
   }
 
-  #logKey(node: number): string {
-    return `${Prefix.log}${node}`;
+  #fence(node: number): Promise<object> {
+    return fenceOperation(this.#options.client, `${Prefix.log}${node}`);
   }
 
   async #takeLease(): Promise<void> {

@@ -3,10 +3,12 @@ import { etcdUrls } from "../../config/mod.ts";
 import type { ClusterStatus } from "../../shard/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { ManagedEtcd } from "../etcd/managed-etcd.ts";
+import { memberFolders } from "../etcd/member-config.ts";
 import { clientAddresses } from "../lifecycle/client-addresses.ts";
 import { isNewlyRestored } from "../restore/restore-folder.ts";
 import { awaitRestoredMajority, checkNoOtherCluster } from "../restore/restored-startup.ts";
-import { listedAs, ownName, readClusterTls } from "./cluster-connection.ts";
+import { CertificateRenewal } from "./certificate-renewal.ts";
+import { addressOf, listedAs, ownName, readClusterTls, readEtcdLogin } from "./cluster-connection.ts";
 import type { ClusterNodeConfig, IncarnationOptions } from "./incarnation.ts";
 import { JoinStatus, JoinSteps, type Obstacle } from "./join-status.ts";
 import { localNodeInfo } from "./node-info.ts";
@@ -46,12 +48,23 @@ export async function connectNode<Node>(
   const tls = readClusterTls(cluster);
   const name = await ownName(cluster);
   const about = { ...localNodeInfo(clock), clientAddresses: clientAddresses(config, name) };
-  const client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls });
+  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), clock, tls });
   const steps = new JoinSteps();
   const onWait = (step: Obstacle): Disposable => steps.begin(step);
   const common = { name, about, client, clock, logger, onWait, isStopping: () => false };
   using status = onJoining === undefined ? null : new JoinStatus(name, steps, common);
   if (status !== null) await onJoining?.(() => status.cluster);
+  if (tls !== null) {
+    const place = { host: addressOf(name).host, memberFolder: memberFolders(config, name).own };
+    const renewal = new CertificateRenewal({
+      ...place,
+      tls,
+      read: () => readClusterTls(cluster) ?? tls,
+      clock,
+      logger,
+    });
+    void renewal.run(() => client.isClosed);
+  }
   let etcd: ManagedEtcd | null = null;
   try {
     return await keepProcessAlive(async () => {

@@ -17,13 +17,9 @@ import type { FrameCounts, RecordHead } from "../log/own-records.ts";
 import type { SentFrames } from "../log/record-bytes.ts";
 import type { FromReplica, IncarnationRef, ToReplica } from "../stateless/replica-message.ts";
 import { type PackedResponse, ReplicaPages } from "../stateless/replica-pages.ts";
+import { followRenewals, type NodeTls } from "./node-tls.ts";
 
-/** Certificates for mutual TLS between nodes. PEM. */
-export interface NodeTls {
-  readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
-}
+export type { NodeTls };
 
 /** Another running node. */
 export interface Peer {
@@ -147,6 +143,7 @@ export class Relay implements FrameCounts {
       tls === null
         ? createTcpServer({ noDelay: true }, greet)
         : createTlsServer({ ...tls, ...checks, noDelay: true }, greet);
+    followRenewals(this.#server, tls);
     this.#server.on("tlsClientError", (error: NodeJS.ErrnoException, socket: Socket) => {
       // A reset is only a liveness probe from a peer.
       if (error.code !== "ECONNRESET") this.#warn(socket.remoteAddress ?? "", error);

@@ -17,7 +17,7 @@ import {
 import { type MemberOptions, probePeers } from "../etcd/member-startup.ts";
 import { checkOwner, type RecoveryDependencies } from "../log/cluster-recovery.ts";
 import { RecoveryEtcd } from "../log/recovery-etcd.ts";
-import { ownName, readClusterTls } from "../node/cluster-connection.ts";
+import { ownName, readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
 import type { ClusterNodeConfig } from "../node/incarnation.ts";
 import { readClusterState } from "../node/membership.ts";
 import { initialNodeList, type NodeList } from "../node/node-list.ts";
@@ -66,7 +66,7 @@ export async function restoreCluster<Result>(
   await checkRestoreTarget(path);
   await checkOwner(path, path);
   const tls = readClusterTls(cluster);
-  const client = new EtcdClient({ urls: etcdUrls(cluster), clock, tls });
+  const client = new EtcdClient({ urls: etcdUrls(cluster), login: readEtcdLogin(cluster), clock, tls });
   const options = { config, name, tls, client, clock, logger, bans, isStopping: () => false };
   try {
     return { node: name, result: await keepProcessAlive(() => restore(options, fill)) };

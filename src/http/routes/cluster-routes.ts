@@ -1,6 +1,6 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
-import { type Broker, type DrainChange, obstacleCauses } from "../../broker/mod.ts";
+import { type Broker, type DrainChange, obstacleCauses, type RebalanceChange } from "../../broker/mod.ts";
 import { Problem } from "../problem.ts";
 import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
 
@@ -128,6 +128,24 @@ const newDrain = Type.Object(
   { additionalProperties: false },
 );
 
+const newRebalance = Type.Object(
+  { clientsPerSecond: Type.Optional(clientsPerSecond) },
+  { additionalProperties: false },
+);
+
+const ClusterRebalance = Type.Object(
+  {
+    state: oneOf(["none", "running", "finished", "aborted"], {
+      description: "none: never started, or cancelled. aborted: a node has stopped, is draining, or has not responded.",
+    }),
+    plannedClients: Type.Integer({
+      description: "Clients to disconnect. 0 until all nodes have counted their clients.",
+    }),
+    movedClients: Type.Integer({ description: "Clients that have been disconnected." }),
+  },
+  { $id: "ClusterRebalance" },
+);
+
 const name = Type.String({ minLength: 1, maxLength: 300, description: "host or host:port" });
 const newNode = Type.Object({ name }, { additionalProperties: false });
 const oneNode = Type.Object({ name });
@@ -170,6 +188,7 @@ export function addClusterStatusRoute(api: FastifyInstance, broker: Pick<Broker,
 export function addClusterRoutes(api: FastifyInstance, broker: Broker): void {
   addClusterStatusRoute(api, broker);
   addDrainRoutes(api, broker);
+  addRebalanceRoutes(api, broker);
   api.addSchema(ClusterAddresses);
   api.post<{ Body: Static<typeof newNode> }>(
     "/cluster/nodes",
@@ -230,6 +249,39 @@ function addDrainRoutes(api: FastifyInstance, broker: Broker): void {
   api.delete(
     "/cluster/drain",
     { config: { role: "admin" }, schema: { summary: "Cancel the drain of this node", response } },
+    () => respond({ kind: "cancel" }),
+  );
+}
+
+function addRebalanceRoutes(api: FastifyInstance, broker: Broker): void {
+  api.addSchema(ClusterRebalance);
+  const response = { 200: Type.Ref("ClusterRebalance") };
+  const respond = async (change: RebalanceChange): Promise<object> => {
+    clusterOf(broker);
+    return broker.changeRebalance(change);
+  };
+  api.get(
+    "/cluster/rebalance",
+    { config: { role: "viewer" }, schema: { summary: "Get the progress of the latest rebalance", response } },
+    () => respond({ kind: "read" }),
+  );
+  api.post<{ Body: Static<typeof newRebalance> | undefined }>(
+    "/cluster/rebalance",
+    {
+      config: { role: "admin" },
+      preValidation: async (request) => void (request.body ??= {}),
+      schema: {
+        summary: "Even out the clients of all ready nodes",
+        description: "Nodes with more clients than the average disconnect their surplus, together at the given rate.",
+        body: newRebalance,
+        response,
+      },
+    },
+    ({ body }) => respond({ kind: "start", clientsPerSecond: body?.clientsPerSecond }),
+  );
+  api.delete(
+    "/cluster/rebalance",
+    { config: { role: "admin" }, schema: { summary: "Cancel the rebalance", response } },
     () => respond({ kind: "cancel" }),
   );
 }

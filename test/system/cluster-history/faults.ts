@@ -5,6 +5,7 @@ import { type ClusterMachines, leadingMachine, type MachineProgram } from "../..
 import type { Release } from "../../kit/next-release.ts";
 import { fillDisk } from "../../kit/small-disk.ts";
 import type { SplitNetwork } from "../split-network.ts";
+import { certificateFaults, type NodeCertificate } from "./certificate-faults.ts";
 import { etcdFaults } from "./etcd-faults.ts";
 import { handoffFaults } from "./handoff-faults.ts";
 import { lifecycleFaults } from "./lifecycle-faults.ts";
@@ -15,6 +16,8 @@ export interface World {
   /** Null where all machines share one network, and one disk. */
   readonly network: SplitNetwork | null;
   readonly random: Random;
+  /** Default: the nodes use no TLS. */
+  readonly certificate?: NodeCertificate | undefined;
   /** Seconds that anything may take. */
   readonly patienceSeconds: number;
   /** Machines whose nodes may have seen their disks full. */
@@ -188,6 +191,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   ...lifecycleFaults(startNode),
   ...etcdFaults,
   ...handoffFaults(startNode),
+  ...certificateFaults(startNode),
   "two-machines-die": {
     what: "machine N and another one lose their power",
     goesOn: false,

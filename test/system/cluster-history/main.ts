@@ -9,6 +9,7 @@ import { ClusterMachines, loopbackMachines, type MachineSite } from "../../kit/c
 import { SkipTest } from "../../kit/skip-test.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { SplitNetwork } from "../split-network.ts";
+import { faultsWithTls, NodeCertificate } from "./certificate-faults.ts";
 import { configurationSettings } from "./configuration.ts";
 import { type Fault, faults, type World } from "./faults.ts";
 import { History } from "./history.ts";
@@ -26,6 +27,7 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --serving N      machines beside the three that store, which only serve clients (default 0)
   --shards N       shards on each node (default 1)
   --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
+  --tls            --own-etcd with mutual TLS, and by default the faults ${faultsWithTls}
   --lease N        seconds after which a silent node counts as dead (default 3)
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
   --overloaded     does not check the clients of healthy nodes, because any node may lose its lease
@@ -42,6 +44,7 @@ interface Words {
   readonly serving: number;
   readonly shards: number;
   readonly ownEtcd: boolean;
+  readonly hasTls: boolean;
   readonly lease: number;
   readonly patience: number;
   readonly isOverloaded: boolean;
@@ -55,7 +58,8 @@ function readWords(): Words | null {
     options: {
       rounds: { type: "string", default: "10" },
       seed: { type: "string", default: `${Date.now() % 1_000_000}` },
-      faults: { type: "string", default: Object.keys(faults).join(",") },
+      faults: { type: "string" },
+      tls: { type: "boolean", default: false },
       serving: { type: "string", default: "0" },
       shards: { type: "string", default: "1" },
       "own-etcd": { type: "boolean", default: false },
@@ -68,7 +72,7 @@ function readWords(): Words | null {
     },
   });
   if (values.help) return null;
-  const names = values.faults.split(",");
+  const names = (values.faults ?? (values.tls ? faultsWithTls : Object.keys(faults).join(","))).split(",");
   const wrong = names.find((name) => !Object.hasOwn(faults, name));
   if (wrong !== undefined) throw new Error(`no fault ${wrong}: there are ${Object.keys(faults).join(", ")}`);
   const numbers = [values.rounds, values.seed, values.lease, values.patience, values.serving].map(Number);
@@ -79,7 +83,8 @@ function readWords(): Words | null {
     names,
     serving,
     shards: Number(values.shards),
-    ownEtcd: values["own-etcd"],
+    ownEtcd: values["own-etcd"] || values.tls,
+    hasTls: values.tls,
     lease,
     patience,
     isOverloaded: values.overloaded,
@@ -158,6 +163,7 @@ async function run(words: Words): Promise<number> {
   const separate = inside === undefined ? null : await separateMachines(folder, stores + serving);
   const site = separate?.site ?? (await loopbackMachines(stores + serving));
   if (names.includes("node-long-down")) process.env["ETCD_QUOTA_BACKEND_BYTES"] = `${smallQuotaBytes}`;
+  const certificate = words.hasTls ? new NodeCertificate(site) : undefined;
   await using machines = await ClusterMachines.start(site, {
     folder,
     logs: logFolder,
@@ -173,6 +179,7 @@ async function run(words: Words): Promise<number> {
     network: separate?.network ?? null,
     random,
     patienceSeconds: patience,
+    certificate,
     filled: new Set(),
     releases: new Map(),
     checksHealthy: !words.isOverloaded,
