@@ -1,6 +1,8 @@
 # A three-node cluster on one host. In a fresh clone, run `npm ci && npm run release -- deb`, then
 # `docker compose -f compose-cluster.yaml up`. Clients connect to ports 1883, 1884 and 1885 without a password.
 # Each node runs its own etcd member, so the cluster tolerates the loss of any one container.
+# A new image keeps the cluster's etcd version. Once all nodes run that image, upgrade etcd with
+# `docker compose -f compose-cluster.yaml exec akasa-1 akasa cluster upgrade-etcd --config /etc/akasa/akasa.yaml`.
 # For a multi-host cluster, see docs/guide/cluster.md.
 x-node: &node
   image: akasa
@@ -9,7 +11,7 @@ x-node: &node
   pull_policy: never
   # A node moves its clients to the other nodes before it exits.
   stop_grace_period: 30s
-  restart: on-failure
+  restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

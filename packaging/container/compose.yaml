@@ -6,7 +6,7 @@ services:
     build: { context: ../.., dockerfile: packaging/container/Dockerfile }
     # Use the local image if it exists, otherwise build it. Never pull from a registry.
     pull_policy: never
-    restart: on-failure
+    restart: unless-stopped
     read_only: true
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]

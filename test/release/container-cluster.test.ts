@@ -7,6 +7,7 @@ import { needEtcd } from "../kit/etcd.ts";
 import type { RealClient } from "../kit/mod.ts";
 import { eventually } from "../system/cluster-processes.ts";
 import { scenario } from "../system/scenario.ts";
+import { folderOfFormat } from "../kit/folder-of-format.ts";
 import { manifests } from "./helm.ts";
 import { akasa, NamespaceContainers } from "./namespace-containers.ts";
 
@@ -18,6 +19,8 @@ interface ContainerSpec {
 }
 
 interface PodSpec {
+  readonly hostname?: string;
+  readonly subdomain?: string;
   readonly initContainers?: readonly ContainerSpec[];
   readonly containers: readonly [ContainerSpec];
   readonly volumes: readonly { name: string; configMap?: { name: string }; secret?: { secretName: string } }[];
@@ -40,6 +43,7 @@ class Release {
   readonly pods = new Map<number, { readonly host: number; readonly process: RealClient }>();
   readonly #containers: NamespaceContainers;
   #resources: readonly Resource[] = [];
+  #claimFiles: Readonly<Record<string, string>> = {};
 
   constructor(containers: NamespaceContainers) {
     this.#containers = containers;
@@ -60,6 +64,22 @@ class Release {
     const missing = Array.from({ length: replicas }, (_, pod) => pod).filter((pod) => !this.pods.has(pod));
     await Promise.all(missing.map((pod) => this.startPod(pod, pod)));
     return hook?.output ?? "";
+  }
+
+  /** Installs a release of three replicas with a restore job, and returns the output of the job. */
+  async restore(backup: string): Promise<string> {
+    const values = { replicas: 3, config: { auth: { enable: false } }, restore: { claim: "backups" } };
+    this.#resources = parseAllDocuments(manifests(JSON.stringify(values))).map((each) => each.toJS() as Resource);
+    this.#claimFiles = { "/etc/akasa/backup/akasa.ndjson": backup };
+    const job = this.#podSpec("Job");
+    this.#containers.setName(`${job.hostname}.${job.subdomain}.default.svc`, jobHost);
+    let printed = "";
+    for (const container of [...(job.initContainers ?? []), ...job.containers]) {
+      const { output, errors } = await this.#run(job, container, "mqtt-akasa-0", jobHost).finished;
+      printed += output + errors;
+    }
+    this.#containers.setName(dnsName(0), null);
+    return printed;
   }
 
   /** Resolves when the pod accepts clients. Its DNS name appears only after the pod has started. */
@@ -93,7 +113,7 @@ class Release {
       const expanded = value.replaceAll(/\$\((\w+)\)/g, (_, other: string) => env[other] ?? "");
       env[key] = valueFrom === undefined ? expanded : (fields[valueFrom.fieldRef.fieldPath] ?? "");
     }
-    const files: Record<string, string> = {};
+    const files = { ...this.#claimFiles };
     for (const mount of container.volumeMounts ?? []) {
       const { configMap, secret } = pod.volumes.find((volume) => volume.name === mount.name) ?? {};
       const wanted = configMap?.name ?? secret?.secretName;
@@ -148,6 +168,21 @@ scenario(
     assert.equal(await session.read(3, 3), "four\ntwo\nagain\n");
   },
   { within: 400_000 },
+);
+
+scenario(
+  "the restore job of the Helm chart gives its data to pods that start at the same time",
+  async () => {
+    needEtcd();
+    await using containers = await NamespaceContainers.make(5);
+    const release = new Release(containers);
+    const { output: backup } = await containers.client([...akasa, "export", folderOfFormat(1)]).finished;
+    assert.match(await release.restore(backup), /Restored on mqtt-akasa-0/);
+    await release.apply(3);
+    const reader = containers.client(["mosquitto_sub", "-h", containers.addressOf(2), "-t", "retained/6", "-C", "1"]);
+    assert.equal((await reader.finished).output, "value 6\n");
+  },
+  { within: 300_000 },
 );
 
 scenario(

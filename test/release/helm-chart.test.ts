@@ -5,7 +5,7 @@ import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../../src/config/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "../system/scenario.ts";
-import { manifests } from "./helm.ts";
+import { chartWithInstalled, manifests } from "./helm.ts";
 
 interface Resource {
   readonly kind: string;
@@ -98,5 +98,53 @@ scenario("the Helm chart gives a broker with probes and a disruption budget, and
   assert.deepEqual(node?.["resources"], { requests: { cpu: "100m", memory: "768Mi" }, limits: { memory: "1Gi" } });
   assert.match(JSON.stringify(node["readinessProbe"]), /"\/health\/ready"/);
   assert.equal(made.nodes[2], "mqtt-akasa-2.mqtt-akasa-nodes.default.svc:7883");
+  return Promise.resolve();
+});
+
+/** Renders an upgrade of a release with three replicas. */
+function upgrade(version: string, readyReplicas: number, values: object = {}): string {
+  const metadata = { labels: { "app.kubernetes.io/version": version } };
+  const chart = chartWithInstalled({ metadata, spec: { replicas: 3 }, status: { readyReplicas } });
+  return manifests(JSON.stringify({ replicas: 3, ...values }), chart);
+}
+
+scenario("the Helm chart refuses a rollout while a pod is down, unless forced or all pods are down", () => {
+  upgrade("0.2.0", 3);
+  upgrade("0.2.0", 0);
+  upgrade("0.2.0", 2, { cluster: { allowDegradedUpgrade: true } });
+  assert.throws(() => upgrade("0.2.0", 2), /only 2 of 3 pods are ready/);
+  return Promise.resolve();
+});
+
+scenario("the Helm chart upgrades a 0.1.0 cluster only by stopping it", () => {
+  assert.match(upgrade("0.1.0", 3, { replicas: 0 }), /replicas: 0/);
+  assert.throws(() => upgrade("0.1.0", 3), /upgrade with replicas=0 first/);
+  return Promise.resolve();
+});
+
+scenario("the Helm chart starts no broker during a restore, and never restores into a running release", () => {
+  const values = { replicas: 3, restore: { claim: "backups" } };
+  assert.equal(rendered(values).get("StatefulSet")?.spec.replicas, 0);
+  assert.throws(() => upgrade("0.3.0", 3, values), /needs a new release/);
+  return Promise.resolve();
+});
+
+scenario("the Helm chart mounts extra volumes in the brokers and the jobs", () => {
+  const extraVolumes = [{ name: "rules", configMap: { name: "my-rules" } }];
+  const resources = rendered({
+    replicas: 3,
+    extraVolumes,
+    extraVolumeMounts: [{ name: "rules", mountPath: "/rules" }],
+  });
+  for (const kind of ["StatefulSet", "Job"]) assert.match(JSON.stringify(resources.get(kind)), /"\/rules".*"my-rules"/);
+  return Promise.resolve();
+});
+
+scenario("the Helm chart can store API keys together with other authentication settings", () => {
+  const text = rendered({ config: { auth: { enable: true }, managed_files: true } }).get("ConfigMap")?.data?.[
+    "akasa.yaml"
+  ];
+  const { listeners } = loadConfig({ text: text ?? "", env: {} }).config;
+  assert.equal(listeners.http?.keys_file, "/var/lib/akasa/managed/api-keys");
   return Promise.resolve();
 });

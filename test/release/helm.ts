@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 
-const chart = join(import.meta.dirname, "../../packaging/helm/akasa");
+const original = join(import.meta.dirname, "../../packaging/helm/akasa");
 
 /** The equivalent of {@link manifests} for Helm's Python library. */
 const library = `
@@ -26,8 +26,19 @@ function run(program: string, words: readonly string[]): string {
   return stdout;
 }
 
+/** A copy of the chart whose `lookup` finds this StatefulSet, as it would on an API server. */
+export function chartWithInstalled(statefulSet: object): string {
+  const copy = join(temporaryFolder("helm"), "akasa");
+  cpSync(original, copy, { recursive: true });
+  const lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace (include "akasa.name" .)';
+  for (const file of globSync(join(copy, "templates/*"))) {
+    writeFileSync(file, readFileSync(file, "utf8").replaceAll(lookup, `fromJson \`${JSON.stringify(statefulSet)}\``));
+  }
+  return copy;
+}
+
 /** Lints the chart with these values, and returns the rendered manifests. */
-export function manifests(values: string): string {
+export function manifests(values: string, chart: string = original): string {
   if (spawnSync("helm", ["version"]).error !== undefined) return run("python3", ["-c", library, chart, values]);
   const file = join(temporaryFolder("helm"), "values.yaml");
   writeFileSync(file, values);

@@ -17,6 +17,17 @@ cluster:
   tlsSecret: ""
   # The hook that adds and removes nodes before an upgrade or a rollback.
   resizeJob: true
+  # Lets `helm upgrade` proceed while some pods are not ready, although a rollout can then cost the quorum.
+  allowDegradedUpgrade: false
+
+# Creates a new cluster from a backup. No broker runs until you clear `claim` again.
+restore:
+  # The PersistentVolumeClaim that has the backup, and the path of the backup in that volume.
+  claim: ""
+  path: akasa.ndjson
+
+# Replaces the StatefulSet's rolling update, for example with { type: OnDelete }.
+updateStrategy: {}
 
 # The content of akasa.yaml (docs/reference/config.md). Overrides the chart's settings: listeners, data directory
 # and, in a cluster, durability and the node list. Without auth and authenticators, clients need a user that you add
@@ -27,6 +38,10 @@ config: {}
 
 # Names of Secrets to mount. Each Secret is mounted at /etc/akasa/secrets/NAME.
 secrets: []
+
+# More volumes and mounts for the brokers and the jobs, as in a pod specification.
+extraVolumes: []
+extraVolumeMounts: []
 
 # Environment variables, such as { AKASA_LOG_LEVEL: debug }.
 env: {}

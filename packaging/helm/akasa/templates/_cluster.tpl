@@ -46,6 +46,8 @@
 {{- if not (or (hasKey .Values.config "auth") (hasKey .Values.config "authenticators")) }}
 {{- /* No client can connect until an operator adds a user. The dashboard is meant for kubectl port-forward. */}}
 {{- $config = merge $config (dict "auth" (dict "enable" true) "managed_files" true) }}
+{{- end }}
+{{- if or $config.managed_files .Values.config.managed_files }}
 {{- $_ := set $config.listeners.http "allow_plaintext" true }}
 {{- end }}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml }}

@@ -1,15 +1,27 @@
 {{- $name := include "akasa.name" . }}
 {{- $isCluster := include "akasa.isCluster" . }}
 {{- $node := include "akasa.node" (dict "root" . "pod" "$(POD_NAME)") }}
+{{- include "akasa.checkUpgrade" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "akasa.labels" . | nindent 4 }}
 spec:
-  replicas: {{ .Values.replicas }}
+  replicas: {{ (.Values.restore).claim | empty | ternary .Values.replicas 0 }}
   serviceName: {{ $name }}-nodes
+  # OrderedReady would never start a second pod, because the first pod is not ready without a quorum.
   podManagementPolicy: Parallel
+  {{- if $isCluster }}
+  # A returning node takes its sessions back before the next pod stops.
+  minReadySeconds: 10
+  {{- end }}
+  {{- with .Values.updateStrategy }}
+  updateStrategy: {{- toYaml . | nindent 4 }}
+  {{- else }}
+  # With the MaxUnavailableStatefulSet feature, a rollout waits for any pod that is down.
+  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0, maxUnavailable: 1 } }
+  {{- end }}
   selector:
     matchLabels: {{- include "akasa.selector" . | nindent 6 }}
   template:
@@ -22,19 +34,7 @@ spec:
       terminationGracePeriodSeconds: {{ include "akasa.graceSeconds" . }}
       {{- include "akasa.podSettings" . | nindent 6 }}
       {{- if $isCluster }}
-      initContainers:
-        # A node listens on the address of its DNS name, which is missing or stale for a few seconds in a new pod.
-        - name: wait-for-dns
-          {{- include "akasa.containerSettings" . | nindent 10 }}
-          command:
-            - sh
-            - -c
-            - until getent ahosts "$NODE_HOST" | grep -qwF "$POD_IP"; do echo "waiting for $NODE_HOST"; sleep 1; done
-          env:
-            - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
-            - { name: NODE_HOST, value: {{ trimSuffix ":7883" $node | quote }} }
-          resources: {{- include "akasa.resources" . | nindent 12 }}
+      initContainers: {{- include "akasa.waitForDns" (dict "root" . "pod" "$(POD_NAME)") | nindent 8 }}
       {{- end }}
       containers:
         - name: akasa
@@ -65,10 +65,10 @@ spec:
           volumeMounts:
             - { name: config, mountPath: /etc/akasa/config }
             - { name: data, mountPath: /var/lib/akasa }
-            {{- include "akasa.secretMounts" . | nindent 12 }}
+            {{- include "akasa.sharedMounts" . | nindent 12 }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
-        {{- include "akasa.secretVolumes" . | nindent 8 }}
+        {{- include "akasa.sharedVolumes" . | nindent 8 }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
       {{- else }}
@@ -83,9 +83,4 @@ spec:
       {{- end }}
   volumeClaimTemplates:
     - metadata: { name: data }
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.persistence.storageClass }}
-        storageClassName: {{ . }}
-        {{- end }}
-        resources: { requests: { storage: {{ include "akasa.volumeSize" . }} } }
+      spec: {{- include "akasa.claimSpec" . | nindent 8 }}

@@ -1,6 +1,6 @@
 {{- $installed := include "akasa.installedConfig" . | fromYaml }}
 {{- $before := dig "cluster" "nodes" list $installed }}
-{{- $isWanted := and (include "akasa.isCluster" .) (int .Values.replicas) (dig "resizeJob" true (.Values.cluster | default dict)) }}
+{{- $isWanted := and (include "akasa.isCluster" .) (int .Values.replicas) (not (.Values.restore).claim) (dig "resizeJob" true (.Values.cluster | default dict)) }}
 {{- if and $isWanted (or $before (not $installed)) }}
 {{- $name := printf "%s-resize" (include "akasa.name" .) }}
 {{- $config := include "akasa.config" . }}
@@ -53,8 +53,8 @@ spec:
           resources: { requests: { cpu: 100m, memory: 128Mi }, limits: { memory: 256Mi } }
           volumeMounts:
             - { name: config, mountPath: /etc/akasa/config }
-            {{- include "akasa.secretMounts" . | nindent 12 }}
+            {{- include "akasa.sharedMounts" . | nindent 12 }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
-        {{- include "akasa.secretVolumes" . | nindent 8 }}
+        {{- include "akasa.sharedVolumes" . | nindent 8 }}
 {{- end }}
