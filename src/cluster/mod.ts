@@ -31,3 +31,4 @@ export type { ReplicatedConfiguration } from "./configuration/replicated-configu
 export { TakeoverWatch } from "./lease/takeover-watch.ts";
 export { Relay } from "./peer/relay.ts";
 export type { FromReplica } from "./stateless/replica-message.ts";
+export { fenceOperation } from "./log/fence.ts";

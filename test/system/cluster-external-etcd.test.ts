@@ -2,11 +2,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { systemClock } from "../../src/base/mod.ts";
-import { EtcdClient, type Stream, type StreamEvents } from "../../src/cluster/etcd/etcd-client.ts";
-import { encoded, type EtcdRange, Prefix } from "../../src/cluster/etcd/etcd-keys.ts";
-import type { Pieces } from "../../src/cluster/etcd/protocol-buffers.ts";
-import { fenceOperation } from "../../src/cluster/log/fence.ts";
-import { NodeLog } from "../../src/cluster/log/node-log.ts";
+import { EtcdClient, fenceOperation, NodeLog } from "../../src/cluster/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
 import { type ClusterSite, eventually, oneMachine, startEtcd, TestCluster } from "./cluster-processes.ts";
 import { scenario } from "./scenario.ts";
@@ -21,7 +17,7 @@ class TestClient extends EtcdClient implements Disposable {
     super({ urls: [`http://${etcd}`], clock: systemClock, tls: null, login });
   }
 
-  override stream(method: string, message: Pieces, { onAnswer, onEnd }: StreamEvents): Stream {
+  override stream(...[method, message, { onAnswer, onEnd }]: Parameters<EtcdClient["stream"]>) {
     const filter = (answer: Buffer): void =>
       this.lost !== null && answer.includes(this.lost) ? undefined : onAnswer(answer);
     return super.stream(method, message, { onAnswer: filter, onEnd });
@@ -29,20 +25,20 @@ class TestClient extends EtcdClient implements Disposable {
 
   /** Returns etcd's revision after the request. */
   async send(path: string, body: object = {}): Promise<number> {
-    return Number(((await this.call(`/v3/${path}`, body, 30_000)) as EtcdRange).header.revision);
+    return Number(((await this.call(`/v3/${path}`, body, 30_000)) as { header: { revision: string } }).header.revision);
   }
 
   append(node: number, text: string): Promise<number> {
-    return this.send("kv/put", { key: encoded(`${Prefix.log}${node}`), value: encoded(`\x01${text}`) });
+    return this.send("kv/put", { key: btoa(`akasa/log/${node}`), value: btoa(`\x01${text}`) });
   }
 
   async fence(node: number): Promise<number> {
-    return this.send("kv/txn", { success: [await fenceOperation(this, `${Prefix.log}${node}`)] });
+    return this.send("kv/txn", { success: [await fenceOperation(this, `akasa/log/${node}`)] });
   }
 
   /** Writes a key outside the log. */
   touch(): Promise<number> {
-    return this.send("kv/put", { key: encoded("other") });
+    return this.send("kv/put", { key: btoa("other") });
   }
 
   async compact(): Promise<void> {

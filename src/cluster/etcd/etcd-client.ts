@@ -10,7 +10,7 @@ export interface EtcdOptions {
   /** Client URLs of the etcd members, such as `http://10.0.0.1:2379`. */
   readonly urls: readonly string[];
   readonly clock: Clock;
-  /** For HTTPS: the CA of the members' certificates, and a client certificate with its key. Read for each connection. */
+  /** For HTTPS: the members' CA, and a client certificate with its key. Read for each connection. */
   readonly tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
   /** The pinned cluster ID; see {@link EtcdClient.pin}. Default: none. */
   readonly pinned?: string | null;

@@ -27,8 +27,8 @@ export class LogGaps {
   }
 
   /**
-   * Returns a revision from which the log can be followed, with the fences between `position` and that revision. Returns
-   * null if a record after `position` may have been compacted.
+   * Returns a revision from which the log can be followed, with the fences between `position` and that revision.
+   * Returns null if a record after `position` may have been compacted.
    */
   async acrossCompaction(position: number): Promise<LogEntries | null> {
     // After a restore or a recovery, an empty replica lacks data that has never been in the log.
