@@ -243,7 +243,9 @@ scenario("more dead letters than the disk has space for do not block the store",
   for (let number = held; number < count; number++) await worker.receive();
   let discarded = 0;
   await eventually(async () => {
-    discarded += (await running.broker.call("removeQueueDeadLetters", { name: "jobs", retry: false })).messages;
+    const result = await running.broker.call("removeQueueDeadLetters", { name: "jobs", retry: false });
+    assert.ok(result.ok);
+    discarded += result.messages;
     assert.equal(discarded, held);
   });
   await recovers(running);

@@ -170,7 +170,7 @@ export class DurableForwarding {
    */
   takesNew(publication: Publication): boolean {
     const { journal } = this.#dependencies;
-    if (this.takes(publication)) return !journal.refuses || journal.onlyDeletes === true;
+    if (this.takes(publication)) return !journal.refuses || journal.onlyDeletes;
     return this.#isOrdered(publication) && !journal.refuses;
   }
 

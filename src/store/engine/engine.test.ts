@@ -199,7 +199,9 @@ test("a corrupt block pointer does not keep its segment from being deleted", asy
     await checkpoint.begin(1e6);
     await checkpoint.apply(changes.bytes);
     await checkpoint.finish(1);
-    return checkpoint.getMany([keys[2], bystander]).finally(() => checkpoint.close());
+    const blocks = await checkpoint.getMany([keys[2], bystander]);
+    await checkpoint.close();
+    return blocks;
   };
   await update([...keys, bystander].reduce((list, key) => list.put(key, block), new EntryList()));
   const path = join(folder.path, checkpointFile);
