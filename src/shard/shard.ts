@@ -126,8 +126,9 @@ export class Shard {
   readonly #ticker: Ticker;
   /** Steps of the embedding application and of hooks. Each runs once per turn until it returns true. */
   #steps: (() => boolean)[] = [];
-  /** When the last sweep ended; infinite while a sweep runs. */
-  #sweptAt = -Infinity;
+  #nextSweep = 0;
+  /** When a full store is swept next; infinite while a sweep runs. */
+  #nextFullSweep = 0;
   /** The locks whose clients have been disconnected. */
   #lockedTenants: RetainedStore["lockedTenants"] | null = null;
   #accepting = true;
@@ -426,13 +427,14 @@ export class Shard {
   /** Removes expired retained messages, which would otherwise count towards the limits until they are requested. */
   #sweepRetained(): void {
     const now = this.#clock.now();
-    if (now < this.#sweptAt + (this.journal.refuses ? fullSweepMilliseconds : sweepMilliseconds)) return;
+    if (now < this.#nextSweep && (now < this.#nextFullSweep || !this.journal.refuses)) return;
+    this.#nextSweep = now + sweepMilliseconds;
     const step = this.retained.sweep(now);
-    this.#sweptAt = step === null ? now : Infinity;
     if (step === null) return;
+    this.#nextFullSweep = Infinity;
     this.#background.add(() => {
       const isDone = step();
-      if (isDone) this.#sweptAt = this.#clock.now();
+      if (isDone) this.#nextFullSweep = this.#clock.now() + fullSweepMilliseconds;
       return isDone;
     });
     this.turn.begin();
