@@ -224,6 +224,8 @@ for (const shards of [1, 2]) {
     assert.ok(accepted > 0);
     const back = await RawClient.connected(running, 5, persistent(5, "away"));
     for (let number = 0; number < accepted; number++) await back.receive();
+    // Unwritten deliveries count against the free space. The UNSUBACK follows their commit.
+    await back.unsubscribe("away");
     await recovers(running);
   });
 }
