@@ -1,11 +1,11 @@
 // The rolling upgrade of the managed etcd: one minor version at a time, and one member at a time. The command posts an
 // order in etcd, and the node that it names restarts its member. Every intermediate state is one that etcd supports.
-import { AkasaError, type Clock, pause } from "../../base/mod.ts";
+import { AkasaError, type Clock } from "../../base/mod.ts";
 import { type ClusterConfig, etcdUrls, memberOf } from "../../config/mod.ts";
 import { readClusterTls } from "../node/cluster-connection.ts";
 import { readClusterState } from "../node/membership.ts";
 import { storageNodeNames } from "../node/node-list.ts";
-import { keepProcessAlive } from "../node/retry.ts";
+import { keepProcessAlive, retryFor } from "../node/retry.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { encoded, type EtcdRange, type EtcdTransaction, putOf, upgradeKey, valueOf } from "./etcd-keys.ts";
 import { clientUrlsOf, listMembers } from "./etcd-members.ts";
@@ -42,7 +42,6 @@ const safeStepVersion = "3.5.26";
 /** Long enough for a leader election and for DNS. */
 const contactMilliseconds = 15_000;
 const stepMilliseconds = 180_000;
-const pollMilliseconds = 250;
 
 /** An order expires, so that an interrupted command cannot restart a member much later. */
 const orderSeconds = 60;
@@ -133,18 +132,12 @@ class Upgrade {
     return await Promise.all(nodes);
   }
 
-  async #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
-    const { clock } = this.#options;
-    for (const until = clock.now() + milliseconds; ; await pause(clock, pollMilliseconds)) {
-      try {
-        return await attempt();
-      } catch (error) {
-        if (clock.now() < until) continue;
-        const reason = error instanceof Error ? error.message : String(error);
-        const advice = "repeat the command when akasa cluster status shows only healthy members";
-        throw new AkasaError("broker_unreachable", `the etcd upgrade cannot continue (${reason}): ${advice}`);
-      }
-    }
+  #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
+    return retryFor(this.#options.clock, milliseconds, attempt).catch((error: unknown) => {
+      const reason = error instanceof Error ? error.message : String(error);
+      const advice = "repeat the command when akasa cluster status shows only healthy members";
+      throw new AkasaError("broker_unreachable", `the etcd upgrade cannot continue (${reason}): ${advice}`);
+    });
   }
 }
 

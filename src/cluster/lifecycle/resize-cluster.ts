@@ -1,6 +1,6 @@
 // Makes the membership of a running cluster match `cluster.nodes`. Writes to etcd with the credentials of a node, so
 // that a deployment tool needs no API key.
-import { AkasaError, type Clock, pause } from "../../base/mod.ts";
+import { AkasaError, type Clock } from "../../base/mod.ts";
 import { type ClusterConfig, etcdUrls, memberOf, nodeName } from "../../config/mod.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
 import { clientUrlsOf, listMembers, peerUrlOf } from "../etcd/etcd-members.ts";
@@ -9,7 +9,7 @@ import { readClusterTls, readEtcdLogin } from "../node/cluster-connection.ts";
 import { isLive } from "../node/incarnation.ts";
 import { type ClusterState, readClusterState, replicasIn } from "../node/membership.ts";
 import { addToNodeList, namesOf, removeFromNodeList } from "../node/node-list.ts";
-import { keepProcessAlive } from "../node/retry.ts";
+import { keepProcessAlive, retryFor } from "../node/retry.ts";
 
 /** Options of {@link resizeCluster}. */
 export interface ResizeOptions {
@@ -24,8 +24,6 @@ export type ResizeResult = { readonly ok: true } | { readonly ok: false; readonl
 
 /** Long enough for a leader election and for DNS. */
 const contactMilliseconds = 10_000;
-
-const pollMilliseconds = 250;
 
 /**
  * Adds the configured nodes that are not members, then removes the other members one at a time, last first. Can be
@@ -134,16 +132,10 @@ class Resize {
   }
 
   /** Also retries a change that is not safe, because a node that is restarting can make it safe. */
-  async #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
-    const { clock } = this.#options;
-    for (const until = clock.now() + milliseconds; ; await pause(clock, pollMilliseconds)) {
-      try {
-        return await attempt();
-      } catch (error) {
-        if (clock.now() < until) continue;
-        throw error instanceof AkasaError ? error : new AkasaError("broker_unreachable", reasonOf(error));
-      }
-    }
+  #retry<T>(milliseconds: number, attempt: () => Promise<T>): Promise<T> {
+    return retryFor(this.#options.clock, milliseconds, attempt).catch((error: unknown) => {
+      throw error instanceof AkasaError ? error : new AkasaError("broker_unreachable", reasonOf(error));
+    });
   }
 }
 

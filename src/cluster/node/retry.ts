@@ -18,6 +18,9 @@ const noQuorumMessage = "this node cannot reach etcd, or etcd has no quorum; wai
 /** Delay between two attempts. */
 const waitMilliseconds = 50;
 
+/** Delay between two attempts of {@link retryFor}. */
+const pollMilliseconds = 250;
+
 /** Failed attempts between two warnings. */
 const attemptsPerWarning = 100;
 
@@ -44,6 +47,17 @@ export async function retryUntilAvailable<T>(
       if (attempts === 0) steps.use(onWait?.(step));
       if (attempts % attemptsPerWarning === 0) logger.warn("waiting for etcd", { reason });
       await pause(clock, waitMilliseconds);
+    }
+  }
+}
+
+/** Retries after any error. Rejects with the last error once `milliseconds` have passed. */
+export async function retryFor<T>(clock: Clock, milliseconds: number, attempt: () => Promise<T>): Promise<T> {
+  for (const until = clock.now() + milliseconds; ; await pause(clock, pollMilliseconds)) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (clock.now() >= until) throw error;
     }
   }
 }
