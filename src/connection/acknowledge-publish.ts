@@ -27,7 +27,10 @@ export function publishAndAcknowledge(
     refuseUnstored(connection, origin);
     return PublishOutcome.storeRefused;
   }
+  const log = origin.qos === 1 ? journal.log : null;
+  if (log !== null) log.resendable = publication;
   const outcome = dispatcher.publish(publication, topic, learnsOfRefusal(connection, origin) ? "refuse" : "deliver");
+  if (log !== null) log.resendable = null;
   if (outcome === PublishOutcome.retainRefused) {
     refusePublish(connection, origin, ReasonCode.quotaExceeded, "retained message limit reached");
     return outcome;

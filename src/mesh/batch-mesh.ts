@@ -432,7 +432,7 @@ export class BatchMesh implements Mesh {
     this.#announceGroups();
     const { journal, loop } = this.#dependencies;
     // Events that are about to be committed must not overtake the batch.
-    const mayWait = journal.log === null || journal.log.bytes === 0;
+    const mayWait = journal.log === null || (journal.log.bytes === 0 && this.forwarding?.hasLiveBatch !== true);
     for (const link of this.#links.values()) {
       if (!link.begun) continue;
       if (mayWait && link.waits(loop.now())) this.#sendLater();

@@ -242,7 +242,7 @@ it("a will is delivered on all shards while the store fails, and queued there fo
   const other = await publisher(cluster, 0);
   watcher.take();
   store.broken = new Error("IO error: 000005.log: No space left on device");
-  other.publish("w", "noticed", { qos: 1 });
+  other.publish("w", "noticed", { qos: 2 });
   while (!cluster.journals.every(({ refuses }) => refuses)) await cluster.pass();
   dying.peer.end();
   while (watcher.inbox.length === 0) await cluster.pass();

@@ -41,6 +41,8 @@ export class EventJournal implements Journal {
   // The store responds to each kind of request with the type that `ReadStreams` names.
   readonly readStreams: ReadStreams = (request) => this.#sink.readStreams(request as StreamRequest);
   protected readonly bodyNumbers: BodyNumbers;
+  /** Like {@link committed}, but only for the events of this shard's log. */
+  protected ownCommitted = 0;
   readonly #sink: EventSink;
   readonly #pace: Clock;
   /** Null if every write is durable. */
@@ -193,10 +195,10 @@ export class EventJournal implements Journal {
       return;
     }
     if (this.#buffers) {
-      if (log.bytes > 0) this.#startFlushInterval();
+      if (log.bytes > 0) this.startFlushInterval();
       return;
     }
-    if (log.promised > this.committed) this.#skipCancelled();
+    if (log.promised > this.ownCommitted) this.#skipCancelled();
     this.#writeWhenDue();
   }
 
@@ -221,9 +223,20 @@ export class EventJournal implements Journal {
   /** Completes the tickets whose messages all subscribers have acknowledged, so that there is nothing to write. */
   #skipCancelled(): void {
     const ticket = this.log.skipTickets();
-    if (ticket <= this.committed) return;
-    this.committed = ticket;
+    if (ticket <= this.ownCommitted) return;
+    this.advance(ticket);
     this.onCommitted();
+  }
+
+  /** Called when the events up to a ticket are written or cancelled. */
+  protected advance(ticket: number): void {
+    this.ownCommitted = ticket;
+    this.committed = ticket;
+  }
+
+  /** Returns the events for the next write. */
+  protected seal(): EventSegment {
+    return this.log.seal();
   }
 
   async close(): Promise<void> {
@@ -261,9 +274,9 @@ export class EventJournal implements Journal {
       this.#flushTimer?.cancel();
       this.#flushTimer = null;
     } else {
-      this.#startFlushInterval();
+      this.startFlushInterval();
     }
-    const events = this.log.seal();
+    const events = this.seal();
     this.#segments++;
     this.#writing = events;
     this.#lazySince = -1;
@@ -282,7 +295,7 @@ export class EventJournal implements Journal {
     if (this.log.bytes > 0 || this.#flushTimer !== null) this.#isFlushDue = true;
   }
 
-  #startFlushInterval(): void {
+  protected startFlushInterval(): void {
     if (this.#policy === null || this.#flushTimer !== null) return;
     this.#flushTimer = this.#pace.after(this.#policy.intervalMilliseconds, this.#onFlushInterval);
   }
@@ -296,7 +309,7 @@ export class EventJournal implements Journal {
     const events = this.#writing;
     if (events === null) return;
     this.#writing = null;
-    this.committed = events.ticket;
+    this.advance(events.ticket);
     this.#handlesEnd = events.handlesEnd;
     this.log.recycle();
     this.#settle();

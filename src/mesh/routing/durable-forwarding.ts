@@ -1,6 +1,6 @@
 import { hashOf } from "../../base/mod.ts";
 import type { TopicFilter, TopicName } from "../../protocol/mod.ts";
-import type { RemoteInterest, Router, Subscriber } from "../../router/mod.ts";
+import type { RemoteInterest, Router, Subscriber, Topic } from "../../router/mod.ts";
 import { type Dispatcher, type GroupProgress, isNewestValueTopic, Session } from "../../session/mod.ts";
 import {
   type ForwardedContentKind,
@@ -12,6 +12,7 @@ import {
 import { BatchReader } from "../link/batch-reader.ts";
 import { BatchWriter } from "../link/batch-writer.ts";
 import type { MessageSource } from "./message-source.ts";
+import { PublisherNames } from "./publisher-names.ts";
 import { readGroupProgress, writeGroupProgress } from "./group-progress-record.ts";
 
 /** The kinds of messages that one shard sends another through the store. */
@@ -130,6 +131,9 @@ export class DurableForwarding {
   /** Failed attempts to deliver the message that is being passed on now. */
   #tries = 0;
   #barriers = 0;
+  /** Reused for each message. */
+  readonly #slots: number[] = [];
+  readonly #content = { what: ForwardedKind.forward, header: Buffer.alloc(0), publication: null as Publication | null };
   /** Slots to which something was sent since their last barrier. */
   readonly #needsBarrier = new Set<number>();
   /** Marks, by hash, the `newest_value_only` topics that have used the store. Null until there is such a topic. */
@@ -138,11 +142,21 @@ export class DurableForwarding {
   constructor(dependencies: DurableForwardingDependencies) {
     this.#dependencies = dependencies;
     dependencies.journal.onForwarded = (forwarded) => this.#take(forwarded);
+    dependencies.journal.deliverTo({
+      topics: dependencies.router.topics,
+      names: new PublisherNames(),
+      deliver: (publication, from) => this.#deliverToAll(publication, from),
+    });
   }
 
   /** Upper bound (exclusive) of the slots that share the store. */
   get indexCount(): number {
     return this.#dependencies.journal.indexCount;
+  }
+
+  /** See `SharedJournal.hasLiveBatch`. */
+  get hasLiveBatch(): boolean {
+    return this.#dependencies.journal.hasLiveBatch;
   }
 
   /** Extends the slot range for a shard whose node may have just joined the cluster. */
@@ -185,8 +199,13 @@ export class DurableForwarding {
     if (isNewestValueTopic(this.#dependencies, name)) {
       this.#orderedTopics ??= new Uint8Array(orderedSlots);
       this.#orderedTopics[orderedSlotOf(name)] = 1;
+      // After a crash, the inbox must not replay an older value without this one.
+      this.#send(shards, ForwardedKind.forward, publication);
+      return;
     }
-    this.#send(shards, ForwardedKind.forward, publication);
+    this.#content.publication = publication;
+    this.#dependencies.journal.forward(this.#slotsOf(shards), this.#content);
+    this.#content.publication = null;
   }
 
   handOn(publication: Publication, shard: number, group: GroupName, progress: GroupProgress): void {
@@ -195,7 +214,8 @@ export class DurableForwarding {
 
   #handOn(publication: Publication, shard: number, header: HandOn): void {
     this.#writeHandOn(header);
-    this.#send([shard], ForwardedKind.handOn, publication);
+    const content = { what: ForwardedKind.handOn, header: this.#writer.view(), publication };
+    this.#dependencies.journal.forward(this.#slotsOf([shard]), content);
   }
 
   #writeHandOn({ group, tries, progress }: HandOn): void {
@@ -228,7 +248,7 @@ export class DurableForwarding {
 
   /** Deletes an entry from the inbox. */
   remove({ shardIndex, number }: InboxKey): void {
-    this.#dependencies.journal.log.delivered(shardIndex, number);
+    this.#dependencies.journal.delivered(shardIndex, number);
   }
 
   /** See `SharedJournal.ownerOf`. */
@@ -246,7 +266,10 @@ export class DurableForwarding {
    */
   begin(left: readonly ForwardedMessage[]): void {
     for (const forwarded of left) this.#take(forwarded);
-    this.#dependencies.journal.takeForwarded();
+    const { journal, pendingShards } = this.#dependencies;
+    journal.takeForwarded();
+    // Until then, a message for a shared group may have to stay in the inbox.
+    void Promise.resolve(pendingShards()).then(() => journal.acceptLive());
   }
 
   /** Sends a barrier and returns its number. Returns 0 if nothing can be in flight to the shard. */
@@ -275,13 +298,20 @@ export class DurableForwarding {
   }
 
   #send(shards: readonly number[], what: number, publication: Publication | null): void {
-    const slots: number[] = [];
+    this.#write(this.#slotsOf(shards), what, publication);
+  }
+
+  /** Returns the slots of an entry's receivers, valid until the next call. */
+  #slotsOf(shards: readonly number[]): readonly number[] {
+    const slots = this.#slots;
+    let count = 0;
     for (const shard of shards) {
       const slot = this.shardIndexOf(shard);
-      if (!slots.includes(slot)) slots.push(slot);
+      if (count === 0 || slots.lastIndexOf(slot, count - 1) < 0) slots[count++] = slot;
       this.#needsBarrier.add(slot);
     }
-    this.#write(slots, what, publication);
+    if (slots.length !== count) slots.length = count;
+    return slots;
   }
 
   #write(slots: readonly number[], what: number, publication: Publication | null): void {
@@ -304,6 +334,16 @@ export class DurableForwarding {
     }
     if (what === ForwardedKind.barrier) this.#passBarrier(header);
     return this.remove(entry);
+  }
+
+  #deliverToAll(publication: Publication, from: number): void {
+    const { source, dispatcher } = this.#dependencies;
+    const topic = publication.topic as Topic;
+    const own = source.shard;
+    if (publication.retain) topic.wasRetained = true;
+    source.shard = storeSource(from);
+    dispatcher.deliverForwarded(publication, topic);
+    source.shard = own;
   }
 
   #passBarrier(header: Buffer): void {

@@ -1,4 +1,4 @@
-import { ManualClock, silentLogger, systemClock, Lease } from "../../base/mod.ts";
+import { type Clock, ManualClock, silentLogger, systemClock, Lease } from "../../base/mod.ts";
 import type { ConfigSettings } from "../../config/mod.ts";
 import type { BreakableStore } from "../../store/fuzz/breakable-store.ts";
 import { PacedPort, PacedChannel } from "../../store/fuzz/paced-ports.ts";
@@ -31,6 +31,8 @@ export interface DurableClusterOptions extends Pick<ClusterOptions, "hooks" | "a
   readonly settings?: ConfigSettings;
   /** Duration of the node's lease. With a lease, the store has a session directory, as in a cluster. Default: none. */
   readonly leaseMilliseconds?: number;
+  /** The clock for the waits of the initial journals. Default: the system clock. */
+  readonly pace?: Clock;
   /** Time since the first broker on this directory started. */
   readonly secondsLater?: number;
 }
@@ -77,7 +79,9 @@ export class DurableCluster extends MemoryCluster {
     lease?.extend(options.leaseMilliseconds ?? 0);
     if (lease !== null) writer.directory = new SessionDirectory();
     const server = new Server(writer, options.shards, lease);
-    const links = Array.from({ length: options.shards }, (_, shardIndex) => linkTo(server, shardIndex, clock));
+    const links = Array.from({ length: options.shards }, (_, shardIndex) =>
+      linkTo(server, shardIndex, clock, options.pace),
+    );
     const cluster = new DurableCluster(options, { clock, links, server });
     const restored = cluster.shards.map((shard, shardIndex) =>
       restoreShard(shard, cluster.journals[shardIndex] as SharedJournal, silentLogger),
@@ -172,11 +176,11 @@ interface StoreLink {
 }
 
 /** Connects the shard in a slot to the store. */
-function linkTo(server: StoreServer, shardIndex: number, clock: ManualClock): StoreLink {
+function linkTo(server: StoreServer, shardIndex: number, clock: ManualClock, pace: Clock = systemClock): StoreLink {
   const ways = [new PacedChannel(), new PacedChannel()] as const;
   for (const forwarding of ways) forwarding.onSent = () => void setImmediate(() => forwarding.step());
   const [storeEnd, shardEnd] = PacedPort.pair<FromStore, ToStore>(ways);
   server.attach(shardIndex, storeEnd);
-  const journal = new Journal({ port: shardEnd, shardIndex, lease: server.lease, clock, pace: systemClock });
+  const journal = new Journal({ port: shardEnd, shardIndex, lease: server.lease, clock, pace });
   return { journal, answers: ways[0] };
 }

@@ -123,6 +123,10 @@ export class EventLog {
   isUrgent = false;
   /** True if the unsealed events must be written promptly at every durability level, because readers wait for them. */
   isPrompt = false;
+  /** True if the unsealed events must follow all earlier live batches into their inboxes. */
+  forwards = false;
+  /** The message being published, if its publisher sends it again unless {@link ticket} completes. */
+  resendable: Publication | null = null;
   /** Number of the last body. */
   lastBody = 0;
   /** Number of the last will of a client whose session is not stored. */
@@ -180,6 +184,7 @@ export class EventLog {
   /** Call before handling a packet. The events that follow determine when its acknowledgement may be sent. */
   begin(): void {
     this.ticket = 0;
+    this.resendable = null;
     this.#hasQos0Change = false;
   }
 
@@ -381,7 +386,33 @@ export class EventLog {
   }
 
   /** Records a message or control record for the given shards, which receive it once it is durable. */
-  forwarded(shardIndexes: readonly number[], { what, header, publication }: ForwardedContent): void {
+  forwarded(shardIndexes: readonly number[], content: ForwardedContent): void {
+    this.#forwarded(shardIndexes, content);
+    this.forwards = true;
+    this.#wait();
+  }
+
+  /** Like {@link forwarded}, but appends the event to a live batch. The caller must hold back its ticket. */
+  forwardedLive(batch: EventBytes, shardIndexes: readonly number[], content: ForwardedContent): void {
+    const own = this.#buffer;
+    this.#buffer = batch;
+    try {
+      this.#forwarded(shardIndexes, content);
+    } finally {
+      this.#buffer = own;
+    }
+    this.#issueTicket();
+  }
+
+  /** Makes the next segment due, and with it the write of all live batches. */
+  requireInboxes(): void {
+    this.#buffer.end(this.#buffer.begin(EventType.void, 0));
+    this.forwards = true;
+    this.awaited++;
+    this.promised = this.#number;
+  }
+
+  #forwarded(shardIndexes: readonly number[], { what, header, publication }: ForwardedContent): void {
     const contentAt = forwardedLayout.shardIndexes + shardIndexes.length * 2;
     const messageAt = contentAt + 3 + header.length;
     let at: number;
@@ -399,8 +430,7 @@ export class EventLog {
     for (const shardIndex of shardIndexes) next = bytes.writeUInt16BE(shardIndex, next);
     bytes[next] = what;
     next = bytes.writeUInt16BE(header.length, next + 1);
-    header.copy(bytes, next);
-    this.#wait();
+    if (header.length > 0) header.copy(bytes, next);
   }
 
   /**
@@ -515,6 +545,7 @@ export class EventLog {
     this.isReliedOn = false;
     this.isUrgent = false;
     this.isPrompt = false;
+    this.forwards = false;
     this.#buffer = this.#spare ?? new EventBytes();
     this.#spare = sealed;
     return { bytes: sealed.bytes.subarray(0, sealed.used), ticket: this.#number++, handlesEnd: this.#base };

@@ -8,7 +8,7 @@ import { noListener } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
-import { type FromStore, newStatistics, type StorePort, type ToStore } from "./store-message.ts";
+import { type FromStore, type LiveMarks, newStatistics, type StorePort, type ToStore } from "./store-message.ts";
 
 /** An event sink for a store on another thread. */
 export class RemoteSink implements EventSink {
@@ -20,6 +20,8 @@ export class RemoteSink implements EventSink {
   isAlmostFull = false;
   roomBytes: number = roomBytesMax;
   listener: SinkListener = noListener;
+  /** Sent with the next segment. */
+  marks: LiveMarks = {};
   readonly #port: StorePort<ToStore, FromStore>;
   readonly #reads = new PendingCalls<PackedValues | StreamResponse | NumberRange>();
   readonly #closed = Promise.withResolvers<void>();
@@ -33,7 +35,7 @@ export class RemoteSink implements EventSink {
   write(events: Buffer, fsync: boolean): void {
     const copy = new Uint8Array(events);
     this.#writtenBytes = copy.length;
-    this.#port.send({ kind: "write", events: copy, fsync }, [copy.buffer]);
+    this.#port.send({ kind: "write", events: copy, fsync, ...this.marks }, [copy.buffer]);
   }
 
   readQueue(request: QueueRequest): Promise<PackedValues> {

@@ -2,16 +2,22 @@ import type { Lease } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
 import { numberBefore } from "../body-numbers.ts";
 import { initialSteps } from "../clock-steps.ts";
+import { asBuffer } from "../engine/entries.ts";
 import { EventJournal, type JournalClocks } from "../event-journal.ts";
+import type { EventSegment, ForwardedContent } from "../events/event-log.ts";
 import { LastTopic } from "../events/message-bytes.ts";
 import { readSingleEvent } from "../events/queue-entry.ts";
+import { eventEnd } from "../events/stored-event.ts";
 import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import type { FlushPolicy } from "../flush-policy.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { unpackValues } from "../packed-values.ts";
+import { roomBytesMax } from "../writer/store-health.ts";
+import { ForwardedReader, type MessageReceiver } from "./forwarded-reader.ts";
+import { LiveSender } from "./live-sender.ts";
 import { errorOf, RemoteSink } from "./remote-sink.ts";
 import { RetainedFollower } from "./retained-follower.ts";
-import type { FromStore, SessionOwner, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
+import type { FromStore, LivePage, SessionOwner, StorePort, ToStore, ForwardedPage } from "./store-message.ts";
 
 /** Dependencies of a {@link SharedJournal}. */
 export interface SharedJournalDependencies extends JournalClocks {
@@ -25,12 +31,17 @@ export interface SharedJournalDependencies extends JournalClocks {
   readonly flushPolicy?: FlushPolicy | null;
 }
 
+/** A live page that waits for the written entries up to the number `after`. */
+interface HeldPage extends Omit<LivePage, "kind"> {
+  readonly after: number;
+}
+
 /**
  * The durability level `local` for one of several shards. The store is on another thread, which commits the events of
  * all shards in one batch with one fsync.
  */
 export class SharedJournal extends EventJournal {
-  /** Called for each message forwarded from another shard, in order. Call `keep()` to hold its publication. */
+  /** Called for each inbox entry that no {@link MessageReceiver} takes. Call `keep()` to hold its publication. */
   onForwarded: (forwarded: ForwardedMessage) => void = () => {};
   /** Called before each page of {@link onForwarded} calls. */
   onForwardedPage: () => void = () => {};
@@ -58,6 +69,20 @@ export class SharedJournal extends EventJournal {
   /** True while a page is requested. Also true initially, so that no page arrives before the shard is ready. */
   #asking = true;
   #hasSteps = false;
+  readonly #shardIndex: number;
+  readonly #monotonicOf = (stored: number): number => this.monotonicOf(stored);
+  readonly #topics = new LastTopic();
+  #reader: ForwardedReader | null = null;
+  /** Null unless the store passes on live messages. */
+  #live: LiveSender | null = null;
+  readonly #createSender: () => LiveSender;
+  readonly #livePages: HeldPage[] = [];
+  /** Number of the last live message that this shard has processed. */
+  #takenLive = 0;
+  /** The processed live pages that neither a segment nor a message has confirmed, with the tickets of their effects. */
+  #unconfirmed: { readonly last: number; readonly ticket: number }[] = [];
+  #isInLivePage = false;
+  #isClosed = false;
 
   constructor({ port, shardIndex, lease = null, flushPolicy = null, ...clocks }: SharedJournalDependencies) {
     const sink = new RemoteSink(port);
@@ -70,10 +95,27 @@ export class SharedJournal extends EventJournal {
       (stored) => this.monotonicOf(stored),
     );
     this.log.shardIndex = shardIndex;
+    this.#shardIndex = shardIndex;
+    const fsync = flushPolicy?.fsyncsAcknowledged ?? true;
+    const send = (id: number, events: Uint8Array<ArrayBuffer>): void => {
+      if (!fsync) this.startFlushInterval();
+      port.send({ kind: "live", id, events, fsync }, [events.buffer]);
+    };
+    const pace = clocks.pace ?? clocks.clock;
+    this.#createSender = () => new LiveSender({ log: this.log, pace, send, onLate: () => this.commit() });
     this.#restored.promise.catch(() => {
       // The caller of `restore` receives the error. Without a caller, it does not matter.
     });
     port.onMessage = (message) => this.#receive(message);
+  }
+
+  override get pending(): number {
+    return Math.max(super.pending, this.#live?.pending ?? 0);
+  }
+
+  /** True if the next commit sends live messages. */
+  get hasLiveBatch(): boolean {
+    return this.#live !== null && this.#live.events.used > 0;
   }
 
   override get refuses(): boolean {
@@ -110,7 +152,9 @@ export class SharedJournal extends EventJournal {
   async restore(visitor: StoreVisitor): Promise<void> {
     this.#visitor = visitor;
     this.#port.send({ kind: "restore" });
-    const { lastSession, lastBody, freeBodies, lastForwarded, shardCount, indexCount } = await this.#restored.promise;
+    const restored = await this.#restored.promise;
+    const { lastSession, lastBody, freeBodies, lastForwarded, shardCount, indexCount } = restored;
+    if (restored.forwardsLive === true) this.#live = this.#createSender();
     this.#taken = Math.max(this.#taken, lastForwarded);
     this.#visitor = null;
     this.shardCount = shardCount;
@@ -137,6 +181,67 @@ export class SharedJournal extends EventJournal {
     this.#asking = true;
     this.#waitingThen = this.#waiting;
     this.#port.send({ kind: "forwardedMessages", after: this.#taken });
+  }
+
+  /** Sets the receiver of ordinary messages, which the journal deletes from the inbox itself. */
+  deliverTo(receiver: MessageReceiver): void {
+    this.#reader = new ForwardedReader(receiver, this.#shardIndex, this.log.time);
+  }
+
+  /** Starts receiving live messages too. From now on, {@link onForwarded} must deliver a message during its call. */
+  acceptLive(): void {
+    if (this.#live !== null) this.#port.send({ kind: "acceptLive" });
+  }
+
+  /** Records that an inbox entry is processed. */
+  delivered(shardIndex: number, number: number): void {
+    const isLive = this.#isInLivePage && number > this.#taken;
+    if (!isLive) this.log.delivered(shardIndex, number);
+  }
+
+  /** Like `EventLog.forwarded`, but skips the write if possible. See docs/internals/live-forwarding.md. */
+  forward(shardIndexes: readonly number[], content: ForwardedContent): void {
+    const { log } = this;
+    const { publication } = content;
+    const isResendable = publication === log.resendable && publication?.qos === 1 && !publication.retain;
+    // Only events in the log count against the room of a small disk.
+    const hasRoom = !this.#sink.refuses && this.#sink.roomBytes === roomBytesMax;
+    if (this.#live === null || !isResendable || !hasRoom || log.forwards) log.forwarded(shardIndexes, content);
+    else log.forwardedLive(this.#live.events, shardIndexes, content);
+  }
+
+  override commit(): void {
+    // A segment confirms whole pages. The turn that follows the page commits.
+    if (this.#isInLivePage) return;
+    this.#live?.flush();
+    super.commit();
+  }
+
+  override settled(): Promise<void> {
+    if (!this.#isClosed) this.#live?.requireWrite();
+    return super.settled();
+  }
+
+  override close(): Promise<void> {
+    this.#isClosed = true;
+    this.#live?.close();
+    return super.close();
+  }
+
+  protected override seal(): EventSegment {
+    if (this.#live !== null) {
+      this.#live.flush();
+      this.#sink.marks = { confirms: this.#unconfirmed.length > 0 ? this.#takenLive : 0, forwards: this.log.forwards };
+      this.#unconfirmed = [];
+    }
+    return super.seal();
+  }
+
+  protected override advance(ticket: number): void {
+    super.advance(ticket);
+    if (this.#live === null) return;
+    this.committed = Math.min(ticket, this.#live.safeTicket);
+    this.#confirm();
   }
 
   #receive(message: FromStore): void {
@@ -166,6 +271,13 @@ export class SharedJournal extends EventJournal {
         return this.#askForMore();
       case "forwardedMessages":
         return this.#takePage(message.page);
+      case "live":
+        this.#livePages.push({ first: message.first, events: message.events, after: this.#waiting });
+        return this.#takeLivePages();
+      case "liveSafe":
+        this.#live?.complete(message.id);
+        this.advance(this.ownCommitted);
+        return this.onCommitted();
       case "retainedChanges":
         return this.retainedChanges.take(message);
       default:
@@ -175,12 +287,11 @@ export class SharedJournal extends EventJournal {
 
   #takePart({ values, queues, marks, forwardedMessages }: Extract<FromStore, { kind: "part" }>): void {
     const visitor = this.#visitor as StoreVisitor;
-    const monotonicOf = (wall: number): number => this.monotonicOf(wall);
     try {
-      for (const value of unpackValues(values)) visitEntry(readSingleEvent(value), visitor, monotonicOf);
+      for (const value of unpackValues(values)) visitEntry(readSingleEvent(value), visitor, this.#monotonicOf);
       for (const queue of queues) visitor.queue(queue);
       for (const mark of marks) visitor.mark?.(mark);
-      if (forwardedMessages !== null) this.#visitForwardedPage(forwardedMessages, visitor, null);
+      if (forwardedMessages !== null) this.#restoreInbox(forwardedMessages, visitor);
     } catch (error) {
       this.#restored.reject(error);
     }
@@ -189,7 +300,7 @@ export class SharedJournal extends EventJournal {
 
   #takePage(page: ForwardedPage): void {
     if (page.numbers.length > 0) this.onForwardedPage();
-    this.#visitForwardedPage(page, { forwarded: (forwarded) => this.onForwarded(forwarded) }, new LastTopic());
+    this.#takeEntries(page);
     this.#asking = false;
     // Messages announced since the request may have been committed after the page was read.
     if (page.numbers.length === 0 && this.#waiting === this.#waitingThen) {
@@ -198,18 +309,75 @@ export class SharedJournal extends EventJournal {
     }
     this.#batches = this.#batches.filter(({ last }) => last > this.#taken);
     this.#askForMore();
-    // Processing the page may be the only work in this turn.
-    this.onCommitted();
+    this.#takeLivePages();
   }
 
-  #visitForwardedPage(page: ForwardedPage, visitor: Pick<StoreVisitor, "forwarded">, topics: LastTopic | null): void {
-    const monotonicOf = (wall: number): number => this.monotonicOf(wall);
+  #restoreInbox(page: ForwardedPage, visitor: StoreVisitor): void {
     for (const [index, value] of unpackValues(page.values).entries()) {
       const shardIndex = page.shardIndexes[index] as number;
       const number = page.numbers[index] as number;
-      if (shardIndex === this.log.shardIndex) this.#taken = Math.max(this.#taken, number);
-      visitForwarded({ shardIndex, number, value }, visitor, monotonicOf, topics);
+      if (shardIndex === this.#shardIndex) this.#taken = Math.max(this.#taken, number);
+      visitForwarded({ shardIndex, number, value }, visitor, this.#monotonicOf);
     }
+  }
+
+  #takeEntries({ values, numbers }: ForwardedPage): void {
+    const bytes = asBuffer(values);
+    for (let index = 0, at = 0, end = 0; at < bytes.length; index++, at = end) {
+      end = at + 4 + bytes.readUInt32BE(at);
+      const number = numbers[index] as number;
+      while (this.#livePages.length > 0 && (this.#livePages[0] as HeldPage).first <= number) this.#takeLivePage();
+      this.#taken = Math.max(this.#taken, number);
+      // The store deletes the written copy of a live message itself.
+      if (number <= this.#takenLive) continue;
+      if (this.#reader?.deliver(bytes, at + 4, end) === true) this.log.delivered(this.#shardIndex, number);
+      else this.#takeOther(number, bytes.subarray(at + 4, end));
+    }
+  }
+
+  #takeOther(number: number, value: Buffer): void {
+    const entry = { shardIndex: this.#shardIndex, number, value };
+    visitForwarded(entry, { forwarded: this.onForwarded }, this.#monotonicOf, this.#topics);
+  }
+
+  /** Delivers the live pages that no written entry precedes. */
+  #takeLivePages(): void {
+    for (let page = this.#livePages[0]; page !== undefined; page = this.#livePages[0]) {
+      if (Math.min(page.after, this.#waiting) > this.#taken) break;
+      this.#takeLivePage();
+    }
+    this.#confirm();
+    // Processing a page may be the only work in this turn.
+    this.onCommitted();
+  }
+
+  #takeLivePage(): void {
+    const { first, events } = this.#livePages.shift() as HeldPage;
+    const bytes = asBuffer(events);
+    this.onForwardedPage();
+    this.#isInLivePage = true;
+    let number = first;
+    try {
+      for (let at = 0, end = 0; at < bytes.length; at = end, number++) {
+        end = eventEnd(bytes, at, bytes.length);
+        if (this.#reader?.deliver(bytes, at, end) !== true) this.#takeOther(number, bytes.subarray(at, end));
+      }
+    } finally {
+      this.#isInLivePage = false;
+    }
+    this.#takenLive = number - 1;
+    // Waiting for this shard's own live batches too would let two shards wait for each other.
+    this.#unconfirmed.push({ last: this.#takenLive, ticket: super.pending });
+  }
+
+  /** Confirms the live pages whose effects need no write. */
+  #confirm(): void {
+    let last = 0;
+    for (let page = this.#unconfirmed[0]; page && page.ticket <= this.ownCommitted; page = this.#unconfirmed[0]) {
+      last = page.last;
+      this.#unconfirmed.shift();
+    }
+    if (last > 0 && !this.#isClosed) this.#port.send({ kind: "confirm", last });
   }
 
   #askForMore(): void {

@@ -26,6 +26,9 @@ export interface SharedWriter extends Pick<
 > {
   /** See `StoreWriter.roomBytes`. Absent in a cluster. */
   readonly roomBytes?: number;
+  /** Absent in a cluster, where only the replicated log can order messages. */
+  reserveForwarded?(count: number): number;
+  readonly hasRedirects?: boolean;
   restore(visitor: EntryVisitor, onPage?: PageRead): Promise<LastNumbers>;
   write(segments: readonly TurnEvents[]): void;
 }

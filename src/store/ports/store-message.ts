@@ -13,6 +13,21 @@ export interface ForwardedPage {
   readonly numbers: readonly number[];
 }
 
+/** Inbox entries that are not written: consecutive `forwarded` events, numbered from `first`. */
+export interface LivePage {
+  readonly kind: "live";
+  readonly first: number;
+  readonly events: Uint8Array<ArrayBuffer>;
+}
+
+/** How a segment relates to live messages. Absent in a cluster. */
+export interface LiveMarks {
+  /** The segment has the effects of all live messages up to this number. */
+  readonly confirms?: number;
+  /** True if the segment must follow all earlier live messages into their inboxes. */
+  readonly forwards?: boolean;
+}
+
 /** Changes of retained messages in commit order; see `RetainedFeed`. */
 export interface RetainedFeedPage {
   readonly kind: "retainedChanges";
@@ -36,7 +51,13 @@ export type ToStore =
   | { readonly kind: "restore" }
   /** Acknowledges one part of the stored state. */
   | { readonly kind: "took" }
-  | { readonly kind: "write"; readonly events: Uint8Array<ArrayBuffer>; readonly fsync?: boolean }
+  | ({ readonly kind: "write"; readonly events: Uint8Array<ArrayBuffer>; readonly fsync?: boolean } & LiveMarks)
+  /** From now on, the shard accepts {@link LivePage}s. */
+  | { readonly kind: "acceptLive" }
+  /** A batch of `forwarded` events that need no write if their receivers confirm them. */
+  | { readonly kind: "live"; readonly id: number; readonly events: Uint8Array<ArrayBuffer>; readonly fsync: boolean }
+  /** The live messages up to this number are acknowledged by their subscribers. */
+  | { readonly kind: "confirm"; readonly last: number }
   | { readonly kind: "queue"; readonly id: number; readonly request: QueueRequest }
   | { readonly kind: "streams"; readonly id: number; readonly request: StreamRequest }
   /** Requests a range of unused body numbers. Older nodes do not respond. */
@@ -73,10 +94,15 @@ export type FromStore =
       readonly shardCount: number;
       /** Upper bound of the indexes in use. */
       readonly indexCount: number;
+      /** True if the store passes on live messages. */
+      readonly forwardsLive?: boolean;
     }
   /** A request has failed. `id` identifies the request, or is 0 for the restore. */
   | { readonly kind: "failed"; readonly id: number; readonly code: AkasaErrorCode | null; readonly message: string }
   | { readonly kind: "written" }
+  | LivePage
+  /** All messages of the shard's live batch are confirmed or written. */
+  | { readonly kind: "liveSafe"; readonly id: number }
   | {
       readonly kind: "state";
       readonly failing: boolean;

@@ -1,12 +1,15 @@
 import { AkasaError, type Lease } from "../../base/mod.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
+import { asBuffer } from "../engine/entries.ts";
 import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import { type EntryVisitor, type LastNumbers, noEntries } from "../writer/restore.ts";
 import type { SessionConflict } from "../writer/session-directory.ts";
 import { roomBytesMax } from "../writer/store-health.ts";
+import type { TurnEvents } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
+import { type InboxWrite, type LiveBatch, LiveInbox, sendLive } from "./live-inboxes.ts";
 import { Owners } from "./owners.ts";
 import { pageOf, PartWriter } from "./part-writer.ts";
 import { type PageLimits, RecentPages } from "./recent-pages.ts";
@@ -31,14 +34,18 @@ interface Client {
   readonly recent: RecentPages | null;
   /** The history that the shard has, if any. */
   steps?: ClockSteps;
+  /** Present once the shard accepts live messages. */
+  live?: LiveInbox;
 }
 
 /** A segment that a shard has sent. */
-interface Submitted {
-  readonly client: Client;
-  readonly events: Buffer;
-  readonly fsync: boolean;
+interface Submitted extends TurnEvents {
+  /** See `LiveMarks.forwards`. */
+  readonly forwards: boolean;
+  readonly onWritten: () => void;
 }
+
+const noEvents = Buffer.alloc(0);
 
 /** The size of a page of forwarded messages. */
 const pageLimits: PageLimits = { entriesMax: 512, bytesMax: 1024 * 1024 };
@@ -66,6 +73,8 @@ export class StoreServer implements SharedStore {
   #lastForwarded = 0;
   #waiting: Submitted[] = [];
   #writing: Submitted[] | null = null;
+  /** Live batches that must not overtake the forwarded messages of the running commit. */
+  readonly #parked: LiveBatch[] = [];
   /** Shards that wait for the initial scan. */
   readonly #asked: Client[] = [];
   #read: Promise<void> | null = null;
@@ -115,6 +124,10 @@ export class StoreServer implements SharedStore {
     return this.#owners;
   }
 
+  get #isStandalone(): boolean {
+    return this.lease === null && this.#writer.directory === null;
+  }
+
   get refuses(): boolean {
     return this.#writer.refuses;
   }
@@ -131,7 +144,7 @@ export class StoreServer implements SharedStore {
 
   /** Attaches a shard. Events from a previous shard with the same index are written first. */
   attach(shardIndex: number, port: Port): void {
-    const recent = this.lease === null && this.#writer.directory === null ? new RecentPages(pageLimits) : null;
+    const recent = this.#isStandalone ? new RecentPages(pageLimits) : null;
     const client: Client = { shardIndex, port, process: "", took: () => {}, isGone: false, recent };
     this.#clients.set(shardIndex, client);
     port.onMessage = (message) => this.#receive(client, message);
@@ -169,6 +182,9 @@ export class StoreServer implements SharedStore {
     client.isGone = true;
     client.took();
     client.port.close();
+    // The successor finds the unconfirmed messages in its inbox.
+    this.#submitInbox(shardIndex, client.live?.write());
+    this.#writeNext();
     if (this.#read !== null || !this.#asked.includes(client)) return;
     // The other shards would wait forever for the initial scan.
     const failed = failure(0, new Error("another shard exited during startup"));
@@ -180,7 +196,7 @@ export class StoreServer implements SharedStore {
    * after other nodes' records of the shard's exit.
    */
   forget(shardIndex: number): void {
-    this.#waiting = this.#waiting.filter(({ client }) => client.shardIndex !== shardIndex);
+    this.#waiting = this.#waiting.filter((segment) => segment.shardIndex !== shardIndex);
   }
 
   /** Resolves when no cleanup of ended sessions is running. */
@@ -200,11 +216,19 @@ export class StoreServer implements SharedStore {
         return this.#restore(client);
       case "took":
         return client.took();
-      case "write": {
-        const { buffer, byteOffset, length } = message.events;
-        this.#waiting.push({ client, events: Buffer.from(buffer, byteOffset, length), fsync: message.fsync ?? true });
+      case "write":
+        return this.#write(client, message);
+      case "acceptLive":
+        client.live = new LiveInbox(client.shardIndex, (page) => client.port.send(page, [page.events.buffer]));
+        return undefined;
+      case "live": {
+        const { id, events, fsync } = message;
+        const onWritten = (): void => client.port.send({ kind: "liveSafe", id });
+        this.#forwardLive({ shardIndex: client.shardIndex, events: asBuffer(events), fsync, onWritten });
         return this.#writeNext();
       }
+      case "confirm":
+        return this.#confirm(client, message.last);
       case "queue":
         return void this.#readQueue(client, message.id, message.request);
       case "streams":
@@ -223,17 +247,57 @@ export class StoreServer implements SharedStore {
     }
   }
 
+  #write({ shardIndex, port, live }: Client, message: Extract<ToStore, { kind: "write" }>): void {
+    const { events, fsync = true, confirms = 0, forwards = false } = message;
+    if (confirms > 0) this.#submitInbox(shardIndex, live?.confirm(confirms));
+    const onWritten = (): void => port.send({ kind: "written" });
+    this.#submit({ shardIndex, events: asBuffer(events), fsync, forwards, onWritten });
+    this.#writeNext();
+  }
+
+  #confirm({ shardIndex, live }: Client, last: number): void {
+    const write = live?.confirm(last);
+    if (write === undefined || write.inbox.length === 0) return write?.onWritten();
+    this.#submitInbox(shardIndex, write);
+    return this.#writeNext();
+  }
+
+  /** Passes a batch to its receivers if that keeps the order of their inboxes. Otherwise it is an ordinary segment. */
+  #forwardLive(batch: LiveBatch): void {
+    const writer = this.#writer;
+    if (writer.hasRedirects !== true && !this.#waiting.some(({ forwards }) => forwards)) {
+      if (this.#writing?.some(({ forwards }) => forwards) === true) return void this.#parked.push(batch);
+      const inboxOf = (shardIndex: number): LiveInbox | undefined => this.#clients.get(shardIndex)?.live;
+      if (writer.reserveForwarded && sendLive(batch, inboxOf, writer.reserveForwarded.bind(writer))) return undefined;
+    }
+    return this.#submit({ ...batch, forwards: true });
+  }
+
+  #submit(segment: Submitted): void {
+    // After a crash, an inbox must not have a message while an earlier message is missing.
+    if (segment.forwards) {
+      for (const { shardIndex, live } of this.#clients.values()) this.#submitInbox(shardIndex, live?.write());
+      for (const batch of this.#parked.splice(0)) this.#waiting.push({ ...batch, forwards: true });
+    }
+    this.#waiting.push(segment);
+  }
+
+  #submitInbox(shardIndex: number, write: InboxWrite | null = null): void {
+    if (write !== null) this.#waiting.push({ shardIndex, events: noEvents, forwards: false, ...write });
+  }
+
   #writeNext(): void {
     if (this.#writing !== null || this.#waiting.length === 0) return;
     this.#writing = this.#waiting;
     this.#waiting = [];
-    this.#writer.write(this.#writing.map(({ client, ...segment }) => ({ shardIndex: client.shardIndex, ...segment })));
+    this.#writer.write(this.#writing);
   }
 
   #written(): void {
     const written = this.#writing ?? [];
     this.#writing = null;
-    for (const { client } of written) client.port.send({ kind: "written" });
+    for (const { onWritten } of written) onWritten();
+    for (const batch of this.#parked.splice(0)) this.#forwardLive(batch);
     this.#writeNext();
     this.#wakeBatchWaiters();
   }
@@ -400,7 +464,8 @@ export class StoreServer implements SharedStore {
   #restored(lastForwarded: number, freeBodies: NumberRange): FromStore {
     const { lastSession, lastBody } = this.#owners;
     const counts = { shardCount: this.#shardCount, indexCount: this.#indexCount() };
-    return { kind: "restored", lastSession, lastBody, freeBodies, lastForwarded, ...counts };
+    const live = this.#isStandalone ? { forwardsLive: true } : {};
+    return { kind: "restored", lastSession, lastBody, freeBodies, lastForwarded, ...counts, ...live };
   }
 
   /** Returns a visitor that routes each session to its shard, and retained messages to all shards. */

@@ -11,6 +11,11 @@ export interface ForwardedEntry {
   readonly value: Buffer;
 }
 
+/** Adds an inbox entry whose number was reserved, or deletes it. */
+export interface InboxChange extends Omit<ForwardedEntry, "value"> {
+  readonly value: Buffer | null;
+}
+
 /** The range of forwarded messages to read. */
 export interface ForwardedRequest {
   readonly shardIndex: number;

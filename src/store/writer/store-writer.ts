@@ -7,7 +7,7 @@ import { applyEvents } from "../events/apply-events.ts";
 import { BodyCounts } from "../events/body-counts.ts";
 import { damagedStore } from "../events/damaged-store.ts";
 import { isDamage } from "../events/damaged.ts";
-import { KeySpace, spaceStart } from "../events/store-keys.ts";
+import { forwardedKey, KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { JournalStatistics } from "../journal.ts";
 import { type PackedValues, packValues } from "../packed-values.ts";
 import { StoreTime, type TimeMark, timeRecordMilliseconds } from "../store-time.ts";
@@ -19,7 +19,7 @@ import type { JournalDatabase } from "./journal-database.ts";
 import { LastWriteWins } from "./last-write-wins.ts";
 import { PageMemory } from "./page-memory.ts";
 import { type QueuedMessage, type QueuesRequest, readAllQueues } from "./read-all-queues.ts";
-import { type ForwardedEntry, type ForwardedRequest, readForwardedPage } from "./read-forwarded.ts";
+import { type ForwardedEntry, type ForwardedRequest, type InboxChange, readForwardedPage } from "./read-forwarded.ts";
 import { readQueue } from "./read-queue.ts";
 import {
   deleteBodies,
@@ -63,6 +63,8 @@ export interface TurnEvents {
   readonly events: Buffer;
   /** False if the segment does not need an fsync. Default: true. */
   readonly fsync?: boolean;
+  /** Changes of entries that their shard already has; see {@link StoreWriter.reserveForwarded}. */
+  readonly inbox?: readonly InboxChange[];
 }
 
 /** Notifications from a {@link StoreWriter}. */
@@ -373,7 +375,27 @@ export class StoreWriter {
     const coalescing = this.#limits.coalesces === true ? new LastWriteWins(target) : null;
     for (const { events } of segments) applyEvents(events, coalescing ?? target);
     coalescing?.finish();
+    for (const { inbox } of segments) if (inbox !== undefined) this.#changeInboxes(inbox);
     void this.#runCommit(segments, replicaFlush ?? (segments.every(({ fsync }) => fsync === false) ? "later" : "now"));
+  }
+
+  #changeInboxes(changes: readonly InboxChange[]): void {
+    for (const { shardIndex, number, value } of changes) {
+      const key = forwardedKey(shardIndex, number);
+      if (value === null) this.#target.delete(key);
+      else this.#target.put(key, value, 0, value.length);
+    }
+  }
+
+  /** Allocates the numbers of inbox entries that may never be written. Returns the first number. */
+  reserveForwarded(count: number): number {
+    this.#target.lastForwarded += count;
+    return this.#target.lastForwarded - count + 1;
+  }
+
+  /** True while some forwarded messages are copied to further inboxes. */
+  get hasRedirects(): boolean {
+    return this.#target.redirects.all.length > 0;
   }
 
   /** Reads from a session's queue; see `EventSink`. */
