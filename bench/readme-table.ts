@@ -50,6 +50,7 @@ export function writeRates(rows: readonly SummaryRow[]): string {
   const fields = [
     ["per s", "rate"],
     ["p99 µs", "latency_p99_us"],
+    ["PUBACK p99 µs", "puback_p99_us"],
   ] as const;
   return markdownTable(
     ["Workload", ...fields.flatMap(([unit]) => summaryPeers.map(({ title }) => `${title} ${unit}`))],

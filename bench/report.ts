@@ -21,6 +21,8 @@ const columns = [
   ["p99 us", "latency_p99_us"],
   ["p99.9 us", "latency_p99_9_us"],
   ["max us", "latency_max_us"],
+  ["ack p50", "puback_p50_us"],
+  ["ack p99", "puback_p99_us"],
   ["wakeups/s", "wakeups_per_second"],
   ["RSS MB", "rss_mb"],
   ["gen us", "generator_us"],

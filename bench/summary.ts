@@ -12,11 +12,14 @@ export interface SummaryWorkload extends Readonly<Record<Language, string>> {
 export const summaryWorkloads: readonly SummaryWorkload[] = (
   [
     ["persistent", "Persistent sessions, QoS 1, saturated", "持久会话，QoS 1，满载"],
+    ["persistent-30ms", "Persistent sessions, saturated, 30 ms acks", "持久会话，满载，30 毫秒后确认"],
     ["persistent-5000", "Persistent sessions, QoS 1, 5,000/s", "持久会话，QoS 1，每秒 5,000 条"],
+    ["persistent-5000-30ms", "Persistent sessions, 5,000/s, 30 ms acks", "持久会话，每秒 5,000 条，30 毫秒后确认"],
     ["persistent-qos2", "Persistent sessions, QoS 2", "持久会话，QoS 2"],
     ["persistent-tls", "Persistent sessions over TLS", "持久会话，TLS"],
     ["persistent-shards", "Persistent sessions, two threads", "持久会话，两个线程"],
     ["offline-pipelined", "Queuing for offline sessions", "为离线会话排队"],
+    ["mixed-fleet", "Mixed fleet of 10,000 devices over TLS", "10,000 台设备的混合负载，TLS"],
     ["offered-1k-qos0", "Clean sessions, QoS 0, 1,000/s", "清理会话，QoS 0，每秒 1,000 条"],
     ["window-qos1", "Clean sessions, QoS 1, saturated", "清理会话，QoS 1，满载"],
     ["fan-out-qos0", "Fan-out to 1,000 subscribers", "扇出到 1,000 个订阅者"],

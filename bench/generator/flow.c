@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "bulk.h"
+#include "delayed-ack.h"
 #include "measure.h"
-#include "steady.h"
 
 enum { OPENING_MAX = 64, DRAIN_SECONDS = 20, PAYLOAD_STAMP = 0, PAYLOAD_PUBLISHER = 8, PAYLOAD_SEQUENCE = 12 };
 
@@ -32,8 +32,8 @@ static uint64_t tick_after(uint64_t time) {
   return time + tick - 1 - (time - flow.started + tick - 1) % tick;
 }
 
-static uint64_t due_time(const struct publisher *publisher) {
-  uint64_t turn = publisher->sent * (uint64_t)flow.options->publishers + publisher->connection.index;
+static uint64_t due_time(const struct publisher *publisher, uint64_t sequence) {
+  uint64_t turn = sequence * (uint64_t)flow.options->publishers + publisher->connection.index;
   return tick_after(flow.started + turn * 1000000000u / (uint64_t)flow.options->rate);
 }
 
@@ -57,9 +57,10 @@ static void before_flush(struct connection *connection) {
     if (flow.options->rate == 0) {
       uint32_t deliveries = flow.options->backlog ? 0 : flow.copies;
       publisher->awaiting[publisher->sent % (uint64_t)flow.options->window] = deliveries + (flow.options->qos > 0);
+      publisher->stamps[publisher->sent % (uint64_t)flow.options->window] = now;
       send_one(publisher, now);
     } else {
-      send_one(publisher, due_time(publisher));
+      send_one(publisher, due_time(publisher, publisher->sent));
     }
   } while (may_send(publisher));
 }
@@ -67,6 +68,13 @@ static void before_flush(struct connection *connection) {
 static void step(struct publisher *publisher, uint64_t sequence) {
   if (flow.options->rate == 0 && --publisher->awaiting[sequence % (uint64_t)flow.options->window] > 0) return;
   if (may_send(publisher)) connection_mark(&publisher->connection);
+}
+
+static struct latencies *current_latencies(void) { return flow.options->rate ? steady_slice() : &flow.latencies; }
+
+static uint64_t stamp_of(const struct publisher *publisher, uint64_t sequence) {
+  if (flow.options->rate) return due_time(publisher, sequence);
+  return publisher->stamps[sequence % (uint64_t)flow.options->window];
 }
 
 static void on_publisher_packet(struct connection *connection, const struct packet *packet) {
@@ -79,6 +87,7 @@ static void on_publisher_packet(struct connection *connection, const struct pack
     case PUBCOMP:
       /* [MQTT-4.6.0-2] acknowledgements keep the order of the messages. */
       if (wire_get16(packet->body) != publisher->acknowledged % 65535 + 1) fatal("acknowledgement out of order");
+      histogram_record(&current_latencies()->puback, loop.now - stamp_of(publisher, publisher->acknowledged));
       flow.acknowledged++;
       step(publisher, publisher->acknowledged++);
       break;
@@ -107,8 +116,8 @@ static void on_delivery(struct connection *connection, const struct packet *pack
   uint64_t stamp, sequence;
   uint32_t from;
   wire_publication(&publication, packet, connection->version);
-  if (publication.qos == 1) connection_ack(connection, PUBACK, publication.packet_id);
-  if (publication.qos == 2) connection_ack(connection, PUBREC, publication.packet_id);
+  if (publication.qos == 1) delayed_ack(connection, PUBACK, publication.packet_id);
+  if (publication.qos == 2) delayed_ack(connection, PUBREC, publication.packet_id);
   if (publication.payload_length == 0) flow.earlier++;
   if (publication.payload_length == 0 || (flow.options->bulk && publication.payload_length == BULK_BYTES)) return;
   memcpy(&stamp, publication.payload + PAYLOAD_STAMP, sizeof stamp);
@@ -123,16 +132,13 @@ static void on_delivery(struct connection *connection, const struct packet *pack
   }
   flow.delivered++;
   if (flow.options->backlog) return;
-  if (flow.options->rate)
-    steady_record(loop.now - stamp);
-  else
-    histogram_record(&flow.latency, loop.now - stamp);
+  histogram_record(&current_latencies()->delivery, loop.now - stamp);
   step(&flow.publishers[from], sequence);
 }
 
 static void on_subscriber_packet(struct connection *connection, const struct packet *packet) {
   if (packet->type == PUBLISH) on_delivery(connection, packet);
-  if (packet->type == PUBREL) connection_ack(connection, PUBCOMP, wire_get16(packet->body));
+  if (packet->type == PUBREL) delayed_ack(connection, PUBCOMP, wire_get16(packet->body));
 }
 
 static void prepare_publisher(struct publisher *publisher, const char *topic) {
@@ -149,6 +155,7 @@ static void prepare_publisher(struct publisher *publisher, const char *topic) {
   for (int i = 0; i < 2; i++)
     memcpy(templates[i]->bytes + templates[i]->payload_offset + PAYLOAD_PUBLISHER, &publisher->connection.index, 4);
   publisher->awaiting = allocate((size_t)options->window, sizeof *publisher->awaiting);
+  publisher->stamps = allocate((size_t)options->window, sizeof *publisher->stamps);
   publisher->connection.on_packet = on_publisher_packet;
   publisher->connection.before_flush = before_flush;
 }
@@ -254,7 +261,7 @@ static bool await_complete(void) {
   uint64_t deadline = clock_now() + DRAIN_SECONDS * 1000000000ull;
   while (flow.delivered < flow.sent * flow.copies || (flow.options->qos > 0 && flow.acknowledged < flow.sent)) {
     if (clock_now() >= deadline) return false;
-    loop_turn(10000000);
+    delayed_ack_turn(10000000);
   }
   return true;
 }
@@ -294,12 +301,12 @@ static void turn_until(uint64_t end) {
       continue;
     }
     if (flow.options->rate) {
-      steady_tick(now, &flow.latency);
+      steady_tick(now, &flow.latencies);
       offer(now);
     }
     if (flow.options->bulk) bulk_tick(now);
     connection_flush_dirty();
-    loop_turn(pause_length(clock_now(), end));
+    delayed_ack_turn(pause_length(clock_now(), end));
   }
 }
 
@@ -322,6 +329,7 @@ static void limit_window(struct options *limited) {
 
 void flow_run(const struct options *given) {
   struct options options = *given;
+  if (options.ack_delay && options.backlog) fatal("ack_delay needs subscribers that stay connected");
   flow.options = &options;
   flow.publishers = allocate((size_t)options.publishers, sizeof *flow.publishers);
   flow.subscribers = allocate((size_t)options.subscribers, sizeof *flow.subscribers);
@@ -333,12 +341,12 @@ void flow_run(const struct options *given) {
   limit_window(&options);
   if (options.apart) part_histories();
   if (options.bulk) start_bulk();
+  delayed_ack_start(options.ack_delay);
   flow.started = clock_now();
   for (long i = 0; i < options.publishers; i++) connection_mark(&flow.publishers[i].connection);
   turn_until(flow.started + (uint64_t)options.warmup * 1000000);
 
-  histogram_reset(&flow.latency);
-  steady_begin();
+  steady_begin(&flow.latencies);
   uint64_t sent = flow.sent, delivered = flow.delivered;
   measure_mark("begin");
   struct usage from = measure_usage();
@@ -346,7 +354,7 @@ void flow_run(const struct options *given) {
   struct usage to = measure_usage();
   measure_mark("end");
   steady_stop();
-  struct histogram latency = flow.latency;
+  struct latencies latencies = flow.latencies;
   sent = flow.sent - sent;
   delivered = flow.delivered - delivered;
 
@@ -356,6 +364,7 @@ void flow_run(const struct options *given) {
   report(sent, delivered);
   result_usage(&from, &to);
   if (options.rate) result_number("left_out_seconds", steady_left_out());
-  result_latency("latency", &latency);
+  result_latency("latency", &latencies.delivery);
+  result_latency("puback", &latencies.puback);
   result_end();
 }

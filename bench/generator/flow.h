@@ -11,8 +11,8 @@
 #ifndef FLOW_H
 #define FLOW_H
 #include "connection.h"
-#include "histogram.h"
 #include "options.h"
+#include "steady.h"
 
 struct publisher {
   struct connection connection; /* first: a connection is its publisher */
@@ -23,6 +23,7 @@ struct publisher {
   uint64_t due;       /* offered rate and backlog: messages whose time has come */
   uint64_t early;     /* shared subscription: bit n is set if message `expected + n` has arrived */
   uint32_t *awaiting; /* closed loop: by sequence modulo window, how many events complete it */
+  uint64_t *stamps;   /* closed loop: by sequence modulo window, when it was sent */
 };
 
 struct flow {
@@ -41,7 +42,7 @@ struct flow {
   uint64_t earlier; /* empty messages, of before */
   uint64_t gaps;
   uint64_t duplicates;
-  struct histogram latency;
+  struct latencies latencies;
 };
 
 void flow_run(const struct options *options);

@@ -13,6 +13,7 @@ static const struct {
   void (*run)(const struct options *options);
 } workloads[] = {
     {"flow", flow_run},
+    {"fleet", fleet_run},
     {"idle", idle_run},
     {"quiet", quiet_run},
     {"connect-storm", connect_storm_run},

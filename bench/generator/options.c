@@ -26,6 +26,7 @@ static const struct {
     {"payload", offsetof(struct options, payload), 64},
     {"milliseconds", offsetof(struct options, milliseconds), 3000},
     {"warmup", offsetof(struct options, warmup), 2000},
+    {"ack_delay", offsetof(struct options, ack_delay), 0},
     {"linger", offsetof(struct options, linger), 0},
     {"topics", offsetof(struct options, topics), 1},
     {"count", offsetof(struct options, count), 10000},

@@ -18,6 +18,7 @@ struct options {
   long payload;          /* bytes */
   long milliseconds;     /* measured */
   long warmup;           /* milliseconds before the measured ones */
+  long ack_delay;        /* milliseconds before a subscriber sends each acknowledgement */
   long linger;           /* milliseconds for which stream readers continue after the measurement */
   long topics;           /* distinct topics in a stream or queue */
   long count;            /* connections, topics, subscriptions or messages, as the workload says */

@@ -16,7 +16,7 @@ enum { CORES_MAX = 64, AWAKE_SECONDS_MAX = 600, SLICE_NANOSECONDS = 100000000 };
 static struct {
   pid_t awake[CORES_MAX];
   int cores;
-  struct histogram slice;
+  struct latencies slice;
   uint64_t ends;
   unsigned long stolen;
   bool after_pause;
@@ -72,20 +72,29 @@ uint64_t steady_cpu(void) {
   return sum;
 }
 
-void steady_begin(void) {
+static void reset(struct latencies *latencies) {
+  histogram_reset(&latencies->delivery);
+  histogram_reset(&latencies->puback);
+}
+
+void steady_begin(struct latencies *kept) {
+  reset(kept);
   steady.ends = 0;
   steady.left_out = 0;
 }
 
-void steady_record(uint64_t nanoseconds) { histogram_record(&steady.slice, nanoseconds); }
+struct latencies *steady_slice(void) { return &steady.slice; }
 
-void steady_tick(uint64_t now, struct histogram *kept) {
+void steady_tick(uint64_t now, struct latencies *kept) {
   if (now < steady.ends) return;
   unsigned long stolen = read_stolen();
   bool paused = stolen != steady.stolen;
   if (steady.ends != 0 && (paused || steady.after_pause)) steady.left_out += SLICE_NANOSECONDS;
-  if (steady.ends != 0 && !paused && !steady.after_pause) histogram_add(kept, &steady.slice);
-  histogram_reset(&steady.slice);
+  if (steady.ends != 0 && !paused && !steady.after_pause) {
+    histogram_add(&kept->delivery, &steady.slice.delivery);
+    histogram_add(&kept->puback, &steady.slice.puback);
+  }
+  reset(&steady.slice);
   steady.after_pause = paused;
   steady.stolen = stolen;
   steady.ends = now + SLICE_NANOSECONDS;

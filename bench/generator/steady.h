@@ -10,13 +10,18 @@
 
 #include "histogram.h"
 
+struct latencies {
+  struct histogram delivery; /* until the subscriber reads the message */
+  struct histogram puback;   /* until the publisher reads PUBACK, or PUBCOMP at QoS 2 */
+};
+
 void steady_start(void);
 void steady_stop(void);
 uint64_t steady_cpu(void); /* processor time of what keeps the cores awake, in nanoseconds */
 
-void steady_begin(void); /* forgets what was before the measured time */
-void steady_record(uint64_t nanoseconds);
-void steady_tick(uint64_t now, struct histogram *kept);
+void steady_begin(struct latencies *kept); /* forgets what was before the measured time */
+struct latencies *steady_slice(void);     /* the latencies of the current tenth of a second */
+void steady_tick(uint64_t now, struct latencies *kept);
 double steady_left_out(void); /* seconds */
 
 #endif

@@ -4,6 +4,7 @@
 #include "flow.h"
 #include "options.h"
 
+void fleet_run(const struct options *options);
 void idle_run(const struct options *options);
 void quiet_run(const struct options *options);
 void connect_storm_run(const struct options *options);

@@ -8,9 +8,20 @@ const window = { publishers: 50, subscribers: 50, window: 32, qos: 1 };
 const persistent = { ...window, clean: 0 };
 const kilobyte = { payload: 1024 };
 const largePayload = { payload: 65_536, window: 4 };
+const roundTrip = { ack_delay: 30 };
 
-/** Loads that are typical of deployments: persistent sessions, moderate rates, fleets of devices, and no traffic. */
-export const deploymentWorkloads: readonly Workload[] = [
+/** Returns the workload with subscribers that are a network round trip away. */
+function withRoundTrip(workload: Workload): Workload {
+  return {
+    ...workload,
+    name: `${workload.name}-${roundTrip.ack_delay}ms`,
+    title: `${workload.title}, acknowledged after ${roundTrip.ack_delay} ms`,
+    options: { ...workload.options, ...roundTrip },
+    byDefault: false,
+  };
+}
+
+const persistentWorkloads: readonly Workload[] = [
   { ...flow("persistent", "50 pairs, 32 in flight, QoS 1, persistent subscribers", persistent), byDefault: true },
   {
     ...flow("persistent-5000", "500 pairs, 5,000 messages per second, QoS 1, persistent subscribers", {
@@ -36,6 +47,22 @@ export const deploymentWorkloads: readonly Workload[] = [
     ...persistent,
     ...largePayload,
   }),
+];
+
+/** Loads that are typical of deployments: persistent sessions, moderate rates, fleets of devices, and no traffic. */
+export const deploymentWorkloads: readonly Workload[] = [
+  ...persistentWorkloads.flatMap((workload) => [workload, withRoundTrip(workload)]),
+  {
+    name: "mixed-fleet",
+    title: "10,000 devices over TLS, a tenth offline, one backend: 4,000 retained states and 1,000 commands per second",
+    generator: "fleet",
+    // On every broker, each device has published its first state when the warm-up ends.
+    options: { count: 10_000, rate: 4000, warmup: 2300, ...roundTrip },
+    protocol: 4,
+    carrier: "tls",
+    unit: "message",
+    byDefault: false,
+  },
   flow("payload-1kb", "50 pairs, 32 in flight, QoS 1, 1 KB", { ...window, ...kilobyte }),
   flow("payload-64kb", "50 pairs, 4 in flight, QoS 1, 64 KB", { ...window, ...largePayload }),
   flow("shared-10000", "10,000 devices, a message per second each, to a wildcard subscription shared by 4, QoS 1", {
