@@ -16,7 +16,7 @@ export interface BrokerProcess {
   stop(): Promise<void>;
 }
 
-const readyMilliseconds = 20_000;
+const readyMilliseconds = 120_000;
 const stopMilliseconds = 10_000;
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -46,7 +46,8 @@ function accepts(port: number): Promise<boolean> {
 export async function untilReady(child: ChildProcess, port: number, name: string): Promise<void> {
   const deadline = performance.now() + readyMilliseconds;
   while (!(await accepts(port))) {
-    if (child.exitCode !== null) throw new Error(`${name} ended with status ${child.exitCode} before it was ready`);
+    const status = child.exitCode ?? child.signalCode;
+    if (status !== null) throw new Error(`${name} ended with status ${status} before it was ready`);
     if (performance.now() > deadline) throw new Error(`${name} did not listen within ${readyMilliseconds / 1000} s`);
     await pause(10);
   }

@@ -1,6 +1,6 @@
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import {
@@ -11,10 +11,11 @@ import {
 } from "../test/kit/cluster-machines.ts";
 import { RawClient, type Target } from "../test/kit/raw-client.ts";
 import { startBroker } from "./broker-process.ts";
+import { compare, formatComparison } from "./comparison.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { describeMachine } from "./machine.ts";
 import { median, medianOf } from "./median.ts";
-import { durableAkasa, peers } from "./peers.ts";
+import { asInstalled, durableAkasa, peers } from "./peers.ts";
 import { shortNumber } from "./report.ts";
 import { appendResult } from "./results.ts";
 
@@ -42,6 +43,7 @@ const usage = `node bench/cluster.ts [options]
   --repeat N        runs per case; the median is reported (default 1)
   --seconds N       measured time of a run (default 3)
   --shards N        shards on each node, and on the single node that it is compared with (default 1)
+  --beside FOLDER   another checkout, with its packages installed: runs alternate, and each figure is compared
   --no-record       do not append to bench/results.ndjson
 `;
 
@@ -51,10 +53,11 @@ interface Words {
   readonly seconds: number;
   readonly shards: number;
   readonly record: boolean;
+  readonly beside: string | undefined;
 }
 
 /** The options that apply to each run. */
-type Setup = Pick<Words, "seconds" | "shards">;
+type Setup = Pick<Words, "seconds" | "shards"> & { readonly checkout: string };
 
 const sessions = 1000;
 const nodes = 3;
@@ -71,7 +74,7 @@ function targetOf(cluster: ClusterMachines, node: number): Target {
 const settleMilliseconds = 6000;
 
 async function withCluster<T>(
-  { shards }: Setup,
+  { shards, checkout }: Setup,
   body: (cluster: ClusterMachines) => Promise<T>,
   count = nodes,
 ): Promise<T> {
@@ -82,6 +85,7 @@ async function withCluster<T>(
       logs: join(folder, "logs"),
       leaseSeconds: 3,
       asInstalled: true,
+      firstStart: () => ({ main: resolve(checkout, "bin/akasa.js") }),
       ownEtcd: true,
       stores: nodes,
       settings: { shards },
@@ -110,7 +114,7 @@ async function writeDurable(options: Readonly<Record<string, number>>, seconds: 
 
 async function durable(setup: Setup, apart: number): Promise<Measurement> {
   const { seconds } = setup;
-  const peer = durableAkasa(setup.shards);
+  const peer = asInstalled(durableAkasa(setup.shards), setup.checkout);
   const broker = await startBroker(peer, { onAllCores: true });
   let single = 0;
   try {
@@ -310,6 +314,7 @@ function readWords(): Words | null {
       repeat: { type: "string", default: "1" },
       seconds: { type: "string", default: "3" },
       shards: { type: "string", default: "1" },
+      beside: { type: "string" },
       record: { type: "boolean", default: true },
       help: { type: "boolean", default: false },
     },
@@ -322,18 +327,33 @@ function readWords(): Words | null {
     seconds: Number(seconds),
     shards: Number(values.shards),
     record,
+    beside: values.beside,
   };
 }
 
-async function run({ only, repeat, seconds, shards, record }: Words): Promise<void> {
+function printComparisons(own: readonly Measurement[], other: readonly Measurement[]): void {
+  for (const [name, value] of Object.entries(medianOf(other))) {
+    const valueOf = (measured: Measurement): number => measured[name] ?? Number.NaN;
+    const comparison = compare(own.map(valueOf), other.map(valueOf));
+    const ratio = comparison === null ? shortNumber(valueOf(medianOf(own)) / value) : formatComparison(comparison);
+    process.stdout.write(`  ${name}: ${shortNumber(value)} in the other checkout; this / other: ${ratio}\n`);
+  }
+}
+
+async function run({ only, repeat, seconds, shards, record, beside }: Words): Promise<void> {
   for (const name of only) {
     const measure = figures[name];
     if (measure === undefined) throw new Error(`no figure ${name}: there are ${Object.keys(figures).join(", ")}`);
     const runs: Measurement[] = [];
-    for (let round = 0; round < repeat; round++) runs.push(await measure({ seconds, shards }));
+    const otherRuns: Measurement[] = [];
+    for (let round = 0; round < repeat; round++) {
+      runs.push(await measure({ seconds, shards, checkout: join(import.meta.dirname, "..") }));
+      if (beside !== undefined) otherRuns.push(await measure({ seconds, shards, checkout: resolve(beside) }));
+    }
     const measured = medianOf(runs);
     const told = Object.entries(measured).map(([what, value]) => `${what} ${shortNumber(value)}`);
     process.stdout.write(`${name.padEnd(14)}${told.join("; ")}\n`);
+    printComparisons(runs, otherRuns);
     if (!record) continue;
     const about = {
       workload: `cluster-${name}`,

@@ -23,3 +23,8 @@ export function compare(first: readonly number[], second: readonly number[]): Co
   const margin = student * Math.sqrt(variance / pairs);
   return { ratio: Math.exp(mean), low: Math.exp(mean - margin), high: Math.exp(mean + margin) };
 }
+
+/** Returns the ratio with its confidence interval. */
+export function formatComparison({ ratio, low, high }: Comparison): string {
+  return `${ratio.toFixed(2)} (95 % interval: ${low.toFixed(2)} to ${high.toFixed(2)})`;
+}

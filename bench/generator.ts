@@ -18,6 +18,7 @@ const sources = fileURLToPath(new URL("generator/", import.meta.url));
 const build = fileURLToPath(new URL(".build/", import.meta.url));
 const binary = `${build}generator`;
 const opensslHeader = "/usr/include/openssl/ssl.h";
+const amqpHeader = "/usr/include/amqp.h";
 const runMilliseconds = 600_000;
 
 function newest(paths: readonly string[]): number {
@@ -38,9 +39,11 @@ export function buildGenerator(): void {
   const flags = ["-std=gnu11", "-O2", "-Wall", "-Wextra", "-Werror"];
   // Only the TLS workloads need this, and they report it if it is missing.
   const tls = existsSync(opensslHeader) ? ["-DWITH_TLS", "-lssl", "-lcrypto"] : [];
+  // Newer versions of rabbitmq-c warn about the names of the headers that older versions have.
+  const amqp = existsSync(amqpHeader) ? ["-DWITH_AMQP", "-Wno-cpp", "-lrabbitmq"] : [];
   mkdirSync(build, { recursive: true });
   try {
-    execFileSync("cc", [...flags, ...code, "-o", binary, ...tls], { stdio: ["ignore", "inherit", "inherit"] });
+    execFileSync("cc", [...flags, ...code, "-o", binary, ...tls, ...amqp], { stdio: ["ignore", "inherit", "inherit"] });
   } catch (error) {
     if (typeof error !== "object" || error === null || !("code" in error) || error.code !== "ENOENT") throw error;
     throw new Error(

@@ -2,7 +2,7 @@ import { compare } from "./comparison.ts";
 import { buildGenerator, type Measurement } from "./generator.ts";
 import { describeMachine } from "./machine.ts";
 import { measure } from "./measure.ts";
-import { medianOf } from "./median.ts";
+import { isFaulty, medianOf } from "./median.ts";
 import { type BenchOptions, readOptions } from "./options.ts";
 import { type Peer, peerFor, referencePeer } from "./peers.ts";
 import { formatOutcomes, type Outcome } from "./report.ts";
@@ -65,9 +65,7 @@ function record(workload: Workload, outcomes: readonly Outcome[], options: Bench
 }
 
 function failed(outcome: Outcome): boolean {
-  return (
-    outcome.median === undefined || ["lost", "gaps", "duplicates"].some((fault) => (outcome.median?.[fault] ?? 0) > 0)
-  );
+  return outcome.median === undefined || isFaulty(outcome.median);
 }
 
 async function run(options: BenchOptions): Promise<boolean> {

@@ -11,6 +11,11 @@ export function median(values: readonly number[]): number {
 // A fault in one run of three must not vanish in a median.
 const worstCounts: ReadonlySet<string> = new Set(["lost", "gaps", "duplicates"]);
 
+/** Returns true if a message was lost, duplicated or reordered. */
+export function isFaulty(measured: Measurement): boolean {
+  return [...worstCounts].some((fault) => (measured[fault] ?? 0) > 0);
+}
+
 /** Returns the median of each field across runs, or the maximum for fault counters. */
 export function medianOf(runs: readonly Measurement[]): Measurement {
   const names = new Set(runs.flatMap((run) => Object.keys(run)));

@@ -1,13 +1,10 @@
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import type { Peer } from "./peers.ts";
+import { type Peer, preloading } from "./peers.ts";
 
 /** Instruments the peer for {@link askHeap}. A peer that does not run on Node.js is returned unchanged. */
 export function reporting(peer: Peer): Peer {
-  const command = peer.command.flatMap((word) =>
-    word === "{node}" ? [word, "--import", "./bench/peers/heap-report.ts"] : [word],
-  );
-  return { ...peer, command };
+  return preloading(peer, "heap-report.ts", ["--expose-gc"]);
 }
 
 /** V8 heap statistics, in bytes. */
@@ -26,6 +23,11 @@ export interface HeapReport {
 /** Makes a broker measure {@link HeapReport.offHeap}. */
 export function sampleBuffers(child: ChildProcess): void {
   child.send("sample buffers");
+}
+
+/** Makes a broker collect its garbage before it responds to the next {@link askHeap}. */
+export function collectGarbage(child: ChildProcess): void {
+  child.send("collect garbage");
 }
 
 /** Queries a broker that was started with an IPC channel. */

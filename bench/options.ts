@@ -30,18 +30,18 @@ const usage = `npm run bench -- [options]
   --list            list the workloads and exit
 `;
 
-function positive(text: string, name: string): number {
+/** Parses the value of the option `name`. Throws unless the value is a number above 0. */
+export function positive(text: string, name: string): number {
   const value = Number(text);
   if (!(value > 0)) throw new Error(`--${name} wants a number above 0, not ${text}`);
   return value;
 }
 
-function selectPeers(list: string): Peer[] {
-  return list.split(",").map((name) => {
-    const peer = findPeer(name);
-    if (peer === undefined) throw new Error(`no peer ${name}: there are ${[...peers.keys()].join(", ")}`);
-    return peer;
-  });
+/** Like `findPeer`, but throws for an unknown name. */
+export function selectPeer(name: string): Peer {
+  const peer = findPeer(name);
+  if (peer === undefined) throw new Error(`no peer ${name}: there are ${[...peers.keys()].join(", ")}`);
+  return peer;
 }
 
 /** Parses the command line. A string result is a message to print instead of running the benchmark. */
@@ -70,7 +70,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
   return {
     workloads: selectWorkloads(values.workloads),
     peers: [
-      ...selectPeers(values.peers),
+      ...values.peers.split(",").map(selectPeer),
       ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
       ...values.peer.map(namedPeer),
     ],

@@ -124,12 +124,28 @@ export function flashmqPeer(path: string): Peer {
   };
 }
 
-/** MQTT requires JetStream, which writes QoS 1 messages to files. The NATS client port is chosen at random. */
-const natsConfig = (more = ""): string => `server_name: bench
+/**
+ * The NATS server with more JetStream settings. MQTT requires JetStream, which writes QoS 1 messages to files. The NATS
+ * client port is chosen at random. With the default timeout, NATS disconnects a publisher that waits 5 s for the disk.
+ */
+function nats(name: string, jetstream = ""): Peer {
+  const config = (more = ""): string => `server_name: bench
 listen: "127.0.0.1:-1"
-jetstream { store_dir: "{data}" }
-mqtt { listen: "127.0.0.1:{port}"${more} }
+jetstream { store_dir: "{data}"${jetstream} }
+mqtt { listen: "127.0.0.1:{port}", js_api_timeout: "60s"${more} }
 `;
+  return {
+    name,
+    command: ["nats-server", "--config", "{config}"],
+    config: config(),
+    protocols: [4],
+    carriers: { tls: { config: config(', tls { cert_file: "{certificate}", key_file: "{key}" }') } },
+    version: natsVersion,
+    variant: true,
+    // Go uses all cores that the process may run on.
+    withThreads: (text) => text,
+  };
+}
 
 /** Akasa with the given number of shards, on all cores, to measure the cost of cross-shard messages. */
 function akasaShards(count: number): Peer {
@@ -163,15 +179,8 @@ const table: readonly Peer[] = [
     version: mosquittoVersion,
     compiled: true,
   },
-  {
-    name: "nats",
-    command: ["nats-server", "--config", "{config}"],
-    config: natsConfig(),
-    protocols: [4],
-    carriers: { tls: { config: natsConfig(', tls { cert_file: "{certificate}", key_file: "{key}" }') } },
-    version: natsVersion,
-    variant: true,
-  },
+  nats("nats"),
+  nats("nats-fsync", ", sync_interval: always"),
   {
     name: "aedes",
     command: ["{node}", "bench/peers/aedes.ts", "{port}"],
@@ -209,6 +218,12 @@ export function findPeer(name: string): Peer | undefined {
   if (peer === undefined || folder === undefined) return peer;
   const command = peer.command.map((word) => (word === mainFile ? join(folder, word) : word));
   return { ...peer, name, command, version: () => packageVersion(resolve(folder, "package.json")), variant: true };
+}
+
+/** Makes a Node.js broker load a file of bench/peers first. Other brokers are returned unchanged. */
+export function preloading(peer: Peer, file: string, flags: readonly string[] = []): Peer {
+  const node = ["{node}", ...flags, "--import", `./bench/peers/${file}`];
+  return { ...peer, command: peer.command.flatMap((word) => (word === "{node}" ? node : [word])) };
 }
 
 /** Akasa as users start it, for measuring startup: the build from `npm ci`, with a warm compile cache. */

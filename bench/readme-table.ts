@@ -20,7 +20,8 @@ const texts = {
   },
 } as const;
 
-function markdownTable(titles: readonly string[], rows: readonly (readonly string[])[]): string {
+/** Returns a table whose columns are right-aligned, except for the first. */
+export function markdownTable(titles: readonly string[], rows: readonly (readonly string[])[]): string {
   const alignment = titles.map((_, index) => (index === 0 ? "---" : "---:"));
   return [titles, alignment, ...rows].map((cells) => `| ${cells.join(" | ")} |\n`).join("");
 }

@@ -1,3 +1,4 @@
+import { isFaulty } from "./median.ts";
 import type { Result } from "./results.ts";
 
 /** The languages of the READMEs. */
@@ -58,8 +59,7 @@ function cellOf(result: Result | undefined): SummaryCell | null {
   if (result === undefined) return null;
   const { median } = result;
   const cost = median[result.unit === "second" ? "wakeups_per_second" : "cpu_us"];
-  const isFaulty = ["lost", "gaps", "duplicates"].some((fault) => (median[fault] ?? 0) > 0);
-  return cost === undefined || isFaulty ? null : { result, cost };
+  return cost === undefined || isFaulty(median) ? null : { result, cost };
 }
 
 /** Returns the rows of the workloads that were measured. A row holds only the results of its newest invocation. */

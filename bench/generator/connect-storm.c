@@ -1,5 +1,5 @@
 /* Clients that come and go: connect, CONNACK, DISCONNECT, again. `window` of them at any moment, with `rate` so many per
- * second. `sessions` does the same until `count` of them have left a session behind, with `subscribe` one subscription
+ * second. `sessions` does the same until `count` of them have left a session behind, with `subscribe` subscriptions
  * each. */
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,7 +23,7 @@ static struct {
   uint32_t away_count;
   uint64_t visits;
   bool clean;
-  bool subscribes;
+  long subscriptions;
   uint64_t due;   /* the next one comes */
   uint64_t pause; /* between two */
   struct histogram latency;
@@ -31,15 +31,22 @@ static struct {
 
 static void subscribe(struct visitor *visitor) {
   char filter[64];
-  snprintf(filter, sizeof filter, "visitors/%lu/commands", visitor->number);
-  connection_subscribe(&visitor->connection, filter, 1);
+  struct connection *connection = &visitor->connection;
+  uint8_t *packet = connection_reserve(connection, 512);
+  uint8_t *at = packet + wire_subscribe_begin(packet, connection->version);
+  for (long i = 0; i < storm.subscriptions; i++) {
+    snprintf(filter, sizeof filter, "visitors/%lu/%s", visitor->number, i == 0 ? "commands" : "config");
+    at += wire_subscribe_filter(at, filter, 1);
+  }
+  connection->out_length += (uint32_t)wire_subscribe_end(packet, at, 1);
+  connection_mark(connection);
 }
 
 static void on_packet(struct connection *connection, const struct packet *packet) {
   struct visitor *visitor = &storm.visitors[connection->index];
   if (packet->type == CONNACK) {
     histogram_record(&storm.latency, loop.now - visitor->started);
-    if (storm.subscribes) {
+    if (storm.subscriptions > 0) {
       subscribe(visitor);
       return;
     }
@@ -94,7 +101,8 @@ static void begin(const struct options *options, bool clean) {
 }
 
 void sessions_run(const struct options *options) {
-  storm.subscribes = options->subscribe;
+  if (options->subscribe > 2) fatal("a session has at most two subscriptions");
+  storm.subscriptions = options->subscribe;
   begin(options, false);
   while (storm.visits < (uint64_t)options->count) turn();
   result_begin();

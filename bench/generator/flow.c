@@ -180,7 +180,7 @@ static void connect_all(void) {
   for (uint32_t i = 0; i < subscribers; i++) {
     topic_of(topic, sizeof topic, i);
     const char *filter = options->shared ? "$share/backend/bench/flow/+/temperature" : topic;
-    connection_subscribe(&flow.subscribers[i], filter, options->qos);
+    connection_subscribe(&flow.subscribers[i], options->queue ? "$queue/jobs" : filter, options->qos);
   }
   uint64_t wanted = subscribers;
   loop_until(&loop.subscribed, wanted, "subscriptions");

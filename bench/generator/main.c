@@ -20,6 +20,7 @@ static const struct {
     {"reconnect-storm", reconnect_storm_run},
     {"sessions", sessions_run},
     {"crowd", crowd_run},
+    {"retained", retained_run},
     {"retained-storm", retained_storm_run},
     {"distinct-topics", distinct_topics_run},
     {"subscriptions", subscriptions_run},
@@ -28,6 +29,7 @@ static const struct {
     {"durable-read", durable_read_run},
     {"stream-read", stream_read_run},
     {"queue-read", queue_read_run},
+    {"amqp-queue", amqp_queue_run},
 };
 
 static void raise_file_limit(void) {

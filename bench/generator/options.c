@@ -35,6 +35,7 @@ static const struct {
     {"alias", offsetof(struct options, alias), 0},
     {"apart", offsetof(struct options, apart), 0},
     {"shared", offsetof(struct options, shared), 0},
+    {"queue", offsetof(struct options, queue), 0},
     {"backlog", offsetof(struct options, backlog), 0},
     {"before", offsetof(struct options, before), 2000},
     {"clean", offsetof(struct options, clean), 1},

@@ -28,10 +28,11 @@ struct options {
   long apart;            /* each subscriber has had another number of messages before; durable-write: sessions are on
                             another node than who writes for them */
   long shared;           /* each publisher has its own topic, and the subscribers share one wildcard subscription */
+  long queue;            /* with `shared`: the subscribers are workers of the queue `jobs` instead */
   long backlog;          /* messages that each publisher sends while its subscriber is offline, per cycle */
   long before;           /* idle connections that are there before the measured ones */
   long clean;            /* clean session */
-  long subscribe;        /* idle connections and sessions have one subscription; durable-write makes sessions */
+  long subscribe;        /* subscriptions of an idle connection (0 or 1) or session (to 2); durable-write makes sessions */
   long proxied;          /* connections over TCP begin with a PROXY header */
 };
 

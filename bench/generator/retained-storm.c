@@ -7,7 +7,7 @@
 static struct load load;
 static struct counter counter;
 
-void retained_storm_run(const struct options *options) {
+static void publish_all(const struct options *options) {
   struct load_plan plan = {.topic = "retained/%u/state",
                            .count = (uint64_t)options->count,
                            .window = (uint32_t)options->window,
@@ -16,6 +16,18 @@ void retained_storm_run(const struct options *options) {
                            .retain = true};
   load_start(&load, &plan);
   loop_until(&load.done, plan.count, "acknowledged retained messages");
+}
+
+/* Only leaves the retained messages behind. */
+void retained_run(const struct options *options) {
+  publish_all(options);
+  result_begin();
+  result_number("messages", (double)load.done);
+  result_end();
+}
+
+void retained_storm_run(const struct options *options) {
+  publish_all(options);
   double stored_bytes = (double)measure_rss_bytes();
   probe_start();
   counter_start(&counter, "newcomer", true);
@@ -26,7 +38,7 @@ void retained_storm_run(const struct options *options) {
   probe_reset();
   struct usage from = measure_usage();
   connection_subscribe(&counter.connection, "retained/#", options->qos);
-  probe_until(&counter.received, plan.count, "retained messages");
+  probe_until(&counter.received, load.plan.count, "retained messages");
   struct usage to = measure_usage();
   const struct probe_times *times = probe_read();
   result_begin();

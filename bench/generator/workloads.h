@@ -11,6 +11,7 @@ void connect_storm_run(const struct options *options);
 void reconnect_storm_run(const struct options *options);
 void sessions_run(const struct options *options);
 void crowd_run(const struct options *options);
+void retained_run(const struct options *options);
 void retained_storm_run(const struct options *options);
 void distinct_topics_run(const struct options *options);
 void subscriptions_run(const struct options *options);
@@ -19,5 +20,6 @@ void durable_write_run(const struct options *options);
 void durable_read_run(const struct options *options);
 void stream_read_run(const struct options *options);
 void queue_read_run(const struct options *options);
+void amqp_queue_run(const struct options *options);
 
 #endif

@@ -13,6 +13,7 @@ let sampler: NodeJS.Timeout | null = null;
 // Loaded into a broker with --import: answers "heap" with the HeapReport of bench/node-heap.ts.
 process.on("message", (message) => {
   if (message === "sample buffers") sampler ??= setInterval(sampleBuffers, 10).unref();
+  if (message === "collect garbage") globalThis.gc?.();
   if (message !== "heap") return;
   const { total_allocated_bytes: allocated, used_heap_size: used } = getHeapStatistics();
   let [young, old] = [0, 0];

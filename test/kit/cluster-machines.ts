@@ -218,10 +218,7 @@ export class ClusterMachines implements AsyncDisposable {
     return isOwn && pid !== null ? etcdOf(pid) : pid;
   }
 
-  #nodeCommand(
-    machine: number,
-    { aheadMilliseconds = 0, release, main: entry = release === undefined ? akasaMain : sourceMain }: ProgramStart,
-  ): readonly string[] {
+  #nodeCommand(machine: number, { aheadMilliseconds = 0, release, main }: ProgramStart): readonly string[] {
     const { machines } = this.site;
     const { node, mqtt } = machines[machine] as MachineAddresses;
     const {
@@ -252,7 +249,8 @@ export class ClusterMachines implements AsyncDisposable {
     writeFileSync(file, JSON.stringify(config));
     const clock = aheadMilliseconds === 0 ? [] : ["--import", aheadClock];
     const preloads = release === undefined ? clock : [...clock, "--import", nextRelease];
-    const program = asInstalled ? [...installedFlags, ...preloads, installed] : [...preloads, entry];
+    const entry = main ?? (release === undefined ? akasaMain : sourceMain);
+    const program = asInstalled ? [...installedFlags, ...preloads, main ?? installed] : [...preloads, entry];
     return [process.execPath, ...program, "start", "--config", file];
   }
 

@@ -1,0 +1,117 @@
+import { readdirSync, readFileSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { startBroker } from "./broker-process.ts";
+import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
+import { isFaulty, medianOf } from "./median.ts";
+import { positive, selectPeer } from "./options.ts";
+import { type Peer, peerFor, preloading } from "./peers.ts";
+import { markdownTable } from "./readme-table.ts";
+import { shortNumber } from "./report.ts";
+import { selectWorkloads } from "./select-workloads.ts";
+import type { Workload } from "./workload.ts";
+
+const usage = `node bench/threads.ts [options]
+
+  Measures the CPU microseconds of each thread per durable message. The busiest thread that all shards share limits
+  the speedup, however many cores there are. Threads with the same name are added up:
+
+  main              the store's writer; with one shard, also the shard
+  shard             serves clients
+  checkpoint        writes the store's database
+  libuv-worker      file writes and fsync
+  V8Worker          garbage collection and JIT compilation
+
+  --shards LIST     numbers of shards (default 1,2,4,8)
+  --workloads LIST  message workloads of npm run bench over TCP (default persistent-30ms)
+  --peer NAME       a variant or another checkout, such as akasa@FOLDER (default akasa)
+  --repeat N        runs per case; the median is reported (default 3)
+  --seconds N       measured time of one run (default 2)
+  --warmup N        seconds before the measured time (default: 2, plus 1 per shard, since each shard compiles its code)
+`;
+
+interface ThreadTime {
+  readonly name: string;
+  readonly microseconds: number;
+}
+
+/** Returns the CPU time of a process's threads, by thread id. */
+function threadTimes(pid: number): Map<string, ThreadTime> {
+  const times = new Map<string, ThreadTime>();
+  for (const id of readdirSync(`/proc/${pid}/task`)) {
+    const read = (file: string): string => readFileSync(`/proc/${pid}/task/${id}/${file}`, "utf8").trim();
+    try {
+      const name = id === String(pid) ? "main" : read("comm").replace(/^node-|-\d+$/g, "");
+      times.set(id, { name, microseconds: Number.parseInt(read("schedstat"), 10) / 1000 });
+    } catch (error) {
+      // Any other thread may have exited.
+      if (id === String(pid)) throw error;
+    }
+  }
+  return times;
+}
+
+async function measureThreads(peer: Peer, load: Workload["options"]): Promise<Measurement> {
+  const broker = await startBroker(preloading(peer, "thread-names.ts"), { onAllCores: true });
+  try {
+    const marks: Map<string, ThreadTime>[] = [];
+    const measured = await runGenerator({
+      workload: "flow",
+      options: { ...load, port: broker.port, broker: broker.pid },
+      onMark: () => void marks.push(threadTimes(broker.pid)),
+    });
+    const { delivered = 0, seconds = 1, broker_cpu_us: total = 0 } = measured;
+    if (delivered === 0 || isFaulty(measured)) throw new Error("messages were lost, duplicated or reordered");
+    const costs: Record<string, number> = { "messages per second": delivered / seconds, process: total / delivered };
+    const [before, after = []] = marks;
+    for (const [id, { name, microseconds }] of after) {
+      const cost = (microseconds - (before?.get(id)?.microseconds ?? 0)) / delivered;
+      if (cost > 0) costs[name] = (costs[name] ?? 0) + cost;
+      if (name === "shard") costs["busiest shard"] = Math.max(costs["busiest shard"] ?? 0, cost);
+    }
+    return costs;
+  } finally {
+    await broker.stop();
+  }
+}
+
+const { values } = parseArgs({
+  options: {
+    shards: { type: "string", default: "1,2,4,8" },
+    workloads: { type: "string", default: "persistent-30ms" },
+    peer: { type: "string", default: "akasa" },
+    repeat: { type: "string", default: "3" },
+    seconds: { type: "string", default: "2" },
+    warmup: { type: "string" },
+    help: { type: "boolean", default: false },
+  },
+});
+
+async function run(workload: Workload): Promise<void> {
+  const runs = new Map<number, Measurement[]>(values.shards.split(",").map((text) => [positive(text, "shards"), []]));
+  const milliseconds = positive(values.seconds, "seconds") * 1000;
+  for (let round = 0; round < positive(values.repeat, "repeat"); round++) {
+    for (const [threads, measured] of runs) {
+      const peer = peerFor(selectPeer(values.peer), { ...workload, threads });
+      if (peer === undefined || workload.generator !== "flow" || workload.carrier !== undefined)
+        throw new Error(`${workload.name} is not a message workload over TCP that ${values.peer} supports`);
+      const warmup = (values.warmup === undefined ? 2 + threads : positive(values.warmup, "warmup")) * 1000;
+      const load = { ...workload.options, version: workload.protocol, milliseconds, warmup };
+      measured.push(await measureThreads(peer, load));
+    }
+  }
+  const medians = [...runs.values()].map(medianOf);
+  const names = [...new Set(medians.flatMap((median) => Object.keys(median)))];
+  const rows = names.map((name) => [name, ...medians.map((median) => shortNumber(median[name]))]);
+  const table = markdownTable(["Shards", ...[...runs.keys()].map(String)], rows);
+  process.stdout.write(`${workload.name}: CPU µs per message\n\n${table}\n`);
+}
+
+// exit() also stops the broker.
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
+
+if (values.help) {
+  process.stdout.write(usage);
+} else {
+  buildGenerator();
+  for (const workload of selectWorkloads(values.workloads)) await run(workload);
+}
