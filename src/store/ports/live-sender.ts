@@ -14,6 +14,9 @@ export interface LiveSenderDependencies {
 /** A batch is late after one to two of these intervals. A receiver waits up to 20 ms for its subscribers. */
 const checkMilliseconds = 25;
 
+const sparesMax = 8;
+const spareBytesMax = 256 * 1024;
+
 /** Sends a shard's live batches, and tracks those that are not safe yet. See docs/internals/live-forwarding.md. */
 export class LiveSender {
   /** The `forwarded` events of the next batch. */
@@ -21,6 +24,7 @@ export class LiveSender {
   readonly #dependencies: LiveSenderDependencies;
   /** The batches that are not safe, oldest first. */
   readonly #batches: { readonly id: number; readonly ticket: number }[] = [];
+  readonly #spares: ArrayBuffer[] = [];
   #lastId = 0;
   /** The last batch that the store has been asked to write. */
   #requiredId = 0;
@@ -44,7 +48,10 @@ export class LiveSender {
   flush(): void {
     const { events } = this;
     if (events.used === 0) return;
-    const copy = new Uint8Array(events.bytes.subarray(0, events.used));
+    const spare = this.#spares.pop();
+    const memory = spare !== undefined && spare.byteLength >= events.used ? spare : new ArrayBuffer(events.used);
+    const copy = new Uint8Array(memory, 0, events.used);
+    events.bytes.copy(copy, 0, 0, events.used);
     events.clear();
     this.#batches.push({ id: ++this.#lastId, ticket: this.#dependencies.log.promised });
     this.#dependencies.send(this.#lastId, copy);
@@ -52,7 +59,8 @@ export class LiveSender {
   }
 
   /** Notes that a batch is confirmed by all receivers, or written. */
-  complete(id: number): void {
+  complete(id: number, memory: ArrayBuffer): void {
+    if (this.#spares.length < sparesMax && memory.byteLength <= spareBytesMax) this.#spares.push(memory);
     const index = this.#batches.findIndex((batch) => batch.id === id);
     if (index >= 0) this.#batches.splice(index, 1);
   }

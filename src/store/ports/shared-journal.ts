@@ -275,7 +275,7 @@ export class SharedJournal extends EventJournal {
         this.#livePages.push({ first: message.first, events: message.events, after: this.#waiting });
         return this.#takeLivePages();
       case "liveSafe":
-        this.#live?.complete(message.id);
+        this.#live?.complete(message.id, message.memory);
         this.advance(this.ownCommitted);
         return this.onCommitted();
       case "retainedChanges":

@@ -101,8 +101,8 @@ export type FromStore =
   | { readonly kind: "failed"; readonly id: number; readonly code: AkasaErrorCode | null; readonly message: string }
   | { readonly kind: "written" }
   | LivePage
-  /** All messages of the shard's live batch are confirmed or written. */
-  | { readonly kind: "liveSafe"; readonly id: number }
+  /** All messages of the shard's live batch are confirmed or written. Returns the batch's memory. */
+  | { readonly kind: "liveSafe"; readonly id: number; readonly memory: ArrayBuffer }
   | {
       readonly kind: "state";
       readonly failing: boolean;

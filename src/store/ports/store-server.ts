@@ -223,7 +223,9 @@ export class StoreServer implements SharedStore {
         return undefined;
       case "live": {
         const { id, events, fsync } = message;
-        const onWritten = (): void => client.port.send({ kind: "liveSafe", id });
+        // This thread creates few objects, so only full garbage collections would free the batches here.
+        const onWritten = (): void =>
+          client.port.send({ kind: "liveSafe", id, memory: events.buffer }, [events.buffer]);
         this.#forwardLive({ shardIndex: client.shardIndex, events: asBuffer(events), fsync, onWritten });
         return this.#writeNext();
       }
