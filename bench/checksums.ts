@@ -50,25 +50,28 @@ const publishers = `
   }
 `;
 
-type AppendChecksum = (key: Buffer, bytes: Buffer, start: number, end: number) => void;
+interface ValueCopier {
+  between(source: Buffer, target: Buffer): { seal(key: Buffer, start: number, end: number, at: number): void };
+}
 
-async function loadAppendChecksum(): Promise<AppendChecksum> {
-  const { appendChecksum } = (await import(`${import.meta.dirname}/../src/store/events/value-checksum.ts`)) as {
-    readonly appendChecksum: AppendChecksum;
+async function loadCopier(): Promise<ValueCopier> {
+  const loaded = (await import(`${import.meta.dirname}/../src/store/events/value-checksum.ts`)) as {
+    readonly ValueCopier: new () => ValueCopier;
   };
-  return appendChecksum;
+  return new loaded.ValueCopier();
 }
 
 function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }
 
-/** The CPU time to checksum one value, in microseconds. */
-function checksumTime(appendChecksum: AppendChecksum): number {
+/** The CPU time to copy and checksum one value, in microseconds. */
+function checksumTime(copier: ValueCopier): number {
   const events = Buffer.alloc(valuesPerRound + valueBytes + 4, "event");
+  const batch = Buffer.alloc(events.length);
   const key = Buffer.alloc(13, 1);
   const before = process.cpuUsage();
-  for (let at = 0; at < valuesPerRound; at++) appendChecksum(key, events, at, at + valueBytes);
+  for (let at = 0; at < valuesPerRound; at++) copier.between(events, batch).seal(key, at, at + valueBytes, at);
   const { user, system } = process.cpuUsage(before);
   return (user + system) / valuesPerRound;
 }
@@ -85,7 +88,7 @@ async function measure(folder: string, rounds: number): Promise<void> {
   const port = String(broker.listeners[0]?.port);
   const load = spawn(process.execPath, ["--input-type=module", "-e", publishers, port], { stdio: "inherit" });
   const published = async (): Promise<number> => (await broker.read()).statistics.messagesPublished;
-  const appendChecksum = await loadAppendChecksum();
+  const copier = await loadCopier();
   const messages: number[] = [];
   const checksums: number[] = [];
   while ((await published()) < 10_000) await new Promise((resolve) => setTimeout(resolve, roundMilliseconds));
@@ -94,7 +97,7 @@ async function measure(folder: string, rounds: number): Promise<void> {
     await new Promise((resolve) => setTimeout(resolve, roundMilliseconds));
     const { user, system } = process.cpuUsage(before);
     messages.push((user + system) / ((await published()) - first));
-    checksums.push(checksumTime(appendChecksum));
+    checksums.push(checksumTime(copier));
   }
   load.kill();
   const part = median(checksums) / median(messages);

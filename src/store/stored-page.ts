@@ -42,7 +42,7 @@ export class StoredPage {
     const chunk = this.#copyNext(bytesMax);
     for (let at = 0; at < chunk.length;) {
       const end = at + 4 + chunk.readUInt32BE(at);
-      messages.push(readEntry(chunk.subarray(at + 4, end), this.#reading));
+      messages.push(readEntry(chunk, this.#reading, at + 4, end));
       at = end;
     }
     if (this.isEmpty && messages.length > 0) {

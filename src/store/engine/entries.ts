@@ -4,7 +4,7 @@
 //
 // A value length of 0xffffffff marks the deletion of the key.
 import { copyBytes } from "../../base/mod.ts";
-import { appendChecksum, checksumBytes } from "../events/value-checksum.ts";
+import { checksumBytes, ValueCopier } from "../events/value-checksum.ts";
 
 /** Bytes of an entry before its key. */
 export const entryHead = 7;
@@ -87,6 +87,7 @@ export class EntryList {
   /** Bytes used. */
   length = 0;
   #bytes: Buffer<ArrayBuffer>;
+  #copier: ValueCopier | null = null;
 
   constructor(capacity: number = initialBytes) {
     this.#bytes = Buffer.allocUnsafeSlow(capacity);
@@ -107,9 +108,8 @@ export class EntryList {
   /** Like {@link put}, but adds the value's checksum. */
   putWithChecksum(key: Buffer, source: Buffer, from = 0, to: number = source.length): this {
     const at = this.#addKey(key, to - from + checksumBytes);
-    const end = copyBytes(this.#bytes, at, source, from, to);
-    appendChecksum(key, this.#bytes, at, end);
-    this.length = end + checksumBytes;
+    (this.#copier ??= new ValueCopier()).between(source, this.#bytes).seal(key, from, to, at);
+    this.length = at + to - from + checksumBytes;
     return this;
   }
 
@@ -136,6 +136,7 @@ export class EntryList {
   clear(keptBytesMax: number = Infinity): void {
     this.count = 0;
     this.length = 0;
+    this.#copier?.release();
     if (this.#bytes.length > keptBytesMax) this.#bytes = Buffer.allocUnsafeSlow(initialBytes);
   }
 

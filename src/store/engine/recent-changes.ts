@@ -7,6 +7,7 @@
 // queue are added and deleted in order, so a search first tries a *finger*: the node of the queue's previous change.
 import { assert } from "../../base/mod.ts";
 import { KeySpace } from "../events/store-keys.ts";
+import { wordsOf } from "../events/value-checksum.ts";
 import { compareEntries, compareKey, entryEnd, entryHead, keyEnd, valueLength } from "./entries.ts";
 
 /** The node that follows the last node. It is also the head of the list. */
@@ -66,8 +67,9 @@ export class RecentChanges {
       this.bytes = grown;
     }
     batch.copy(this.bytes, start);
+    const words = wordsOf(this.bytes);
     let at = start;
-    for (; at < this.length; at = entryEnd(this.bytes, at)) this.#insert(at);
+    for (; at < this.length; at = entryEnd(this.bytes, at)) this.#insert(at, words);
     assert(at === this.length, "a batch ends with an entry");
   }
 
@@ -118,18 +120,22 @@ export class RecentChanges {
     this.deletesOlder = false;
   }
 
-  #insert(at: number): void {
+  #insert(at: number, words: DataView): void {
     const { bytes } = this;
-    this.#setPrefix(bytes, at + entryHead, keyEnd(bytes, at));
+    const start = at + entryHead;
+    if (start + prefixIntegers * 4 <= this.length) this.#loadPrefix(words, start, keyEnd(bytes, at));
+    else this.#setPrefix(bytes, start, keyEnd(bytes, at));
     const isDeletion = valueLength(bytes, at) < 0;
     const finger = this.#fingerIndex(isDeletion);
     const before = this.#fingers[finger] as number;
-    const levels = this.#randomLevels();
+    let levels = this.#randomLevels();
     let found = this.next(before);
     let order = found === noNode ? 1 : this.#compare(found, bytes, at);
-    // A finger knows only the lowest level of the path.
-    if (order > 0 && levels === 1 && before !== noNode && this.#compare(before, bytes, at) < 0) {
+    // A finger knows only the lowest level of the path. Short keys are cheap to pass, so fewer of them need a second.
+    const skippedLevels = keyEnd(bytes, at) - start <= prefixIntegers * 4 ? 2 : 1;
+    if (order > 0 && levels <= skippedLevels && before !== noNode && this.#compare(before, bytes, at) < 0) {
       this.#path[0] = before;
+      levels = 1;
     } else if (order !== 0) {
       found = this.#search(bytes, at);
       order = found === noNode ? 1 : this.#compare(found, bytes, at);
@@ -193,7 +199,10 @@ export class RecentChanges {
       if (own !== wanted) return own < wanted ? -1 : 1;
     }
     const entry = nodes[node] as number;
-    return at < 0 ? compareKey(this.bytes, entry, source) : compareEntries(this.bytes, entry, source, at);
+    if (at < 0) return compareKey(this.bytes, entry, source);
+    const ownSize = keyEnd(this.bytes, entry) - entry;
+    const isInPrefix = ownSize <= entryHead + prefixIntegers * 4;
+    return isInPrefix ? ownSize - (keyEnd(source, at) - at) : compareEntries(this.bytes, entry, source, at);
   }
 
   #setPrefix(source: Uint8Array, start: number, end: number): void {
@@ -202,6 +211,16 @@ export class RecentChanges {
       for (let byte = 0; byte < 4; byte++, at++) value = (value << 8) | (at < end ? (source[at] as number) : 0);
       // With the sign bit flipped, signed integers sort like the bytes.
       this.#prefix[index] = value ^ (1 << 31);
+    }
+  }
+
+  /** Like `#setPrefix`, but faster. It reads beyond the end of a short key. */
+  #loadPrefix(words: DataView, start: number, end: number): void {
+    const prefix = this.#prefix;
+    for (let index = 0, at = start; index < prefixIntegers; index++, at += 4) {
+      const left = end - at;
+      const mask = left >= 4 ? -1 : left <= 0 ? 0 : -1 << (32 - left * 8);
+      prefix[index] = (words.getInt32(at) & mask) ^ (1 << 31);
     }
   }
 

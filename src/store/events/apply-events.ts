@@ -45,13 +45,14 @@ export interface EventTarget {
  * @throws AkasaError `store_damaged` if the bytes are not valid events
  */
 export function applyEvents(bytes: Buffer, target: EventTarget): void {
-  const keys = new KeyScratch();
+  const keys = scratch;
+  const application = { target, keys };
   let inlineFrom = -1;
   for (let at = 0, end = 0; at < bytes.length; at = end) {
     end = eventEnd(bytes, at, bytes.length);
     const type = bytes[at] as EventType;
     if (type === EventType.body) {
-      inlineFrom = applyBody(bytes, at, end, { target, keys });
+      inlineFrom = applyBody(bytes, at, end, application);
       continue;
     }
     if (type === EventType.queued) {
@@ -59,8 +60,8 @@ export function applyEvents(bytes: Buffer, target: EventTarget): void {
       target.put(key, bytes, inlineFrom < 0 ? at : inlineFrom, end);
     } else if (type === EventType.appended || type === EventType.streamCommand) {
       target.streamEvent?.("own");
-    } else if (type !== EventType.void) {
-      applyOther(bytes, at, end, { target, keys });
+    } else if (type !== EventType.void && !applyProgress(bytes, at, end, application)) {
+      applyOther(bytes, at, end, application);
     }
     inlineFrom = -1;
   }
@@ -83,9 +84,23 @@ function applyBody(bytes: Buffer, at: number, end: number, { target, keys }: App
   return -1;
 }
 
+/** Applies the acknowledgements of a message, which are most of the events. Returns false for any other event. */
+function applyProgress(bytes: Buffer, at: number, end: number, application: Application): boolean {
+  const type = bytes[at];
+  const isOutgoing = type === EventType.finished || type === EventType.acknowledged;
+  if (!isOutgoing && type !== EventType.taken && type !== EventType.released) return false;
+  const { target, keys } = application;
+  const space = isOutgoing ? KeySpace.queued : KeySpace.received;
+  const key = keys.copied(space, bytes, at + eventHead, numberBytes + (isOutgoing ? numberBytes : 2));
+  if (type === EventType.finished || type === EventType.released) target.delete(key);
+  else target.put(key, bytes, at, end);
+  if (isOutgoing) release(bytes, at + eventHead, application);
+  return true;
+}
+
 function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Application): void {
   const rest = at + eventHead;
-  const ofSession = (space: KeySpace, more = 0): Buffer => keys.copied(space, bytes, rest, numberBytes + more);
+  const ofSession = (space: KeySpace): Buffer => keys.copied(space, bytes, rest, numberBytes);
   switch (bytes[at] as EventType) {
     case EventType.session:
       return target.put(ofSession(KeySpace.session), bytes, at, end);
@@ -104,12 +119,6 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.recorded:
     case EventType.unrecorded:
       return applyRecord(bytes, at, end, { target, keys });
-    case EventType.finished:
-      target.delete(ofSession(KeySpace.queued, numberBytes));
-      return release(bytes, rest, { target, keys });
-    case EventType.acknowledged:
-      target.put(ofSession(KeySpace.queued, numberBytes), bytes, at, end);
-      return release(bytes, rest, { target, keys });
     case EventType.retained: {
       const topic = rest + messageLayout.topic;
       const length = bytes.readUInt16BE(rest + messageLayout.topicLength);
@@ -123,10 +132,6 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       return target.put(ofSession(KeySpace.will), bytes, at, end);
     case EventType.willGone:
       return target.delete(ofSession(KeySpace.will));
-    case EventType.taken:
-      return target.put(ofSession(KeySpace.received, 2), bytes, at, end);
-    case EventType.released:
-      return target.delete(ofSession(KeySpace.received, 2));
     case EventType.forwarded:
       target.redirects.added(applyForwarded(bytes, at, end, { target, keys }), bytes, at, end);
       return applyRedirects(bytes, at, end, { target, keys });
@@ -228,7 +233,7 @@ function release(bytes: Buffer, rest: number, { target, keys }: Application): vo
 
 /** Builds keys in one reused buffer. */
 class KeyScratch {
-  #bytes = Buffer.allocUnsafe(256);
+  #bytes = Buffer.allocUnsafeSlow(256);
   /** Cached views for the common key lengths, indexed by length. */
   readonly #views: (Buffer | undefined)[] = [];
 
@@ -265,3 +270,5 @@ class KeyScratch {
     return (this.#views[length] ??= this.#bytes.subarray(0, length));
   }
 }
+
+const scratch = new KeyScratch();

@@ -39,6 +39,7 @@ export class BodyCounts {
 
   /** Releases one reference to a body. Returns true if it was the last. */
   release(body: number): boolean {
+    if (this.#size === 0) return false;
     const index = Math.floor(body / segmentSize);
     const segment = this.#segments.get(index);
     const slot = body % segmentSize;

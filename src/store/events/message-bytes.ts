@@ -100,7 +100,7 @@ export class LastTopic {
   /** Returns the topic at `start`. @throws AkasaError `store_damaged` */
   read(source: Buffer, start: number, end: number): Publication["topic"] {
     const last = this.#topic;
-    if (last !== null && last.bytes.compare(source, start, end) === 0) return last;
+    if (last !== null && isSame(last.bytes, source, start, end)) return last;
     const { name, bytes } = topicOf(source, start, end);
     // Copy the bytes: a view would keep the whole source buffer alive.
     this.#topic = { name, bytes: Buffer.from(bytes) };
@@ -149,7 +149,7 @@ export function readMessage(
     retain: (bits & MessageBit.retain) !== 0,
     messageExpiryInterval: (bits & MessageBit.expires) === 0 ? -1 : source.readUInt32BE(at + layout.expiry),
     receivedAt: monotonicOf(source.readUIntBE(at + layout.arrived, 6)),
-    publisherId: source.toString("utf8", topicEnd, publisherEnd),
+    publisherId: publisherAt(source, topicEnd, publisherEnd),
     userName: isNamed ? source.toString("utf8", renamedEnd + 4, nameEnd) : withoutName,
   };
   let publication: Publication;
@@ -162,6 +162,27 @@ export function readMessage(
   if (isRenamed) publication.publishedTopic = topicOf(source, publisherEnd + 2, renamedEnd).name;
   if (hasAuthor) publication.author = source.toString("utf8", nameEnd + 4, propertiesStart);
   return publication;
+}
+
+/** For a short range, a loop is faster than a call into the runtime. */
+function isSame(known: Buffer, source: Buffer, start: number, end: number): boolean {
+  let index = end - start;
+  if (known.length !== index) return false;
+  while (index > 0 && known[index - 1] === source[start + index - 1]) index--;
+  return index === 0;
+}
+
+/** Consecutive messages often have one publisher, and then share its string. */
+let lastPublisher = "";
+
+function publisherAt(source: Buffer, start: number, end: number): string {
+  let isKnown = lastPublisher.length === end - start;
+  for (let index = end - start - 1; isKnown && index >= 0; index--) {
+    const byte = source[start + index] as number;
+    isKnown = byte < 0x80 && byte === lastPublisher.charCodeAt(index);
+  }
+  if (!isKnown) lastPublisher = source.toString("utf8", start, end);
+  return lastPublisher;
 }
 
 function topicOf(source: Buffer, start: number, end: number): Publication["topic"] {

@@ -10,22 +10,27 @@ type Queued = Extract<StoredEvent, { kind: "queued" }>;
  * Reads a queue entry preceded by its body. An entry without a body, or from {@link lostEntry}, is a lost message.
  * @throws AkasaError `store_damaged`
  */
-export function readEntry(value: Buffer, reading: MessageReadOptions): StoredMessage {
-  const firstEnd = eventEnd(value, 0, value.length);
-  if (value[0] === EventType.acknowledged || value[0] === EventType.finished) {
-    const sequence = value.readUIntBE(eventHead + numberBytes, numberBytes);
-    const isLost = value[0] === EventType.finished;
+export function readEntry(
+  value: Buffer,
+  reading: MessageReadOptions,
+  at = 0,
+  end: number = value.length,
+): StoredMessage {
+  const firstEnd = eventEnd(value, at, end);
+  if (value[at] === EventType.acknowledged || value[at] === EventType.finished) {
+    const sequence = value.readUIntBE(at + eventHead + numberBytes, numberBytes);
+    const isLost = value[at] === EventType.finished;
     const message = { sequence, publication: null, isLost, qos: 2, retain: false, retainAsPublished: false } as const;
     return { ...message, identifiers: null, shared: "", storedBytes: 0, body: 0 };
   }
-  if (value[0] === EventType.queued) {
-    const queued = readEvent(value, 0, firstEnd);
+  if (value[at] === EventType.queued) {
+    const queued = readEvent(value, at, firstEnd);
     if (queued.kind === "queued") return messageOf(queued, null);
   }
-  if (value[0] !== EventType.body || firstEnd >= value.length) throw damaged("invalid queue entry");
-  const second = readEvent(value, firstEnd, eventEnd(value, firstEnd, value.length));
+  if (value[at] !== EventType.body || firstEnd >= end) throw damaged("invalid queue entry");
+  const second = readEvent(value, firstEnd, eventEnd(value, firstEnd, end));
   if (second.kind !== "queued") throw damaged("invalid queue entry");
-  return messageOf(second, readMessage(value, bodyLayout.message, firstEnd, reading));
+  return messageOf(second, readMessage(value, at + bodyLayout.message, firstEnd, reading));
 }
 
 function messageOf(queued: Queued, publication: StoredMessage["publication"]): StoredMessage {

@@ -7,7 +7,7 @@ import { KeySpace } from "./store-keys.ts";
 import { eventEnd } from "./stored-event.ts";
 
 /** Set in the first byte of a value that ends with a checksum. Format 1 had no checksums. */
-const sealedBit = 0x80;
+export const sealedBit = 0x80;
 
 /** Bytes that the checksum adds to a value. */
 export const checksumBytes = 4;
@@ -23,7 +23,7 @@ export function sealValue(key: Buffer, value: Buffer): Buffer {
 }
 
 /** Turns `bytes[start..end)` into a stored value, by writing its checksum at `end`. */
-export function appendChecksum(key: Buffer, bytes: Buffer, start: number, end: number): void {
+function appendChecksum(key: Buffer, bytes: Buffer, start: number, end: number): void {
   const sum = crcOf(bytes, start, end, addBytes(0, key, 0, key.length));
   for (let index = 0; index < checksumBytes; index++) bytes[end + index] = sum >>> (24 - index * 8);
   bytes[start] = (bytes[start] as number) | sealedBit;
@@ -90,8 +90,8 @@ const ownKeys: Readonly<Partial<Record<number, readonly [space: KeySpace, length
   [EventType.recorded]: [KeySpace.record, numberBytes],
 };
 
-/** Four tables of 256 entries: table N has the CRC of a byte that N zero bytes follow. */
-const crc32Tables = new Int32Array(1024);
+/** Eight tables of 256 entries: table N has the CRC of a byte that N zero bytes follow. */
+const crc32Tables = new Int32Array(2048);
 crc32Tables.set(crcTable(0xedb8_8320));
 for (let at = 256; at < crc32Tables.length; at++) {
   const shorter = crc32Tables[at - 256] as number;
@@ -156,13 +156,106 @@ function crcOf(bytes: Buffer, start: number, end: number, before: number): numbe
   if (end - start > loopBytesMax) return crc32(bytes.subarray(start, end), before >>> 0);
   let sum = ~before;
   let at = start;
-  for (; at + 4 <= end; at += 4) {
-    sum =
-      (crc32Tables[768 + ((sum ^ (bytes[at] as number)) & 255)] as number) ^
-      (crc32Tables[512 + (((sum >>> 8) ^ (bytes[at + 1] as number)) & 255)] as number) ^
-      (crc32Tables[256 + (((sum >>> 16) ^ (bytes[at + 2] as number)) & 255)] as number) ^
-      (crc32Tables[(sum >>> 24) ^ (bytes[at + 3] as number)] as number);
-  }
-  for (; at < end; at++) sum = (sum >>> 8) ^ (crc32Tables[(sum ^ (bytes[at] as number)) & 255] as number);
+  for (; at + 8 <= end; at += 8) sum = crcOfWords(sum ^ wordAt(bytes, at), wordAt(bytes, at + 4));
+  for (; at < end; at++) sum = crcOfByte(sum, bytes[at] as number);
   return ~sum >>> 0;
+}
+
+function wordAt(bytes: Buffer, at: number): number {
+  const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+  return low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24);
+}
+
+function crcOfByte(sum: number, byte: number): number {
+  return (sum >>> 8) ^ (crc32Tables[(sum ^ byte) & 255] as number);
+}
+
+/** Adds two little-endian words. The first word is already combined with the sum. */
+function crcOfWords(first: number, second: number): number {
+  const tables = crc32Tables;
+  return (
+    (tables[1792 + (first & 255)] as number) ^
+    (tables[1536 + ((first >>> 8) & 255)] as number) ^
+    (tables[1280 + ((first >>> 16) & 255)] as number) ^
+    (tables[1024 + (first >>> 24)] as number) ^
+    (tables[768 + (second & 255)] as number) ^
+    (tables[512 + ((second >>> 8) & 255)] as number) ^
+    (tables[256 + ((second >>> 16) & 255)] as number) ^
+    (tables[second >>> 24] as number)
+  );
+}
+
+/** Returns a view for reading and writing several bytes at once. */
+export function wordsOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+  return new DataView(buffer, byteOffset, length);
+}
+
+const noWords = wordsOf(new Uint8Array(0));
+
+/** Copies many small values between two buffers, and computes their checksums in the same pass. */
+export class ValueCopier {
+  #source: Buffer | null = null;
+  #target: Buffer | null = null;
+  #from = noWords;
+  #to = noWords;
+
+  /** Sets the buffers. Cheap if they are those of the last call. */
+  between(source: Buffer, target: Buffer): this {
+    if (source !== this.#source) this.#from = wordsOf((this.#source = source));
+    if (target !== this.#target) this.#to = wordsOf((this.#target = target));
+    return this;
+  }
+
+  /** Forgets the buffers, so that they can be freed. */
+  release(): void {
+    this.#source = this.#target = null;
+    this.#from = this.#to = noWords;
+  }
+
+  /** Copies the value from `start` to `end` to `at`, like {@link sealValue}. */
+  seal(key: Buffer, start: number, end: number, at: number): void {
+    const to = this.#to;
+    to.setInt32(at + end - start, this.#copy(addBytes(0, key, 0, key.length), start, end, at));
+    to.setUint8(at, to.getUint8(at) | sealedBit);
+  }
+
+  /**
+   * Copies the stored value from `start` to `end` to `at`, without its checksum. Its key is directly before it.
+   * Returns false if the checksum is missing or wrong.
+   */
+  open(keyStart: number, start: number, end: number, at: number): boolean {
+    const source = this.#source as Buffer;
+    const first = source[start] as number;
+    if (end - start <= checksumBytes || first < sealedBit) return false;
+    source[start] = first & ~sealedBit;
+    const sum = this.#copy(addBytes(0, source, keyStart, start), start, end - checksumBytes, at);
+    source[start] = first;
+    return sum === this.#from.getInt32(end - checksumBytes);
+  }
+
+  #copy(before: number, start: number, end: number, targetAt: number): number {
+    if (end - start > loopBytesMax) {
+      const value = (this.#source as Buffer).subarray(start, end);
+      (this.#target as Buffer).set(value, targetAt);
+      return crc32(value, before >>> 0) | 0;
+    }
+    const from = this.#from;
+    const to = this.#to;
+    const shift = targetAt - start;
+    let sum = ~before;
+    let at = start;
+    for (; at + 8 <= end; at += 8) {
+      const first = from.getInt32(at, true);
+      const second = from.getInt32(at + 4, true);
+      to.setInt32(at + shift, first, true);
+      to.setInt32(at + shift + 4, second, true);
+      sum = crcOfWords(sum ^ first, second);
+    }
+    for (; at < end; at++) {
+      const byte = from.getUint8(at);
+      to.setUint8(at + shift, byte);
+      sum = crcOfByte(sum, byte);
+    }
+    return ~sum;
+  }
 }

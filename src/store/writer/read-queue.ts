@@ -2,8 +2,13 @@ import { EventType, queuedLayout } from "../events/event-type.ts";
 import { lostEntry } from "../events/queue-entry.ts";
 import { KeySpace, numberKey, queuedKey } from "../events/store-keys.ts";
 import type { QueueRequest } from "../stored-message.ts";
-import { type Database, readEntries } from "../engine/database.ts";
-import { openIfIntact } from "../events/value-checksum.ts";
+import { type Database, entriesOf, type Page } from "../engine/database.ts";
+import { entryEnd, entryHead, keyEnd } from "../engine/entries.ts";
+import { type PackedValues, packValues } from "../packed-values.ts";
+import { checksumBytes, openIfIntact, sealedBit, ValueCopier } from "../events/value-checksum.ts";
+
+/** See `packValues`. */
+type Allocate = (size: number) => Buffer<ArrayBuffer>;
 
 /** Overhead per entry, in bytes. */
 const entryOverhead = 32;
@@ -12,13 +17,48 @@ const entryOverhead = 32;
  * Reads the next committed entries of a session's queue in order, each preceded by its body. An entry without a body,
  * or from `lostEntry`, represents a missing or corrupt message.
  */
-export async function readQueue(database: Database, request: QueueRequest): Promise<Buffer[]> {
+export async function readQueue(database: Database, request: QueueRequest, allocate: Allocate): Promise<PackedValues> {
   const { messagesMax, bytesMax } = request;
   const range = { gte: queuedKey(request.session, request.after + 1), lt: queuedKey(request.session + 1, 0) };
+  const pages: Page[] = [];
+  for (let next = { ...range, limit: messagesMax, bytesMax }; next.limit > 0 && next.bytesMax > 0;) {
+    const page = await database.read(next);
+    pages.push(page);
+    if (page.next === null) break;
+    next = { ...range, gte: page.next, limit: next.limit - page.count, bytesMax: next.bytesMax - page.bytes.length };
+  }
+  return packInline(pages, allocate) ?? packValues(await valuesOf(database, pages, bytesMax), allocate);
+}
+
+/** Packs entries without an object for each. Returns null unless all are intact and contain their bodies. */
+function packInline(pages: readonly Page[], allocate: Allocate): PackedValues | null {
+  let size = 0;
+  for (const { bytes } of pages) {
+    for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) {
+      const start = keyEnd(bytes, at);
+      if (((bytes[start] as number) & ~sealedBit) === EventType.queued) return null;
+      size += 4 + entryEnd(bytes, at) - start - checksumBytes;
+    }
+  }
+  const packed = allocate(size);
+  let next = 0;
+  for (const { bytes } of pages) {
+    const copier = new ValueCopier().between(bytes, packed);
+    for (let at = 0, end = 0; at < bytes.length; at = end) {
+      const start = keyEnd(bytes, at);
+      end = entryEnd(bytes, at);
+      if (!copier.open(at + entryHead, start, end, next + 4)) return null;
+      next = packed.writeUInt32BE(end - start - checksumBytes, next) + end - start - checksumBytes;
+    }
+  }
+  return packed;
+}
+
+async function valuesOf(database: Database, pages: readonly Page[], bytesMax: number): Promise<Buffer[]> {
   const values: Buffer[] = [];
   const apart: { readonly index: number; readonly body: number }[] = [];
   let bytes = 0;
-  for (const [key, stored] of await readEntries(database, { ...range, limit: messagesMax, bytesMax })) {
+  for (const [key, stored] of pages.flatMap(entriesOf)) {
     // An entry with a shared body is small, but its message may be large.
     if (bytes >= bytesMax) break;
     const value = openIfIntact(key, stored) ?? lostEntry(key);

@@ -9,7 +9,7 @@ import { damagedStore } from "../events/damaged-store.ts";
 import { isDamage } from "../events/damaged.ts";
 import { forwardedKey, KeySpace, spaceStart } from "../events/store-keys.ts";
 import type { JournalStatistics } from "../journal.ts";
-import { type PackedValues, packValues } from "../packed-values.ts";
+import type { PackedValues } from "../packed-values.ts";
 import { StoreTime, type TimeMark, timeRecordMilliseconds } from "../store-time.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import { StreamHost } from "../streams/stream-host.ts";
@@ -399,9 +399,9 @@ export class StoreWriter {
   }
 
   /** Reads from a session's queue; see `EventSink`. */
-  async readQueue(request: QueueRequest): Promise<PackedValues> {
-    const values = await this.#readWithRetry(() => this.#reads.run(() => readQueue(this.#database, request)));
-    return packValues(values, (size) => this.#pages.take(size));
+  readQueue(request: QueueRequest): Promise<PackedValues> {
+    const read = (): Promise<PackedValues> => readQueue(this.#database, request, (size) => this.#pages.take(size));
+    return this.#readWithRetry(() => this.#reads.run(read));
   }
 
   /** Reads streams or queues; see `ReadStreams`. */
