@@ -398,7 +398,9 @@ export class BatchMesh implements Mesh {
   }
 
   retained(publication: Publication, previous: Publication | null): void {
-    const timestamp = this.#retained.changed(publication, previous);
+    const will = this.#dependencies.sessions.wills.willOf(publication);
+    const timestamp = this.#retained.changed(publication, previous, will);
+    if (will === null && publication.durable) this.#wills.fence(publication.publisherId);
     const persistent = this.#persistentOnOtherShards(publication);
     this.forwarding?.forward(publication, persistent);
     this.#fanOut.reset();

@@ -72,10 +72,10 @@ export class AwaitedClients {
     placeholder.claimedAt = session.claimedAt;
   }
 
-  /** Cancels the old will of a client that has reconnected. */
-  returned(clientId: string): void {
+  /** Cancels the old will of a client that has reconnected. @param claimedAt the new connection's timestamp */
+  returned(clientId: string, claimedAt: number = Infinity): void {
     const placeholder = this.#placeholders.get(clientId);
-    if (placeholder === undefined) return;
+    if (placeholder === undefined || placeholder.claimedAt >= claimedAt) return;
     placeholder.stopWaiting(this.#options.wheel);
     this.#options.wills.cancel(placeholder);
   }

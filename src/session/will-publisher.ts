@@ -65,6 +65,8 @@ export class WillPublisher {
   /** The wills that have not ended, by client. */
   readonly #pending = new Map<string, PendingWill[]>();
   readonly #held = new Set<PendingWill>();
+  /** The will that is being routed. */
+  #current: DueWill | null = null;
   #isStopping = false;
   #isRemoved: RemovedUserCheck | null = null;
 
@@ -143,6 +145,11 @@ export class WillPublisher {
       this.#peers?.beginsPublishing(clientId);
     }
     return null;
+  }
+
+  /** Returns the will of a publication that is being routed; null for any other message. */
+  willOf(publication: Publication): DueWill | null {
+    return this.#current?.publication === publication ? this.#current : null;
   }
 
   /** Returns true if a will of the client waits for objections from other shards. */
@@ -253,12 +260,13 @@ export class WillPublisher {
     else this.#pending.delete(clientId);
     this.#dependencies.loop.wake();
     will.forget?.();
-    if (outcome === "publish") this.#dispatch(will.publication);
+    if (outcome === "publish") this.#dispatch(will);
     if (peers === null) this.gate.open(clientId);
     else peers.settle(will, () => this.gate.open(clientId));
   }
 
-  #dispatch(publication: Publication): void {
+  #dispatch(will: DueWill): void {
+    const { publication } = will;
     const { dispatcher, journal, statistics, loop, router, hooks } = this.#dependencies;
     statistics.willsPublished++;
     // Message expiry starts now (section 3.1.3.2.4), not at the CONNECT.
@@ -266,10 +274,12 @@ export class WillPublisher {
     const topic = router.topics.findName(publication.topic.name);
     // A QoS 2 message is not sent until it is committed, which may take hours while the store is failing.
     if (publication.qos === 2 && journal.refuses) publication.qos = 1;
+    this.#current = will;
     // The will cannot be stored or resent, so deliver it at QoS 0 to the clients that are online.
     if (dispatcher.publish(publication, topic, "take") === PublishOutcome.storeRefused) {
       dispatcher.publish(asTransient(publication), topic, "take");
     }
+    this.#current = null;
     if (hooks.willPublished === null) return;
     const message = new HookMessage(publication, null);
     hooks.observe(hooks.willPublished, { ...clientFields(publication.publisherId), message }, message);

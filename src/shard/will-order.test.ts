@@ -63,8 +63,8 @@ function payloads({ inbox }: MemoryClient): string[] {
   return inbox.flatMap((packet) => (packet.type === "publish" ? [Buffer.from(packet.payload).toString()] : []));
 }
 
-function statusAt({ shards }: MemoryCluster, shard: number): string {
-  return Buffer.from(shards[shard]?.retained.get("status" as TopicName)?.payload ?? []).toString();
+function statusAt({ shards }: MemoryCluster, shard: number, topic = "status"): string {
+  return Buffer.from(shards[shard]?.retained.get(topic as TopicName)?.payload ?? []).toString();
 }
 
 function assertOnline(cluster: MemoryCluster, shards: readonly number[] = [0, 1, 2]): void {
@@ -222,6 +222,106 @@ test("a shard that cannot reach the client's new shard does not overwrite the ne
   await elapse(cluster, 100);
   assertOnline(cluster);
   for (const watcher of watchers) assert.deepEqual(payloads(watcher), ["online"]);
+});
+
+for (const [effect, payload] of [
+  ["replace", "offline"],
+  ["delete", ""],
+] as const) {
+  test(`a will from an unreachable shard that lags behind the log does not ${effect} the new status`, async () => {
+    using folder = testFolder();
+    {
+      await using cluster = await start(folder.path);
+      const older = connect(cluster, 0, { will: willOf(1, { payload: Buffer.from(payload) }) });
+      const bystander = connect(cluster, 0, { will: willOf(1, { topic: "other" }) }, "bystander");
+      await elapse(cluster, 100);
+      link(cluster, "hold", 0, [1]);
+      const resume = stall(cluster, 0);
+      older.peer.destroy();
+      bystander.peer.destroy();
+      await elapse(cluster, 1100, [0]);
+      const newer = reconnect(cluster, 1, {}, 1);
+      await elapse(cluster, 500, [0]);
+      const words = newer.words();
+      resume();
+      await elapse(cluster, 100);
+      link(cluster, "release", 0, [1]);
+      await elapse(cluster, 100);
+      assert.deepEqual(words, ["connack", "puback #1 0x10"]);
+      assertOnline(cluster);
+      assert.equal(statusAt(cluster, 1, "other"), "offline");
+    }
+    await using restarted = await start(folder.path);
+    assertOnline(restarted);
+  });
+}
+
+test("a third shard objects to a will when the client publishes on a shard that cannot reach the old one", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const older = connect(cluster, 0, { will: willOf(1, { retain: false }) });
+  const watchers = await watch(cluster, [1, 2], persistent);
+  link(cluster, "hold", 0, [1]);
+  older.peer.destroy();
+  connect(cluster, 1, {}).publish("status", "online", { qos: 1 });
+  await elapse(cluster, 1500);
+  link(cluster, "release", 0, [1]);
+  await elapse(cluster, 100);
+  for (const watcher of watchers) assert.deepEqual(payloads(watcher), ["online"]);
+});
+
+test("the new status stays if its shard ends without ever reaching the old connection's shard", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  const older = connect(cluster, 0, { will: willOf(1) });
+  await elapse(cluster, 100);
+  link(cluster, "hold", 0, [1]);
+  reconnect(cluster, 1, {}, 1);
+  await elapse(cluster, 500);
+  const words = older.words();
+  cluster.crash(1);
+  older.peer.destroy();
+  await elapse(cluster, 1500, [1]);
+  link(cluster, "release", 0, [1]);
+  assertOnline(cluster, [0, 2]);
+  assert.deepEqual(words, ["connack", "disconnect 0x8e"]);
+});
+
+test("the new status stays if all shards stop before the old slot has a successor", async () => {
+  using folder = testFolder();
+  {
+    await using cluster = await start(folder.path);
+    connect(cluster, 0, { will: willOf(1), keepAlive: 1 });
+    connect(cluster, 0, { will: willOf(1, { topic: "other" }), keepAlive: 1 }, "bystander");
+    await elapse(cluster, 100);
+    cluster.crash(0);
+    reconnect(cluster, 1, {}, 1);
+    await elapse(cluster, 500, [0]);
+  }
+  await using restarted = await start(folder.path);
+  await elapse(restarted, 2000);
+  assertOnline(restarted);
+  assert.equal(statusAt(restarted, 1, "other"), "offline");
+});
+
+test("a client that returns to a lagging shard has the will of its latest connection retained", async () => {
+  using folder = testFolder();
+  await using cluster = await start(folder.path);
+  connect(cluster, 0, { will: willOf(1) });
+  await elapse(cluster, 100);
+  link(cluster, "hold", 0, [1]);
+  const resume = stall(cluster, 0);
+  reconnect(cluster, 1, {}, 1);
+  await elapse(cluster, 500, [0]);
+  link(cluster, "release", 0, [1]);
+  await elapse(cluster, 100, [0]);
+  const latest = connect(cluster, 0, { will: willOf(1, { payload: Buffer.from("offline again") }) });
+  await elapse(cluster, 100, [0]);
+  latest.peer.destroy();
+  await elapse(cluster, 100, [0]);
+  resume();
+  await elapse(cluster, 100);
+  for (const shard of [0, 1, 2]) assert.equal(statusAt(cluster, shard), "offline again");
 });
 
 test("a will that was stuck in a broken link is not delivered after the new status", async () => {

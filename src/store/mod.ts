@@ -36,7 +36,8 @@ export {
 export type { PackedValues } from "./packed-values.ts";
 export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
 export type { SharedJournal, SharedJournalDependencies } from "./ports/shared-journal.ts";
-export { SessionDirectory } from "./writer/session-directory.ts";
+export type { SessionDirectory } from "./writer/session-directory.ts";
+export { withoutWillConditions } from "./events/stored-event.ts";
 export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";
 export type { SharedWriter } from "./ports/shared-writer.ts";
@@ -126,4 +127,11 @@ export {
   withSkippedNumbers,
 } from "./folder/flow-numbers.ts";
 export type { TenantLock } from "./retained.ts";
-export { isSharedJournal, loadRepair, loadSalvage, loadSharedJournal, loadStoreServer } from "./on-demand.ts";
+export {
+  isSharedJournal,
+  loadRepair,
+  loadSalvage,
+  loadSessionDirectory,
+  loadSharedJournal,
+  loadStoreServer,
+} from "./on-demand.ts";

@@ -3,6 +3,7 @@ import type { repairStore } from "./folder/repair-store.ts";
 import type * as Salvage from "./folder/salvage-replica.ts";
 import type { SharedJournal } from "./ports/shared-journal.ts";
 import type { StoreServer } from "./ports/store-server.ts";
+import type { SessionDirectory } from "./writer/session-directory.ts";
 
 /** For `akasa repair`. */
 export async function loadRepair(): Promise<typeof repairStore> {
@@ -27,4 +28,9 @@ export async function loadSharedJournal(): Promise<typeof SharedJournal> {
 /** Like `instanceof`, but needs no loaded class. */
 export function isSharedJournal(journal: object): journal is SharedJournal {
   return "indexCount" in journal;
+}
+
+/** Loads the session directory, which only a cluster has. */
+export async function loadSessionDirectory(): Promise<typeof SessionDirectory> {
+  return (await import("./writer/session-directory.ts")).SessionDirectory;
 }

@@ -1,7 +1,7 @@
 // The encodings of every supported version. Nodes work with the newest form of frames and records, and an encoding
 // translates between that form and the bytes of one version. See docs/internals/protocol-versions.md.
 import { wireFormat } from "../../base/mod.ts";
-import { withRecordsAsSubscriptions } from "../../store/mod.ts";
+import { withoutWillConditions, withRecordsAsSubscriptions } from "../../store/mod.ts";
 import { type NodeRecord, readRecord, recordVersion, writeRecord } from "../log/record-bytes.ts";
 import type { Frame } from "../peer/frame.ts";
 import type { PerProtocol, SupportedVersions, VersionRange } from "./version-negotiation.ts";
@@ -34,10 +34,16 @@ const newestFrames: FrameEncoding = {
   read: (_, body) => body,
 };
 
-/** Log version 1 has subscription events in place of the events of state records. Shards accept both forms. */
+/**
+ * Log version 1 has subscription events in place of the events of state records. Shards accept both forms. Its wills
+ * are unconditional, because older replicas would not reject them.
+ */
 const firstRecords: RecordEncoding = {
   write(record) {
-    const segments = record.segments.map((each) => ({ ...each, events: withRecordsAsSubscriptions(each.events) }));
+    const segments = record.segments.map((each) => ({
+      ...each,
+      events: withRecordsAsSubscriptions(withoutWillConditions(each.events)),
+    }));
     return writeRecord({ ...record, segments }).fill(1, 0, 1);
   },
   read: readRecord,

@@ -25,7 +25,7 @@ export interface NodeRecord {
   readonly segments: readonly TurnEvents[];
 }
 
-/** Format version, stored in the first byte. Version 2 has added the events of state records. */
+/** Format version, stored in the first byte. Version 2 has added the events of state records, and will conditions. */
 export const recordVersion = 2;
 
 /** Size of the header of each segment: slot (2), length (4). */

@@ -3,6 +3,7 @@ import {
   type EntryVisitor,
   type JournalStatistics,
   type LastNumbers,
+  loadSessionDirectory,
   type LogPosition,
   noEntries,
   noListener,
@@ -10,7 +11,7 @@ import {
   type PackedValues,
   positionEvent,
   type QueueRequest,
-  SessionDirectory,
+  type SessionDirectory,
   type SharedWriter,
   type StoreListener,
   type StoreWriter,
@@ -29,6 +30,8 @@ export interface ReplicatedWriterOptions extends OwnRecordsOptions {
   readonly logId: bigint;
   /** The local database, to which the log is applied. */
   readonly replica: StoreWriter;
+  /** An empty directory, for simulations, which must not wait for its code. Default: a new directory. */
+  readonly directory?: SessionDirectory;
 }
 
 /** Reading the log pauses while more than this many bytes wait to be applied. */
@@ -67,7 +70,7 @@ export class ReplicatedWriter implements SharedWriter {
   readonly current: () => Promise<void> = coalesced(() => this.#reachEnd());
   /** Header of the latest record received from each node, by node index. */
   readonly heads: Map<number, RecordHead> = new Map();
-  readonly directory: SessionDirectory = new SessionDirectory();
+  readonly directory: SessionDirectory;
   readonly #options: ReplicatedWriterOptions;
   /** The values of {@link given} that the database contains. */
   #last: Pick<LastNumbers, "lastSession" | "lastBody"> = { lastSession: 0, lastBody: 0 };
@@ -87,12 +90,13 @@ export class ReplicatedWriter implements SharedWriter {
   #resume: (() => void) | null = null;
   #closed = false;
 
-  private constructor(options: ReplicatedWriterOptions) {
+  private constructor(options: ReplicatedWriterOptions, directory: SessionDirectory) {
     this.#options = options;
     this.#own = new OwnRecords(options, {
       answered: () => this.#commitWithoutDisk(),
       state: () => this.listener.state(),
     });
+    this.directory = directory;
     options.replica.directory = this.directory;
     options.replica.listener = {
       conflict: (conflict) => this.listener.conflict(conflict),
@@ -113,7 +117,7 @@ export class ReplicatedWriter implements SharedWriter {
    * @throws AkasaError `store_damaged`; `config_invalid` if the data does not belong to this cluster
    */
   static async open(options: ReplicatedWriterOptions, path: string): Promise<ReplicatedWriter> {
-    const writer = new ReplicatedWriter(options);
+    const writer = new ReplicatedWriter(options, options.directory ?? new (await loadSessionDirectory())());
     try {
       await writer.#read(path);
     } catch (error) {

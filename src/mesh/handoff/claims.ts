@@ -148,7 +148,7 @@ export class Claims {
       case Record.willSettled:
         return wills.settled(from, claim);
       case Record.published:
-        return wills.unanswered.add({ ...claim, shard: from, hasPublished: true });
+        return wills.published(from, claim);
       case Record.awaited: {
         const hasReturned = sessions.get(clientId)?.online === true || wills.hasPublishedSince(claim);
         return hasReturned ? void peers.send(from, Record.online, claim) : undefined;
@@ -256,6 +256,8 @@ export class Claims {
       return own?.keep(entry) === true ? undefined : forwarding?.remove(entry);
     }
     const { reader, ...claim } = openEntry(entry);
+    // Before the removal, which ends the fence.
+    if (entry.what === ForwardedKind.willFence) this.#fenced(claim);
     const isOwnRequest = entry.what === ForwardedKind.request && entry.from === entry.shardIndex;
     const own = this.#own(claim);
     if (isOwnRequest && own?.keep(entry) === true) return void this.#requested.set(own.timestamp, own);
@@ -267,6 +269,20 @@ export class Claims {
     const departure = this.#departure(claim);
     if (departure?.state === "released" && peers.slotOf(departure.to) === entry.from) departure.transfer();
     else forwarding?.control(ForwardedKind.refusal, [entry.from], beginEntry(claim));
+  }
+
+  /** Discards the wills that are older than a claim whose connection has retained a message. */
+  #fenced({ clientId, timestamp }: ClaimName): void {
+    const { sessions, clock } = this.#dependencies;
+    clock.saw(timestamp);
+    sessions.awaited.returned(clientId, timestamp);
+    sessions.wills.discard(clientId, ({ claimedAt }) => claimedAt < timestamp);
+    const session = sessions.get(clientId);
+    // A restored session has no timestamp, and may be the later one.
+    if (session === null || session.claimedAt === 0 || session.claimedAt >= timestamp) return;
+    sessions.wills.cancel(session);
+    // [MQTT-3.1.4-3] The claim itself never arrives if its node is evicted.
+    if (!session.persistent) sessions.surrender(clientId, true);
   }
 
   /** Ends a session that lost against an earlier session of the same client in the log. */

@@ -67,7 +67,7 @@ function mustWait(
   // With fewer shards than before the restart, the other slot may no longer exist.
   if (what === ForwardedKind.request) return from !== shardIndex && from < slots;
   if (what === ForwardedKind.redirect) return shardIndex === log.shardIndex && header.readUInt16LE(0) < slots;
-  return what === ForwardedKind.handOn;
+  return what === ForwardedKind.handOn || what === ForwardedKind.willFence;
 }
 
 /** Returns the handoffs whose request entry is still in the new slot's inbox, by claim timestamp. */

@@ -29,7 +29,7 @@ export function readOffer(reader: BatchReader): SessionOffer {
   return { stored: reader.number(), subscriptions: readSubscriptions(reader) };
 }
 
-/** Begins the content of a request, transfer or refusal entry. */
+/** Begins the content of a request, transfer, refusal or will fence entry. */
 export function beginEntry({ clientId, timestamp }: ClaimName): BatchWriter {
   const writer = new BatchWriter();
   writer.text(clientId);

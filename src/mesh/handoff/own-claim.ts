@@ -141,7 +141,8 @@ export class OwnClaim implements ClaimName {
     this.#pollAfter(pollMilliseconds);
     state.polls++;
     // From now on, the claim can be granted although a silent slot has an older connection of the client.
-    wills.unanswered.add({ clientId: this.clientId, timestamp: this.timestamp, shard, hasPublished: false });
+    const { clientId, timestamp } = this;
+    wills.unanswered.add({ clientId, timestamp, shard, hasPublished: false, unfenced: [...state.silent] });
     this.#decide(state);
     if (this.#state === state) this.#lookUp(state);
   }

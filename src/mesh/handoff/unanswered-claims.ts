@@ -5,13 +5,15 @@ export interface UnansweredClaim extends ClaimName {
   /** The claiming shard. */
   readonly shard: number;
   hasPublished: boolean;
+  /** The slots that may have an older will, and to which this shard has not written a will fence yet. */
+  unfenced: readonly number[];
 }
 
 /** Limit of the estimated memory of all entries. */
-const bytesMax = 16 * 1024 * 1024;
+const bytesMax = 24 * 1024 * 1024;
 
 function bytesOf(clientId: string): number {
-  return 128 + 2 * clientId.length;
+  return 192 + 2 * clientId.length;
 }
 
 /**
@@ -26,9 +28,12 @@ export class UnansweredClaims {
     return this.#claims.get(clientId);
   }
 
-  /** Adds a claim, unless a later claim of the client is known. */
+  /** Adds a claim, unless a later claim of the client is known. The claim that stays gets all unfenced slots. */
   add(claim: UnansweredClaim): void {
-    if (claim.timestamp < (this.#claims.get(claim.clientId)?.timestamp ?? 0)) return;
+    const known = this.#claims.get(claim.clientId);
+    const latest = known !== undefined && known.timestamp > claim.timestamp ? known : claim;
+    if (known?.shard === claim.shard) latest.unfenced = [...new Set([...known.unfenced, ...claim.unfenced])];
+    if (latest !== claim) return;
     this.#delete(claim.clientId);
     this.#claims.set(claim.clientId, claim);
     this.#bytes += bytesOf(claim.clientId);

@@ -7,7 +7,8 @@ import type { Link } from "../link/link.ts";
 import { Record } from "../link/record.ts";
 import type { RetainedReplication } from "../retained/retained-replication.ts";
 import type { Announcements } from "../routing/announcements.ts";
-import type { DurableForwarding } from "../routing/durable-forwarding.ts";
+import { type DurableForwarding, ForwardedKind } from "../routing/durable-forwarding.ts";
+import { beginEntry } from "./handoff-entry.ts";
 import type { PauseGuard } from "./pause-guard.ts";
 import type { ClaimName, Peers } from "./peers.ts";
 import { UnansweredClaims } from "./unanswered-claims.ts";
@@ -90,6 +91,30 @@ export class WillOrder implements WillPeers {
     if (claim?.shard !== this.#dependencies.shard || claim.hasPublished) return;
     claim.hasPublished = true;
     this.#broadcast(Record.published, claim);
+  }
+
+  /**
+   * Call when a client has changed a durable retained message. Writes a will fence to the slots that have not responded
+   * to its claim, in the same commit. Unlike an objection, the fence needs no link and survives this shard.
+   */
+  fence(clientId: string): void {
+    const claim = this.unanswered.get(clientId);
+    if (claim === undefined || !claim.hasPublished || claim.unfenced.length === 0) return;
+    const { forwarding, journal } = this.#dependencies;
+    if (journal.isReplicated === true) forwarding?.control(ForwardedKind.willFence, claim.unfenced, beginEntry(claim));
+    claim.unfenced = [];
+  }
+
+  /** Handles a {@link Record.published}. Objects on behalf of its sender, which may not reach the will's shard. */
+  published(from: number, claim: ClaimName): void {
+    const { clientId } = claim;
+    this.unanswered.add({ ...claim, shard: from, hasPublished: true, unfenced: [] });
+    for (const [shard, clients] of this.#remote) {
+      const wills = clients.get(clientId);
+      if (shard === from || wills?.state !== "awaited" || wills.timestamp >= claim.timestamp) continue;
+      wills.state = "outdated";
+      this.#dependencies.peers.send(shard, Record.online, { clientId, timestamp: wills.timestamp });
+    }
   }
 
   overtake(clientId: string): void {
@@ -184,11 +209,12 @@ export class WillOrder implements WillPeers {
 
   /** Stops waiting for the wills of a shard that has ended. Its successor announces the stored wills again. */
   gone(shard: number): void {
-    const { sessions, shard: own } = this.#dependencies;
+    const { sessions, peers, shard: own } = this.#dependencies;
+    const unfenced = [peers.slotOf(shard)];
     for (const [clientId, { timestamp }] of this.#remote.get(shard) ?? []) {
       // The will may still be stored, so the client's next connection is treated as if its claim had no response.
       const hasPublished = this.#isPublishingHere({ clientId, timestamp });
-      this.unanswered.add({ clientId, timestamp: timestamp + 1, shard: own, hasPublished });
+      this.unanswered.add({ clientId, timestamp: timestamp + 1, shard: own, hasPublished, unfenced });
       sessions.wills.gate.open(clientId);
     }
     this.#remote.delete(shard);

@@ -95,6 +95,14 @@ export class CommitOrder implements RetainedListener {
     this.#put(topic, message);
   }
 
+  rejected(topic: TopicName, timestamp: number): void {
+    this.#committedUpTo.set(timestamp % shardsMax, timestamp);
+    const shown = this.#previews.get(topic);
+    if (shown?.timestamp !== timestamp) return;
+    this.#previews.delete(topic);
+    this.#put(topic, shown.committed);
+  }
+
   /** Returns the timestamp of a message whose commit arrived before its preview; 0 for any other message. */
   unpreviewedAt(message: Publication): number {
     return this.#unpreviewed.get(message) ?? 0;

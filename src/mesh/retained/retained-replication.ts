@@ -1,6 +1,6 @@
 import type { Clock, Loop } from "../../base/mod.ts";
 import type { TopicName } from "../../protocol/mod.ts";
-import type { DurabilityLevels } from "../../session/mod.ts";
+import type { DueWill, DurabilityLevels } from "../../session/mod.ts";
 import { Publication, type RetainedStore, type SharedJournal } from "../../store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import type { BatchWriter } from "../link/batch-writer.ts";
@@ -67,13 +67,15 @@ export class RetainedReplication {
   /**
    * Notes a local change, directly after its event was recorded.
    * @param previous the message that it has replaced
+   * @param will null unless the change is a will
    * @returns the timestamp or version for {@link writeOrder}
    */
-  changed(change: Publication, previous: Publication | null): number {
+  changed(change: Publication, previous: Publication | null, will: DueWill | null): number {
     const { journal, meshClock } = this.#dependencies;
     if (journal === null || !change.durable) return this.#byClock.changed(change);
     const timestamp = meshClock.tick();
-    journal.log.previewed(timestamp);
+    if (will === null || !journal.isReplicated) journal.log.previewed(timestamp);
+    else journal.log.willPreviewed(timestamp, { ...will, topic: change.topic.name });
     this.#byCommit.changed(change.topic.name, timestamp, previous);
     return timestamp;
   }

@@ -41,6 +41,8 @@ export const ForwardedKind = {
    * claim(8), and for a shared group the header of `handOn`.
    */
   held: 10,
+  /** To the slots that have not responded to a claim; see `WillFences`. The payload is the claim. */
+  willFence: 11 as typeof ForwardedContentKind.willFence,
 } as const;
 
 /** The topic of entries whose payload is not an application message. */
@@ -225,7 +227,7 @@ export class DurableForwarding {
     writeGroupProgress(this.#writer, progress);
   }
 
-  /** Writes a request, transfer or refusal to the inboxes of these slots. */
+  /** Writes a request, transfer, refusal or will fence to the inboxes of these slots. */
   control(what: number, slots: readonly number[], content: BatchWriter): void {
     // The payload carries the content, because a header is limited to 64 KB.
     const parts = { topic: controlTopic, payload: content.view(), properties: Buffer.alloc(0), publisherId: "" };

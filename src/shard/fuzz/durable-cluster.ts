@@ -5,7 +5,7 @@ import { PacedPort, PacedChannel } from "../../store/fuzz/paced-ports.ts";
 import {
   type FromStore,
   DiskStore,
-  SessionDirectory,
+  loadSessionDirectory,
   loadSharedJournal,
   type SharedJournal,
   loadStoreServer,
@@ -19,6 +19,7 @@ import { type ClusterOptions, MemoryCluster } from "./memory-cluster.ts";
 import type { MemoryClient } from "./memory-client.ts";
 
 const Server = await loadStoreServer();
+const Directory = await loadSessionDirectory();
 const Journal = await loadSharedJournal();
 
 /** Options of a {@link DurableCluster}. */
@@ -77,7 +78,7 @@ export class DurableCluster extends MemoryCluster {
     const clock = new ManualClock(1_700_000_000_000 + (options.secondsLater ?? 0) * 1000);
     const lease = options.leaseMilliseconds === undefined ? null : new Lease(clock);
     lease?.extend(options.leaseMilliseconds ?? 0);
-    if (lease !== null) writer.directory = new SessionDirectory();
+    if (lease !== null) writer.directory = new Directory();
     const server = new Server(writer, options.shards, lease);
     const links = Array.from({ length: options.shards }, (_, shardIndex) =>
       linkTo(server, shardIndex, clock, options.pace),

@@ -15,6 +15,7 @@ import type { Redirects } from "./redirects.ts";
 import { filterOfRecord, readStateRecord, recordKinds, recordOfFilter } from "./state-record.ts";
 import { eventEnd, forwardedContent } from "./stored-event.ts";
 import { KeySpace, markKey } from "./store-keys.ts";
+import type { WillFences } from "./will-fences.ts";
 
 /** Receives the changes from {@link applyEvents}. Buffers are valid only during the call. */
 export interface EventTarget {
@@ -36,6 +37,8 @@ export interface EventTarget {
   /** The last number that {@link forwardedNumber} returned. */
   readonly lastForwarded: number;
   readonly redirects: Redirects;
+  /** Only in a cluster. */
+  readonly willFences?: WillFences | undefined;
 }
 
 /**
@@ -120,11 +123,13 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.unrecorded:
       return applyRecord(bytes, at, end, { target, keys });
     case EventType.retained: {
+      if (target.willFences?.reject(bytes, at, end) === true) return undefined;
       const topic = rest + messageLayout.topic;
       const length = bytes.readUInt16BE(rest + messageLayout.topicLength);
       return target.put(keys.copied(KeySpace.retained, bytes, topic, length), bytes, at, end);
     }
     case EventType.cleared:
+      if (target.willFences?.reject(bytes, at, end) === true) return undefined;
       return target.delete(keys.copied(KeySpace.retained, bytes, rest, end - rest));
     case EventType.expired:
       return target.retainedExpired?.();
@@ -146,6 +151,7 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
       return undefined;
     }
     case EventType.delivered:
+      target.willFences?.deleted(bytes.readUIntBE(rest + 2, numberBytes));
       if (target.redirects.all.length > 0) target.redirects.deleted(bytes.readUIntBE(rest + 2, numberBytes));
       return target.delete(keys.copied(KeySpace.forwarded, bytes, rest, 2 + numberBytes));
     case EventType.delayed:
@@ -194,6 +200,7 @@ function applyForwarded(bytes: Buffer, at: number, end: number, { target, keys }
   for (let next = at + forwardedLayout.shardIndexes; next < receiversEnd; next += 2) {
     const shardIndex = bytes.readUInt16BE(next);
     last = target.forwardedNumber(shardIndex, event);
+    target.willFences?.added(shardIndex, last, event);
     target.put(keys.forwarded(shardIndex, last), bytes, at, end);
   }
   return last;

@@ -21,6 +21,7 @@ import {
 import { LiveEntries, LiveEntry, type StoredFields } from "./live-entries.ts";
 import { messageBytesMax, writeMessage } from "./message-bytes.ts";
 import { recordKinds, type StateRecord } from "./state-record.ts";
+import type { WillCondition } from "./stored-event.ts";
 
 /** The input of {@link EventLog.queued}: one message for one session. The object is reused. */
 export class QueuedEntry {
@@ -351,6 +352,16 @@ export class EventLog {
   previewed(timestamp: number): void {
     const { bytes, at } = this.#begin(EventType.previewed, 8);
     this.#buffer.end(bytes.writeDoubleBE(timestamp, at));
+  }
+
+  /** Like {@link previewed}, for a will. `WillFences` may then reject the change. */
+  willPreviewed(timestamp: number, { clientId, claimedAt, topic }: Omit<WillCondition, "slot">): void {
+    const { bytes, at } = this.#begin(EventType.previewed, 22 + Buffer.byteLength(clientId + topic));
+    bytes.writeDoubleBE(timestamp, at);
+    bytes.writeUInt16BE(this.shardIndex ?? 0, at + 8);
+    bytes.writeDoubleBE(claimedAt, at + 10);
+    bytes.writeUInt32BE(Buffer.byteLength(clientId), at + 18);
+    this.#buffer.end(at + 22 + bytes.write(clientId + topic, at + 22));
   }
 
   /** Records the deletion of an expired retained message. A newer message from another shard is not affected. */

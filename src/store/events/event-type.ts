@@ -17,7 +17,9 @@
  *     acknowledged   session, sequence, body: PUBREC seen, only PUBREL is left
  *     retained       message
  *     cleared        topic: its retained message is deleted
- *     previewed      timestamp (8): identifies the mesh copy of the preceding retained or cleared event. Not stored
+ *     previewed      timestamp (8): identifies the mesh copy of the preceding retained or cleared event. Not stored.
+ *                    Since log version 2, a will adds its condition: shard index (2), timestamp of its connection (8),
+ *                    length of the client id (4), client id, topic
  *     expired        wall clock ms (6), topic: deletes its retained message only if that had expired by then
  *     will           session, delay (4), message
  *     willGone       session
@@ -113,6 +115,8 @@ export const ForwardedContentKind = {
   message: 1,
   /** Defines a redirect to the sender's slot (since format 3). Header: the source slot (2, little-endian). */
   redirect: 6,
+  /** See `WillFences`. Payload, little-endian: length of the client id (2), client id, timestamp of the claim (8). */
+  willFence: 11,
 } as const;
 
 /** Size of a handoff marker's header. */

@@ -305,3 +305,44 @@ function readQueued(bytes: Buffer, at: number, end: number): StoredEvent {
     shared: (bits & QueuedBit.shared) === 0 ? "" : bytes.toString("utf8", sharedAt, end),
   };
 }
+
+/** Identifies a will whose change of a retained message is subject to `WillFences`. */
+export interface WillCondition {
+  readonly slot: number;
+  readonly clientId: string;
+  /** Claim clock timestamp of the will's connection; 0 if it is unknown. */
+  readonly claimedAt: number;
+  readonly topic: string;
+}
+
+function hasWillCondition(bytes: Buffer, at: number): boolean {
+  return bytes[at] === EventType.previewed && bytes.readUInt32BE(at + 1) > 8;
+}
+
+/** Returns null unless a `previewed` event with a will condition is at `at`. */
+export function readWillCondition(bytes: Buffer, at: number): WillCondition | null {
+  if (!hasWillCondition(bytes, at)) return null;
+  const start = at + eventHead + 8;
+  const topicStart = start + 14 + bytes.readUInt32BE(start + 10);
+  return {
+    slot: bytes.readUInt16BE(start),
+    claimedAt: bytes.readDoubleBE(start + 2),
+    clientId: bytes.toString("utf8", start + 14, topicStart),
+    topic: bytes.toString("utf8", topicStart, eventEnd(bytes, at, bytes.length)),
+  };
+}
+
+/** Returns the events without their will conditions. The result may be the argument. */
+export function withoutWillConditions(events: Buffer): Buffer {
+  const parts: Buffer[] = [];
+  let copied = 0;
+  for (let at = 0, end = 0; at + eventHead <= events.length; at = end) {
+    end = at + eventHead + events.readUInt32BE(at + 1);
+    if (!hasWillCondition(events, at)) continue;
+    const event = Buffer.from(events.subarray(at, at + eventHead + 8));
+    event.writeUInt32BE(8, 1);
+    parts.push(events.subarray(copied, at), event);
+    copied = end;
+  }
+  return copied === 0 ? events : Buffer.concat([...parts, events.subarray(copied)]);
+}

@@ -34,6 +34,7 @@ function setup() {
     const seen: string[] = [];
     await follower.follow({
       committed: ({ topic }) => void seen.push(topic),
+      rejected: () => assert.fail(),
       snapshotBegan: () => void seen.push("begin"),
       snapshotEnded: () => void seen.push("end"),
     });

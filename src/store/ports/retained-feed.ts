@@ -66,7 +66,7 @@ export class RetainedFeed {
     this.#send(port, follower);
   }
 
-  /** Collects the changes in a segment that is about to be written. */
+  /** Collects the changes in a segment that is about to be written. Uses views, because a change can become void. */
   note(events: Buffer): void {
     for (let at = 0, end = 0; at < events.length; at = end) {
       end = eventEnd(events, at, events.length);

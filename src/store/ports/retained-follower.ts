@@ -1,7 +1,7 @@
 import type { TopicName } from "../../protocol/mod.ts";
 import { eventHead, EventType, messageLayout } from "../events/event-type.ts";
 import { readMessage } from "../events/message-bytes.ts";
-import { eventEnd } from "../events/stored-event.ts";
+import { eventEnd, readWillCondition } from "../events/stored-event.ts";
 import type { Publication } from "../publication.ts";
 import { pagesPerRequest, type RetainedFeedPage } from "./store-message.ts";
 
@@ -17,6 +17,8 @@ export interface CommittedChange {
 /** Receives the changes of retained messages in commit order. */
 export interface RetainedListener {
   committed(change: CommittedChange): void;
+  /** The store has rejected the will with this preview; see `WillFences`. */
+  rejected(topic: TopicName, preview: number): void;
   /** Changes were missed. Every stored message is reported before {@link snapshotEnded}. */
   snapshotBegan(): void;
   snapshotEnded(): void;
@@ -53,7 +55,9 @@ export class RetainedFollower {
     const bytes = Buffer.from(events.buffer, events.byteOffset, events.length);
     for (let at = 0, end = 0; at < bytes.length; at = end) {
       end = eventEnd(bytes, at, bytes.length);
-      if (bytes[at] !== EventType.previewed) listener.committed(this.#changeAt(bytes, at, end));
+      const will = bytes[at] === EventType.void ? readWillCondition(bytes, end) : null;
+      if (will !== null) listener.rejected(will.topic as TopicName, bytes.readDoubleBE(end + eventHead));
+      else if (bytes[at] !== EventType.previewed) listener.committed(this.#changeAt(bytes, at, end));
     }
     if (snapshot === "ends") listener.snapshotEnded();
     if (isCurrent) this.#current.resolve();

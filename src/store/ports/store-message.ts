@@ -31,7 +31,7 @@ export interface LiveMarks {
 /** Changes of retained messages in commit order; see `RetainedFeed`. */
 export interface RetainedFeedPage {
   readonly kind: "retainedChanges";
-  /** `retained`, `cleared` and `previewed` events. */
+  /** `retained`, `cleared` and `previewed` events. A rejected will is a `void` event. */
   readonly events: Uint8Array<ArrayBuffer>;
   /** Marks the first and the last page of a snapshot. The pages in between have every stored message. */
   readonly snapshot: "begins" | "ends" | null;

@@ -13,6 +13,7 @@ export class BatchTarget implements EventTarget {
   /** Reference counts of the bodies. */
   readonly bodies: BodyCounts = new BodyCounts();
   readonly redirects: Redirects = new Redirects();
+  willFences: EventTarget["willFences"];
   lastForwarded = 0;
   /** Sessions that ended in this commit. */
   ended: number[] = [];

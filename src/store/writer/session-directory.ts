@@ -1,5 +1,6 @@
 import { eventHead, EventType, numberBytes } from "../events/event-type.ts";
 import { eventEnd } from "../events/stored-event.ts";
+import { WillFences } from "../events/will-fences.ts";
 
 /** A session that was created although its client already had a stored session. */
 export interface SessionConflict {
@@ -19,6 +20,8 @@ const clientIdAt = expiryAt + 4;
  * resumes it. The result depends only on the log, so it is the same on every replica.
  */
 export class SessionDirectory {
+  /** Orders the connections of clients that have no stored session. */
+  readonly willFences: WillFences = new WillFences();
   readonly #byClient = new Map<string, number>();
   readonly #bySession = new Map<number, string>();
 

@@ -227,6 +227,7 @@ export class StoreWriter {
   async restore(visitor: EntryVisitor = noEntries, onPage: PageRead = () => {}): Promise<Restored> {
     await this.resumeTime();
     const reporting = this.#withProgressLog(onPage);
+    this.#target.willFences = this.directory?.willFences;
     const tracking = this.#tracking(visitor);
     const found = await this.#guarded(() => scan(this.#database, tracking, this.#target.bodies, reporting)).catch(
       (error: unknown) => {
@@ -251,7 +252,7 @@ export class StoreWriter {
     return found;
   }
 
-  /** Returns a visitor that also rebuilds the session directory and the redirects. */
+  /** Returns a visitor that also rebuilds the session directory, the redirects and the will fences. */
   #tracking(visitor: EntryVisitor): EntryVisitor {
     return {
       ofSession: (session, bytes, start, end) => {
@@ -260,6 +261,7 @@ export class StoreWriter {
       },
       forwarded: (entry) => {
         this.#target.redirects.added(entry.number, entry.value, 0, entry.value.length);
+        this.#target.willFences?.added(entry.shardIndex, entry.number, entry.value);
         visitor.forwarded(entry);
       },
       queue: (queue) => visitor.queue(queue),

@@ -14,6 +14,7 @@ import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts"
 import {
   type FromStore,
   loadSharedJournal,
+  loadSessionDirectory,
   loadStoreServer,
   type StoreServer,
   StoreWriter,
@@ -33,6 +34,7 @@ import { Life, type Timeline } from "../../../src/base/fuzz/timeline.ts";
 import type { SimulatedVersions } from "./lifecycle-faults.ts";
 import { copyIfBehind, type Machine, retentionOf, type RetentionParts } from "./simulated-retention.ts";
 
+const Directory = await loadSessionDirectory();
 const Server = await loadStoreServer();
 const SharedJournal = await loadSharedJournal();
 
@@ -193,6 +195,7 @@ export class NodeRun {
       log,
       logId: 1n,
       replica,
+      directory: new Directory(),
       run,
       frames: this.#relay,
       clock: life,

@@ -81,11 +81,12 @@ export class StatusDevices {
 
   /** @param retainedAt returns the topic's retained payload on each shard */
   faults(retainedAt: (topic: string) => readonly string[], subscribers: readonly Subscriber[]): string[] {
-    // If both nodes have stopped, no node knows of the reconnect, and the stored will is published.
-    const checked = this.#devices.filter(({ isOnline, nodesStopped }) => isOnline && nodesStopped < 2);
-    return checked.flatMap(({ topic }) => {
+    const checked = this.#devices.filter(({ isOnline }) => isOnline);
+    return checked.flatMap(({ topic, nodesStopped }) => {
       const texts = retainedAt(topic);
       const faults = texts.every((text) => text === "online") ? [] : [`${topic} retains ${texts.join(", ")}`];
+      // If both nodes have stopped, only the log knows of the reconnect, and it does not order deliveries.
+      if (nodesStopped === 2) return faults;
       for (const { clientId, received } of subscribers) {
         // A set ignores the duplicates of QoS 1.
         const [first, second] = new Set(received.flatMap((each) => (each.topic === topic ? [each.publisher] : [])));
