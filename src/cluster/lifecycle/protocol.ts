@@ -1,7 +1,7 @@
 // The encodings of every supported version. Nodes work with the newest form of frames and records, and an encoding
 // translates between that form and the bytes of one version. See docs/internals/protocol-versions.md.
 import { wireFormat } from "../../base/mod.ts";
-import { withoutWillConditions, withRecordsAsSubscriptions } from "../../store/mod.ts";
+import { withInboxBodies, withoutWillConditions, withRecordsAsSubscriptions } from "../../store/mod.ts";
 import { type NodeRecord, readRecord, recordVersion, writeRecord } from "../log/record-bytes.ts";
 import type { Frame } from "../peer/frame.ts";
 import type { PerProtocol, SupportedVersions, VersionRange } from "./version-negotiation.ts";
@@ -49,12 +49,21 @@ const firstRecords: RecordEncoding = {
   read: readRecord,
 };
 
+/** Log version 2 does not repeat the body of a message that comes from an inbox. */
+const secondRecords: RecordEncoding = {
+  write(record) {
+    const segments = record.segments.map((each) => ({ ...each, events: withInboxBodies(each.events) }));
+    return writeRecord({ ...record, segments });
+  },
+  read: readRecord,
+};
+
 /** The encodings of this release. A release that adds a version keeps the previous version. */
 export const encodings: Encodings = {
   wire: new Map([[wireFormat, newestFrames]]),
   log: new Map([
     [1, firstRecords],
-    [recordVersion, { write: writeRecord, read: readRecord }],
+    [recordVersion, secondRecords],
   ]),
 };
 

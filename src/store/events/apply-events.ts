@@ -28,6 +28,8 @@ export interface EventTarget {
   retainedExpired?(): void;
   /** The batch has an event that `StreamStore` must apply (`own`), or that may delete a stream's `cursor`. */
   streamEvent?(kind: "own" | "cursor"): void;
+  /** The batch has an `inboxBody` event, whose message must be read: see `readInboxBodies`. */
+  inboxBody?(event: Buffer): void;
   /** Sets the reference count of a body that has its own key. */
   bodyHeld(body: number, references: number): void;
   /** Releases one reference to a body. Returns true if it was the last. */
@@ -131,6 +133,12 @@ function applyOther(bytes: Buffer, at: number, end: number, { target, keys }: Ap
     case EventType.cleared:
       if (target.willFences?.reject(bytes, at, end) === true) return undefined;
       return target.delete(keys.copied(KeySpace.retained, bytes, rest, end - rest));
+    case EventType.inboxBody: {
+      const references = bytes.readUInt32BE(at + bodyLayout.references);
+      if (references === 0) return undefined;
+      target.bodyHeld(bytes.readUIntBE(rest, numberBytes), references);
+      return target.inboxBody?.(bytes.subarray(at, end));
+    }
     case EventType.expired:
       return target.retainedExpired?.();
     case EventType.will:

@@ -475,9 +475,20 @@ export class EventLog {
     this.lazy++;
   }
 
-  /** Records that the shard has processed a forwarded message and recorded its effects. */
-  delivered(shardIndex: number, number: number): void {
-    this.#keyed(EventType.delivered, { shardIndex, number });
+  /**
+   * Records that the shard has processed a forwarded message and recorded its effects.
+   * @param body an unsealed body that is an unchanged copy of the message; 0 if there is none
+   */
+  delivered(shardIndex: number, number: number, body = 0): void {
+    const { bytes, at } = this.#begin(EventType.delivered, 14);
+    const end = this.#buffer.number(number, bytes.writeUInt16BE(shardIndex, at));
+    this.#buffer.end(body === 0 ? end : this.#buffer.number(body, end));
+    this.lazy++;
+  }
+
+  /** Returns the number of the last unsealed body if it has this version of the publication; otherwise 0. */
+  bodyOf(publication: Publication, serial: number = publication.serial): number {
+    return publication === this.#source && serial === this.#sourceSerial ? this.lastBody : 0;
   }
 
   /**

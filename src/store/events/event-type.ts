@@ -33,7 +33,8 @@
  *                    messages for the session. The sequence is 0, or the one after which the new shard records. The
  *                    kind is {@link oldKeepsAllKind}, or 0 in format 1
  *     unmarked       session, timestamp (8), number of shards (2): deletes the markers of that handoff
- *     delivered      shard index (2), number of the forwarded message (6): its effects are recorded
+ *     delivered      shard index (2), number of the forwarded message (6): its effects are recorded. A body may
+ *                    follow, which is an unchanged copy of the message
  *     delayed        index of the accepting shard (2), number on that shard (6), wall clock ms at which it is due (6),
  *                    message
  *     undelayed      shard index (2), number (6): it was published
@@ -47,6 +48,8 @@
  *     streamCommand  a `StreamCommand` as JSON. Since format 3
  *     recorded       session, kind (1), value: adds a `StateRecord`. Since format 4 and log version 2
  *     unrecorded     like recorded: deletes it
+ *     inboxBody      like body, with the shard index (2) and number (6) of the inbox entry that has the message. Only
+ *                    in records of log version 2
  *
  *     message        bits (1), expiry interval (4), wall clock ms of its arrival (6), length of topic (2), of publisher
  *                    (2), of properties (4); topic, publisher, properties, payload. If the `renamed` bit is set (since
@@ -89,6 +92,7 @@ export const EventType = {
   streamCommand: 28,
   recorded: 29,
   unrecorded: 30,
+  inboxBody: 31,
 } as const;
 
 /** One of {@link EventType}'s values. */

@@ -15,7 +15,7 @@ import { readStateRecord, type StateRecord } from "./state-record.ts";
 
 /** A decoded event. Messages stay encoded; decode them with `readMessage`. */
 export type StoredEvent =
-  | { readonly kind: "void" }
+  | { readonly kind: "void" | "inboxBody" }
   /** Only `StreamStore` decodes the events of streams and queues. */
   | { readonly kind: "appended" | "streamCommand" }
   | {
@@ -101,7 +101,7 @@ export type StoredEvent =
 
 /** Minimum data length of each event type, indexed by type. */
 const restMin: readonly number[] = [
-  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7,
+  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7, 18,
 ];
 
 const keyedKinds = {
@@ -133,7 +133,8 @@ export function readEvent(bytes: Buffer, at: number, end: number): StoredEvent {
   const type = bytes[at] as EventType;
   switch (type) {
     case EventType.void:
-      return { kind: "void" };
+    case EventType.inboxBody:
+      return { kind: type === EventType.void ? "void" : "inboxBody" };
     case EventType.appended:
     case EventType.streamCommand:
       return { kind: type === EventType.appended ? "appended" : "streamCommand" };

@@ -1,5 +1,6 @@
 import { PublishFrame } from "../../codec/mod.ts";
 import { type Qos, topicName } from "../../protocol/mod.ts";
+import type { EventLog } from "../events/event-log.ts";
 import {
   EventType,
   ForwardedContentKind,
@@ -27,6 +28,8 @@ export class ForwardedReader {
   readonly #receiver: MessageReceiver;
   readonly #shardIndex: number;
   readonly #time: StoreTime;
+  /** The serial of the last message before a receiver could change it. */
+  #serial = 0;
 
   constructor(receiver: MessageReceiver, shardIndex: number, time: StoreTime) {
     this.#receiver = receiver;
@@ -44,8 +47,14 @@ export class ForwardedReader {
     if (next === contentAt || messageAt + layout.topic > end) return false;
     if (((bytes[messageAt] as number) & (MessageBit.renamed | MessageBit.author)) !== 0) return false;
     this.#read(bytes, messageAt, end);
+    this.#serial = this.#publication.serial;
     this.#receiver.deliver(this.#publication, bytes.readUInt16BE(at + forwardedLayout.from));
     return true;
+  }
+
+  /** Returns the body that the log has recorded for the last message; 0 if there is none. */
+  bodyIn(log: EventLog): number {
+    return log.bodyOf(this.#publication, this.#serial);
   }
 
   #read(bytes: Buffer, at: number, end: number): void {

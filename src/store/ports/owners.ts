@@ -100,6 +100,7 @@ export class Owners {
           this.#bySession.delete(events.readUIntBE(at + eventHead, numberBytes));
           break;
         case EventType.body:
+        case EventType.inboxBody:
           this.lastBody = Math.max(this.lastBody, events.readUIntBE(at + bodyLayout.body, numberBytes));
           break;
         default:

@@ -12,6 +12,7 @@ import { visitEntry, visitForwarded } from "../events/visit-entry.ts";
 import type { FlushPolicy } from "../flush-policy.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { unpackValues } from "../packed-values.ts";
+import { inboxBodyBytesMin } from "../writer/inbox-bodies.ts";
 import { roomBytesMax } from "../writer/store-health.ts";
 import { ForwardedReader, type MessageReceiver } from "./forwarded-reader.ts";
 import { LiveSender } from "./live-sender.ts";
@@ -330,8 +331,9 @@ export class SharedJournal extends EventJournal {
       this.#taken = Math.max(this.#taken, number);
       // The store deletes the written copy of a live message itself.
       if (number <= this.#takenLive) continue;
-      if (this.#reader?.deliver(bytes, at + 4, end) === true) this.log.delivered(this.#shardIndex, number);
-      else this.#takeOther(number, bytes.subarray(at + 4, end));
+      if (this.#reader?.deliver(bytes, at + 4, end) !== true) this.#takeOther(number, bytes.subarray(at + 4, end));
+      else
+        this.log.delivered(this.#shardIndex, number, end - at < inboxBodyBytesMin ? 0 : this.#reader.bodyIn(this.log));
     }
   }
 

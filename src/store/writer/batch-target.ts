@@ -19,6 +19,8 @@ export class BatchTarget implements EventTarget {
   ended: number[] = [];
   /** The messages that this commit forwards to other shards. Their values are views of its events. */
   forwardedMessages: ForwardedEntry[] = [];
+  /** The `inboxBody` events of this commit. */
+  inboxBodies: Buffer[] = [];
   /** True if the commit has an `expired` event. */
   hasExpired = false;
   /** See {@link EventTarget.streamEvent}; `own` if the commit has both kinds. */
@@ -29,6 +31,7 @@ export class BatchTarget implements EventTarget {
     this.batch.clear(keptBytesMax);
     this.ended = [];
     this.forwardedMessages = [];
+    this.inboxBodies = [];
     this.hasExpired = false;
     this.streamEvents = null;
   }
@@ -43,6 +46,10 @@ export class BatchTarget implements EventTarget {
 
   sessionEnded(session: number): void {
     this.ended.push(session);
+  }
+
+  inboxBody(event: Buffer): void {
+    this.inboxBodies.push(event);
   }
 
   retainedExpired(): void {

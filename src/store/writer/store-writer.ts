@@ -15,6 +15,7 @@ import type { QueueRequest } from "../stored-message.ts";
 import { StreamHost } from "../streams/stream-host.ts";
 import type { StreamRequest, StreamResponse } from "../streams/stream-request.ts";
 import { BatchTarget } from "./batch-target.ts";
+import { readInboxBodies } from "./inbox-bodies.ts";
 import type { JournalDatabase } from "./journal-database.ts";
 import { LastWriteWins } from "./last-write-wins.ts";
 import { PageMemory } from "./page-memory.ts";
@@ -481,7 +482,8 @@ export class StoreWriter {
     const target = this.#target;
     const hasStreams = target.streamEvents === "own" || (target.streamEvents !== null && this.#streams.store !== null);
     const prepare = (): Promise<void> => this.#addDependentChanges(segments, hasStreams);
-    if ((target.hasExpired || hasStreams) && !(await this.#retryUntilDone("preparing", prepare))) return;
+    const needsReads = target.hasExpired || hasStreams || target.inboxBodies.length > 0;
+    if (needsReads && !(await this.#retryUntilDone("preparing", prepare))) return;
     if (!(await this.#retryUntilDone("writing", () => this.#database.write(target.batch, flush)))) return;
     const { ended, forwardedMessages } = target;
     target.clear();
@@ -501,9 +503,11 @@ export class StoreWriter {
     const target = this.#target;
     const batch = segments.map(({ events }) => events);
     const expired = target.hasExpired ? await expiredKeys(this.#database, batch) : [];
+    const bodies = target.inboxBodies.length > 0 ? await readInboxBodies(this.#database, target) : [];
     // Replicas must stay identical, whatever their free space.
     const roomBytes = this.directory === null ? this.#database.roomBytes : Infinity;
     const changes = hasStreams ? await (await this.#streams.load()).apply(segments, roomBytes) : [];
+    for (const [key, value] of bodies) target.put(key, value, 0, value.length);
     for (const key of expired) target.delete(key);
     for (const [key, value] of changes) {
       if (value === null) target.delete(key);

@@ -109,7 +109,9 @@ export class Publisher extends PersistentClient {
     // Few identifiers, so that one which a node wrongly remembers comes again soon.
     let packetId = 1;
     while (this.#open.has(packetId)) packetId++;
-    const payload = Buffer.from(text ?? `${this.clientId} ${this.sent.length}`);
+    // The log refers to a large body in its inbox instead of repeating it.
+    const padding = " ".repeat(this.sent.length % 3 === 0 ? 600 : 0);
+    const payload = Buffer.from(text ?? `${this.clientId} ${this.sent.length}${padding}`);
     const packet = { type: "publish", ...message, payload, dup: false, packetId, properties: noProperties } as const;
     const sent: Sent = { packet, at: this.#now(), state: "open", answeredAt: Infinity, isRepeated: false };
     this.sent.push(sent);

@@ -51,7 +51,7 @@ export class Visit {
     });
     if (judge !== null) report(this.client, judge, changes);
     this.client.on("message", (_, payload) => {
-      this.texts.push(payload.toString());
+      this.texts.push(payload.toString().trimEnd());
       changes.tell();
     });
   }
@@ -135,7 +135,9 @@ export class Publisher {
   async #send(): Promise<void> {
     for (const { acknowledged } = this; this.acknowledged === acknowledged && !this.#isOver;) {
       try {
-        await this.client.publishAsync(this.topic, `${acknowledged}`, this.#options);
+        // The log refers to a large body in its inbox instead of repeating it.
+        const payload = `${acknowledged}`.padEnd(acknowledged % 3 === 0 ? 600 : 0);
+        await this.client.publishAsync(this.topic, payload, this.#options);
         this.acknowledged++;
       } catch (error) {
         // What a node had released before it died has arrived.
