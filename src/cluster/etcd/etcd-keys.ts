@@ -22,6 +22,8 @@ export const Prefix = {
   node: "akasa/node/",
   /** `busy/<node>`: exists while the event loop of a running node is late. Attached to its lease. */
   busy: "akasa/busy/",
+  /** `drain/<node>`: exists from the quorum check of a drain until its end. Attached to the node's lease. */
+  drain: "akasa/drain/",
   /** `place/<slot>`: the owner of a slot; see `SlotEntry`. */
   slot: "akasa/place/",
   /** `log/<node>`: the node's latest record. The revision history of these keys is the replicated log. */
@@ -66,6 +68,7 @@ export function prefixEnd(prefix: string): string {
 export interface EtcdEntry {
   readonly key: string;
   readonly value?: string;
+  readonly create_revision?: string;
   readonly mod_revision: string;
 }
 

@@ -1,4 +1,4 @@
-import { pause } from "../../base/mod.ts";
+import { AkasaError, pause } from "../../base/mod.ts";
 import type { EtcdStatus } from "../../shard/mod.ts";
 import {
   clientUrlsOf,
@@ -21,7 +21,7 @@ import { countDamagedCopies, damagedCopiesMax, setDataAside } from "./member-dam
 import { checkQuorumWithout, MemberHealth } from "./member-health.ts";
 import { MemberSurvey } from "./member-survey.ts";
 import type { Obstacle } from "../node/join-status.ts";
-import { readClusterState } from "../node/membership.ts";
+import { type Membership, readClusterState } from "../node/membership.ts";
 import { storageNodeNames } from "../node/node-list.ts";
 import { memberOf } from "../../config/mod.ts";
 import { enrollLearner, planMemberStartup, type MemberOptions, programForLearner } from "./member-startup.ts";
@@ -98,13 +98,14 @@ export class ManagedEtcd {
   }
 
   /** @throws AkasaError `usage` if etcd would have no quorum without this node and the draining nodes */
-  async checkMayStop(): Promise<void> {
-    if (this.#member === null) return;
-    const { client, config } = this.#options;
-    const [status, state] = await Promise.all([this.#health.refresh(), readClusterState(client).catch(() => null)]);
-    const draining = state?.list.filter((_, node) => state.nodes.get(node)?.isDraining === true) ?? [];
-    const urls = draining.map(({ name }) => memberOf(config.cluster, name).client);
-    checkQuorumWithout(status, this.#member.settings.client, urls);
+  async checkMayStop(membership: Pick<Membership, "requestDrain"> | undefined): Promise<void> {
+    const own = this.#member?.settings.client;
+    if (own === undefined) return;
+    const draining = (await membership?.requestDrain().catch(() => null)) ?? null;
+    const urls = draining?.map((name) => memberOf(this.#options.config.cluster, name).client) ?? [];
+    // The survey comes last, because the request of a node that stops ends with its lease.
+    checkQuorumWithout(await this.#health.refresh(), own, urls);
+    if (draining === null) throw new AkasaError("usage", "cannot record the drain in etcd; retry, or use --force");
   }
 
   /**

@@ -19,7 +19,7 @@ export interface ClusterDrainOptions {
   readonly targets: () => readonly Pick<NodeEntry, "clientAddresses">[];
   /** Rejects if the cluster needs this node for its quorum. Default: no check. */
   readonly checkMayStop?: () => Promise<void> | undefined;
-  /** Called when {@link ClusterDrain.isDraining} has changed. */
+  /** Called when {@link ClusterDrain.isDraining} has changed, or a drain has been refused. */
   readonly onChanged: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -60,6 +60,8 @@ export function drainTargets(
 export class ClusterDrain {
   readonly #options: ClusterDrainOptions;
   #state: DrainState = { kind: "serving" };
+  /** Quorum checks in progress. */
+  #checks = 0;
   /** The latest response of each shard. */
   #progress = new Map<number, DrainProgress>();
   /** Clients that the rate allows to disconnect, including a fraction that is carried over to the next step. */
@@ -77,11 +79,26 @@ export class ClusterDrain {
     return this.#state.kind !== "serving";
   }
 
+  /** True from the start of the quorum check, so that other nodes do not count on this node meanwhile. */
+  get isRequested(): boolean {
+    return this.#checks > 0 || this.isDraining;
+  }
+
   /** @throws AkasaError `usage` if no other node can take the clients, the quorum needs this node, or it is stopping */
   async change(change: DrainChange): Promise<DrainStatus> {
-    const { settings, targets, checkMayStop, clock, logger } = this.#options;
+    const { settings, targets, checkMayStop, onChanged, clock, logger } = this.#options;
     const isChecked = change.kind === "start" && change.force !== true && !this.isDraining && targets().length > 0;
-    if (isChecked && checkMayStop !== undefined) await checkMayStop();
+    if (isChecked && checkMayStop !== undefined) {
+      this.#checks++;
+      try {
+        await checkMayStop();
+      } catch (error) {
+        onChanged();
+        throw error;
+      } finally {
+        this.#checks--;
+      }
+    }
     const state = this.#state;
     const isEnding = state.kind === "stopping" || state.kind === "stopped";
     if (isEnding && (change.kind === "start" || change.kind === "cancel")) {

@@ -136,7 +136,7 @@ export class ClusterNode implements ClusterPeers {
       shards,
       targets: () =>
         this.#latest === null ? [] : drainTargets(this.#latest, this.#current?.run.relay.connected ?? []),
-      checkMayStop: () => etcd?.checkMayStop(),
+      checkMayStop: () => etcd?.checkMayStop(this.#current?.run.membership),
       onChanged: () => this.#reconcileNow(),
     });
     this.#partitions = new PartitionResolver(this.#options);
@@ -391,6 +391,7 @@ export class ClusterNode implements ClusterPeers {
     if (!isListed(state, this.#options)) return this.#removed();
     if (this.#disk.shouldStepDown(run.data, state)) return this.#lost("full", "store writes failed");
     if (!own.isReady) await run.membership.publishStatus({ isReady: true, unreached: [] });
+    if (!this.#drain.isRequested) await run.membership.withdrawDrain(state);
     await run.membership.publishDraining(this.#drain.isDraining, own);
     run.log.checkProgress(state.end);
     run.meet(state);

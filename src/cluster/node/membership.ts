@@ -83,6 +83,8 @@ export interface ClusterState {
   readonly nodes: ReadonlyMap<number, NodeEntry & { readonly revision: number }>;
   /** Running nodes whose event loop is late, although it is not hung. */
   readonly busy: ReadonlySet<number>;
+  /** The drain requests, oldest first, each with the revision of its latest write. Default: none. */
+  readonly drains?: readonly { readonly node: number; readonly revision: number }[];
   /** Slot owners by slot, each with the revision of the assignment. */
   readonly slots: ReadonlyMap<number, SlotEntry & { readonly revision: number }>;
   /** The latest progress report of each node; see {@link Membership.note}. */
@@ -174,6 +176,29 @@ export class Membership {
     this.#isDraining = isDraining;
     if ((own.isDraining === true) === isDraining) return;
     await this.publishStatus({ isReady: true, unreached: own.unreached, storeFails: own.storeFails === true });
+  }
+
+  /**
+   * Records that this node wants to drain. etcd orders the requests, so of two nodes, exactly one counts the other.
+   * @returns the names of the nodes that are draining or have an older request
+   * @throws EtcdUnavailable, EtcdError
+   */
+  async requestDrain(): Promise<string[]> {
+    const { index } = this.#options;
+    await this.#call("/v3/kv/txn", { success: [putOf(`${Prefix.drain}${index}`, "", this.#lease)] });
+    const { list, nodes, drains = [] } = await this.read();
+    const order = drains.map(({ node }) => node);
+    const older = order.includes(index) ? order.slice(0, order.indexOf(index)) : order;
+    return list.flatMap(({ name }, node) => (older.includes(node) || nodes.get(node)?.isDraining === true ? name : []));
+  }
+
+  /** Deletes this node's drain request, unless it has been repeated since `state` was read. */
+  async withdrawDrain({ drains }: ClusterState): Promise<void> {
+    const own = drains?.find(({ node }) => node === this.#options.index);
+    if (own === undefined) return;
+    const key = encoded(`${Prefix.drain}${own.node}`);
+    const compare = [{ key, target: "MOD", result: "EQUAL", mod_revision: `${own.revision}` }];
+    await this.#call("/v3/kv/txn", { compare, success: [{ request_delete_range: { key } }] });
   }
 
   /**
@@ -331,6 +356,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
     { ...allWith(Prefix.log), ...newest },
     { key: encoded(bansKey), keys_only: true },
     allWith(Prefix.busy),
+    allWith(Prefix.drain),
     { ...allWith(Prefix.configHead), ...newest },
     { key: encoded(versionsKey) },
   ];
@@ -340,6 +366,7 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
   const [list = [], nodes = [], slots = [], progress = [], refusals = [], log = [], bans = [], busy = []] =
     responses.map(({ response_range }) => response_range?.kvs ?? []);
   if (list[0] === undefined) return null;
+  const drains = responses.at(-3)?.response_range?.kvs ?? [];
   const config = responses.at(-2)?.response_range?.kvs?.[0];
   const versions = responses.at(-1)?.response_range?.kvs?.[0];
   const whole = valueOf(list[0]) as NodeList;
@@ -354,6 +381,9 @@ export async function readClusterState(client: EtcdClient): Promise<ClusterState
       }),
     ),
     busy: new Set(busy.map((entry) => numberOf(entry, Prefix.busy))),
+    drains: drains
+      .toSorted((one, other) => Number(one.create_revision) - Number(other.create_revision))
+      .map((entry) => ({ node: numberOf(entry, Prefix.drain), revision: Number(entry.mod_revision) })),
     slots: new Map(
       slots.map((entry) => {
         const slot = valueOf(entry) as SlotEntry;
