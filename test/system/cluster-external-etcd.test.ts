@@ -120,6 +120,31 @@ scenario(
 );
 
 scenario(
+  "the records that were in flight when all nodes crashed are applied in order after a compaction",
+  async () => {
+    await using stack = new AsyncDisposableStack();
+    const client = stack.use(new TestClient(await runEtcd(stack)));
+    await client.touch();
+    const protocol = { versions: { wire: 0, log: 2 } };
+    const logs = [0, 1].map((node) => new NodeLog({ client, node, clock: systemClock, protocol }));
+    for (const log of logs) stack.defer(() => log.close());
+    const append = async (node: number, text: string): Promise<number> => {
+      const log = logs[node] ?? assert.fail();
+      assert.equal(await log.append(Buffer.from(text), () => {}), "safe");
+      return log.end();
+    };
+    const [stale, current] = [await append(0, "first"), await append(1, "second")];
+    await append(1, "third");
+    await append(0, "fourth");
+    await client.compact();
+    await client.fence(0);
+    await expectSeen(follow(stack, client, current), /^third,fourth,fence$/);
+    await expectSeen(follow(stack, client, stale), /^[^,]*have been compacted$/);
+  },
+  slow,
+);
+
+scenario(
   "an etcd without its JSON gateway is reported with the flag that enables it",
   async () => {
     await using stack = new AsyncDisposableStack();

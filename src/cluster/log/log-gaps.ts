@@ -1,5 +1,6 @@
 import { compactedCode, EtcdError } from "../etcd/etcd-client.ts";
 import type { Pieces } from "../etcd/protocol-buffers.ts";
+import { previousWriteOf } from "./chained-record.ts";
 import { latestRecordIn } from "./fence.ts";
 import { type KeyRange, type LogEntries, modified, readRange } from "./log-messages.ts";
 
@@ -27,7 +28,7 @@ export class LogGaps {
   }
 
   /**
-   * Returns a revision from which the log can be followed, with the fences between `position` and that revision.
+   * Returns a revision from which the log can be followed, with the entries between `position` and that revision.
    * Returns null if a record after `position` may have been compacted.
    */
   async acrossCompaction(position: number): Promise<LogEntries | null> {
@@ -36,13 +37,13 @@ export class LogGaps {
     let oldest = await this.#read(position, 0, "quorum");
     if (oldest === null || oldest.revision < position) return null;
     // A binary search, because the error does not name the revision of the compaction.
-    for (let compacted = position; oldest.revision - compacted > 1 && hasRecord(oldest, position);) {
+    for (let compacted = position; oldest.revision - compacted > 1 && lacksRecord(oldest, position);) {
       const revision: number = Math.floor((compacted + oldest.revision) / 2);
       const found = await this.#read(position, revision, "quorum");
       if (found === null) compacted = revision;
       else oldest = { entries: found.entries, revision };
     }
-    return hasRecord(oldest, position) ? null : oldest;
+    return lacksRecord(oldest, position) ? null : oldest;
   }
 
   /** Returns null if the revision is not available. */
@@ -54,6 +55,11 @@ export class LogGaps {
       throw error;
     }
   }
+}
+
+/** True if a record after the position may exist that the entries do not contain. */
+function lacksRecord({ entries }: LogEntries, after: number): boolean {
+  return entries.some((entry) => (previousWriteOf(entry.value) ?? latestRecordIn(entry)) > after);
 }
 
 function hasRecord({ entries }: LogEntries, after: number): boolean {

@@ -2,6 +2,8 @@ import { type Clock, pause } from "../../base/mod.ts";
 import { compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
 import { encoded, Prefix, prefixEnd } from "../etcd/etcd-keys.ts";
 import { LeaderWatch } from "../etcd/leader-watch.ts";
+import type { Protocol } from "../lifecycle/protocol.ts";
+import { chained, chainedHeadBytes, chainedKind, chainedLogVersion } from "./chained-record.ts";
 import { fenceKind } from "./fence.ts";
 import { LogGaps } from "./log-gaps.ts";
 import {
@@ -24,6 +26,8 @@ export interface NodeLogOptions {
   /** This node's index in the node list. */
   readonly node: number;
   readonly clock: Clock;
+  /** Default: values are written as in the oldest log version. */
+  readonly protocol?: Pick<Protocol, "versions">;
 }
 
 /** A record that a quorum has committed. */
@@ -55,6 +59,8 @@ const Kind = {
   whole: 1,
   /** A record stored in parts: number of parts (2), then the first bytes of the record. */
   parts: 2,
+  /** A complete record that survives a compaction; see chained-record.ts. */
+  chained: chainedKind,
 } as const;
 
 /** Larger records are stored in parts. etcd limits a request to 1.5 MiB. */
@@ -255,14 +261,14 @@ export class NodeLog {
     this.#stream = current;
   }
 
-  /** Continues after compacted revisions, unless they contained a record. */
+  /** Continues after compacted revisions, unless a record was lost with them. */
   async #skipCompacted(follower: LogFollower): Promise<void> {
     this.#stream?.close();
     this.#stream = null;
     const skipped = await this.#gaps.acrossCompaction(this.#receivedTo).catch(() => null);
     if (skipped === null) return this.#lose(follower, "log records that this node needs have been compacted");
-    // The follower may be waiting to reach the end of the log, which can be a fence.
-    for (const fence of skipped.entries) if (fence.revision > this.#receivedTo) this.#arrived(fence, follower);
+    // Including fences, because the follower may be waiting to reach the end of the log.
+    for (const entry of skipped.entries) if (entry.revision > this.#receivedTo) this.#arrived(entry, follower);
     this.skipTo(skipped.revision);
     return this.#closed ? undefined : this.#open(follower);
   }
@@ -302,7 +308,10 @@ export class NodeLog {
    * Returns the value to store for a record. A large record is first written in parts, and the value refers to them.
    */
   async #stored(record: Buffer, onFailed: (reason: string) => void): Promise<Buffer> {
-    if (record.length <= wholeBytesMax) return Buffer.concat([Buffer.of(Kind.whole), record]);
+    if (record.length <= wholeBytesMax) {
+      const chains = (this.#options.protocol?.versions.log ?? 0) >= chainedLogVersion;
+      return chains ? chained(record, this.#last) : Buffer.concat([Buffer.of(Kind.whole), record]);
+    }
     const count = Math.ceil(record.length / partBytes);
     // Without the guard, a delayed request or a fenced incarnation could overwrite the parts of a later record.
     const guard = { key: this.#key, revision: this.#last };
@@ -315,6 +324,7 @@ export class NodeLog {
   /** Reassembles the record from a stored value. Returns null if the log was closed in the meantime. */
   async #recordOf(value: Buffer, node: number, position: number): Promise<Buffer | null> {
     if (value[0] === Kind.mark) return Buffer.alloc(0);
+    if (value[0] === Kind.chained) return value.subarray(chainedHeadBytes);
     if (value[0] !== Kind.parts) return value.subarray(1);
     // Read at the record's revision, because its node may have overwritten the parts since.
     const getPart = (part: number): Pieces => entryAt(partKey(node, part), position);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Logger, silentLogger, systemClock } from "../../base/mod.ts";
+import { type Logger, ManualClock, silentLogger, systemClock } from "../../base/mod.ts";
 import { testFolder } from "../../store/contract/journal-kind.ts";
 import { BreakableStore } from "../../store/fuzz/breakable-store.ts";
 import { noListener, StoreWriter } from "../../store/mod.ts";
 import { startGrpcServer } from "../../../test/kit/grpc-server.ts";
 import { EtcdClient } from "../etcd/etcd-client.ts";
-import { NodeLog } from "./node-log.ts";
+import { type LogFollower, NodeLog } from "./node-log.ts";
 import { field, numberField } from "../etcd/protocol-buffers.ts";
 import { ReplicatedWriter } from "./replicated-writer.ts";
 
@@ -41,4 +41,36 @@ test("a node with a full disk keeps recording for the other nodes, and accepts n
   // The log has what the disk did not take.
   assert.doesNotMatch(errors.join(), /lost/);
   client.close();
+});
+
+test("with an external etcd, the last record is flushed after 250 ms although no record follows", async () => {
+  using folder = testFolder();
+  const [clock, logger] = [new ManualClock(), silentLogger];
+  const store = await BreakableStore.open(folder.path);
+  const replica = new StoreWriter(store, { storeBytesMax: 1e9 }, { pace: clock, logger });
+  const following = Promise.withResolvers<LogFollower>();
+  let end = 0;
+  const log = {
+    append: () => assert.fail(),
+    follow: (_: number, follower: LogFollower) => following.resolve(follower),
+    end: () => Promise.resolve(end),
+    close: () => {},
+    skipTo: () => {},
+    isFull: false,
+  };
+  const frames = { sent: () => [], arrived: () => null };
+  const options = { clock, logger, log, logId: 1n, replica, run: "run", frames, isExternal: true, onFenced: () => {} };
+  const writer = await ReplicatedWriter.open(options, folder.path);
+  await writer.follow(() => {});
+  for (end of [1, 2]) {
+    await (await following.promise).onRecord({ position: end, node: 1, bytes: Buffer.alloc(0) });
+    await writer.current();
+  }
+  assert.equal(writer.flushed, 1);
+  await new Promise<void>((applied) => {
+    writer.listener = { ...noListener, applied };
+    clock.advance(250);
+  });
+  assert.equal(writer.flushed, 2);
+  await writer.close();
 });

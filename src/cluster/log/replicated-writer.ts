@@ -1,4 +1,4 @@
-import { coalesced, AkasaError } from "../../base/mod.ts";
+import { coalesced, AkasaError, type Timer } from "../../base/mod.ts";
 import {
   type EntryVisitor,
   type JournalStatistics,
@@ -30,6 +30,8 @@ export interface ReplicatedWriterOptions extends OwnRecordsOptions {
   readonly logId: bigint;
   /** The local database, to which the log is applied. */
   readonly replica: StoreWriter;
+  /** True for an external etcd, which may compact records that no replica has flushed. Default: false. */
+  readonly isExternal?: boolean;
   /** An empty directory, for simulations, which must not wait for its code. Default: a new directory. */
   readonly directory?: SessionDirectory;
 }
@@ -39,6 +41,9 @@ const waitingBytesMax = 4 * 1024 * 1024;
 
 /** Interval between fsyncs of the local database. The log can be compacted up to the last fsync. */
 const flushMilliseconds = 5000;
+
+/** With an external etcd, the time after which an applied record is flushed. */
+const externalFlushMilliseconds = 250;
 
 /** A received record that has not been applied yet. */
 interface Arrived {
@@ -83,6 +88,7 @@ export class ReplicatedWriter implements SharedWriter {
   #flushedAt = -Infinity;
   /** True while the batch being applied includes an fsync. */
   #flushes = false;
+  #flushTimer: Timer | null = null;
   /** Callers of {@link flush}. */
   #flushWaiting: Waiting[] = [];
   #waiting: Waiting[] = [];
@@ -284,6 +290,7 @@ export class ReplicatedWriter implements SharedWriter {
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#flushTimer?.cancel();
     this.#own.close();
     this.#resume?.();
     // Wake up callers that are waiting for a commit.
@@ -339,7 +346,16 @@ export class ReplicatedWriter implements SharedWriter {
     for (const { resolve } of reached) resolve();
     if (applied.some(({ record }) => record !== null && this.#own.isPending(record))) this.#committed();
     this.#settleFlushes();
+    if (this.#options.isExternal === true) this.#flushSoon();
     this.#applyNext();
+  }
+
+  #flushSoon(): void {
+    if (this.#flushTimer !== null || this.#position <= this.#flushed || this.#closed) return;
+    this.#flushTimer = this.#options.clock.after(externalFlushMilliseconds, () => {
+      this.#flushTimer = null;
+      void this.flush(null);
+    });
   }
 
   #settleFlushes(): void {

@@ -169,7 +169,7 @@ export class Incarnation {
       waitingBytesMax: config.max_shard_waiting_bytes,
       onRefused: (peer) => void evict(membership, peer).then(given.onEvicted),
     });
-    const log = new NodeLog({ client, node: index, clock });
+    const log = new NodeLog({ client, node: index, clock, protocol });
     const retention = retentionOf(options, { membership, relay, log });
     let data: NodeData | null = null;
     let own: Incarnation | null = null;

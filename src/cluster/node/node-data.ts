@@ -129,7 +129,9 @@ async function openWriter(
   });
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
   const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger, protocol };
-  return { replica, writer: await ReplicatedWriter.open({ ...common, onFenced: () => onGone(fenced) }, folder) };
+  const isExternal = config.cluster.etcd.length > 0;
+  const writer = await ReplicatedWriter.open({ ...common, isExternal, onFenced: () => onGone(fenced) }, folder);
+  return { replica, writer };
 }
 
 /** Yields a snapshot, and fails instead of yielding a corrupt value, which version 0.2 would store unchecked. */

@@ -99,6 +99,26 @@ export function lifecycleFaults(startNode: (world: World, machine: number) => vo
         return () => startNode(world, machine);
       },
     },
+    "crash-compacted": {
+      what: "all nodes are killed, and the external etcd compacts its whole history",
+      goesOn: false,
+      isPossible: ({ machines }) => !machines.hasOwnEtcd && machines.storing.length === machines.numbers.length,
+      async strike(world, machine) {
+        const { machines } = world;
+        // Frozen first, so that no node begins a failover.
+        for (const each of machines.numbers) machines.signal(each, "node", "SIGSTOP");
+        await Promise.all(machines.numbers.map((each) => machines.end(each, "node")));
+        const compact = async (): Promise<object | null> => {
+          const { header } = await askOtherMember(world, machine, "kv/put", { key: btoa("akasa/padding") });
+          if (header === undefined) return null;
+          return (await askOtherMember(world, machine, "kv/compaction", { revision: header.revision })).header ?? null;
+        };
+        await new Changes(world.patienceSeconds).attempts(compact, () => "etcd compacts its history");
+        return () => {
+          for (const each of machines.numbers) startNode(world, each);
+        };
+      },
+    },
     "etcd-full": {
       what: "etcd raises its NOSPACE alarm while the node of machine N is down",
       async strike(world, machine) {
