@@ -11,8 +11,10 @@ import { run } from "../../kit/mod.ts";
 import { Changes } from "./changes.ts";
 import type { Fault, World } from "./faults.ts";
 
-/** Longer than the default lease, so that a stalled leader sees all leases expire. */
-const stallSeconds = 7;
+/** Longer than the lease, so that a stalled leader sees all leases expire. */
+function stallSeconds({ leaseSeconds = 3 }: World): number {
+  return leaseSeconds + 4;
+}
 
 async function ask({ machines }: World, machine: number, path: string, body: object = {}) {
   const response = await askEtcd(machines.site.machines[machine] ?? { etcd: "" }, path, body).catch(() => ({}));
@@ -54,7 +56,7 @@ export const etcdFaults: Readonly<Record<string, Fault>> = {
     isPossible: () => process.getuid?.() === 0 && spawnSync("strace", ["true"]).status === 0,
     async strike(world, machine) {
       await makeLeader(world, machine);
-      const delay = ["-e", "trace=fdatasync", "-e", `inject=fdatasync:delay_enter=${stallSeconds}s`];
+      const delay = ["-e", "trace=fdatasync", "-e", `inject=fdatasync:delay_enter=${stallSeconds(world)}s`];
       const strace = spawn("strace", ["-f", ...delay, "-p", `${world.machines.pidOf(machine, "etcd")}`]);
       const ended = once(strace, "close");
       const changes = new Changes(world.patienceSeconds);
@@ -80,7 +82,7 @@ export const etcdFaults: Readonly<Record<string, Fault>> = {
     async strike(world, machine) {
       await makeLeader(world, machine);
       world.machines.signal(machine, "etcd", "SIGSTOP");
-      const until = performance.now() + stallSeconds * 1000;
+      const until = performance.now() + stallSeconds(world) * 1000;
       return async () => {
         const isOver = () => Promise.resolve(performance.now() > until || null);
         await new Changes(world.patienceSeconds).attempts(isOver, () => "the freeze has outlasted a lease");

@@ -20,6 +20,8 @@ export interface World {
   readonly certificate?: NodeCertificate | undefined;
   /** Seconds that anything may take. */
   readonly patienceSeconds: number;
+  /** The lease of the nodes. Default: 3. */
+  readonly leaseSeconds?: number;
   /** Machines whose nodes may have seen their disks full. */
   readonly filled: Set<number>;
   /** The releases that nodes start as, by machine. Default: this release. */

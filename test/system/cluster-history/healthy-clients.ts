@@ -41,8 +41,19 @@ export class HealthyClients {
     }
   }
 
-  /** Call after the cluster has recovered. */
+  /** Call after the cluster has recovered. Each client must still get a response on its first connection. */
   async finish(): Promise<void> {
+    const unanswered = new Set(this.#connected);
+    for (const each of this.#connected) {
+      each.client.publish(`healthy/${this.#name}`, "", { qos: 1 }, () => {
+        unanswered.delete(each);
+        this.#changes.tell();
+      });
+    }
+    await this.#changes.until(
+      () => [...unanswered].every(({ state }) => state === "closed"),
+      () => "the healthy nodes respond to their clients",
+    );
     const closed = this.#connected.filter(({ state }) => state !== "open").map(({ client }) => client.options.clientId);
     await Promise.all(this.#connected.map(({ client }) => client.endAsync(true)));
     if (closed.length > 0) throw new Error(`clients of healthy nodes were disconnected: ${closed.join(", ")}`);

@@ -122,7 +122,6 @@ export class History {
     await putRight();
     await this.#comeBack();
     this.#endPhase("restart");
-    await healthy?.finish();
     if (fault.goesOn === false) await status.reconnect();
     if (mourned.state !== "closed") mourned.cut();
     this.#rounds++;
@@ -142,6 +141,9 @@ export class History {
     await this.#configuration.converges();
     checkLogs(machines, this.#world.restored);
     this.#endPhase("comparison");
+    // Last, because a member that resumes can still revoke leases, and a node takes time to notice that.
+    await healthy?.finish();
+    if (healthy !== null) this.#endPhase("healthy clients");
     for (const publisher of this.#publishers) publisher.resume();
   }
 

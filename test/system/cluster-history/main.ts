@@ -6,6 +6,7 @@ import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../../../src/base/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineSite } from "../../kit/cluster-machines.ts";
+import { needEtcd } from "../../kit/etcd.ts";
 import { SkipTest } from "../../kit/skip-test.ts";
 import { temporaryFolder } from "../../kit/temporary-folder.ts";
 import { SplitNetwork } from "../split-network.ts";
@@ -28,7 +29,7 @@ everything that was acknowledged has to be there. Ends at the first broken promi
   --shards N       shards on each node (default 1)
   --own-etcd       the nodes run the members of etcd; otherwise these run by themselves
   --tls            --own-etcd with mutual TLS, and by default the faults ${faultsWithTls}
-  --lease N        seconds after which a silent node counts as dead (default 3)
+  --lease N        seconds after which a silent node counts as dead (default 3); stalls of etcd outlast them
   --patience N     seconds that anything may take (default 60); more where much else runs on this machine
   --overloaded     does not check the clients of healthy nodes, because any node may lose its lease
   --logs FOLDER    keeps there what the programs print
@@ -179,6 +180,7 @@ async function run(words: Words): Promise<number> {
     network: separate?.network ?? null,
     random,
     patienceSeconds: patience,
+    leaseSeconds: lease,
     certificate,
     filled: new Set(),
     releases: new Map(),
@@ -191,6 +193,8 @@ async function run(words: Words): Promise<number> {
     .filter(({ needsSeparation }) => needsSeparation !== true || separate !== null)
     .filter(({ isPossible }) => isPossible?.(world) ?? true);
   if (possible.length === 0) throw new SkipTest("none of these faults is possible with these options");
+  const omitted = names.filter((name) => !possible.includes(faults[name] as Fault));
+  process.stdout.write(`etcd: ${needEtcd()}\nfaults that are not possible here: ${omitted.join(", ") || "none"}\n`);
   // A generator of its own, because the history draws a timing-dependent number of values.
   const plan = new SeededRandom(seed);
   const unused: Fault[] = [];
