@@ -30,6 +30,7 @@ const usage = `node bench/cluster.ts [options]
   parts         like durable, with all clients on one node: CPU microseconds per message for that node, each other
                 node and each etcd member
   serving       like parts, with all clients on a fourth, stateless node
+  spread        like parts, with clients on all nodes and each session on another node than its publisher
   pairs         1000 QoS 0 publishers, each with a subscriber on another node: additional CPU time across all nodes,
                 relative to a single node
   windows       like pairs, for 50 pairs with 32 messages in flight
@@ -43,6 +44,7 @@ const usage = `node bench/cluster.ts [options]
   --repeat N        runs per case; the median is reported (default 1)
   --seconds N       measured time of a run (default 3)
   --shards N        shards on each node, and on the single node that it is compared with (default 1)
+  --payload N       bytes per message in parts, serving and spread (default 200)
   --beside FOLDER   another checkout, with its packages installed: runs alternate, and each figure is compared
   --no-record       do not append to bench/results.ndjson
 `;
@@ -52,12 +54,13 @@ interface Words {
   readonly repeat: number;
   readonly seconds: number;
   readonly shards: number;
+  readonly payload: number;
   readonly record: boolean;
   readonly beside: string | undefined;
 }
 
 /** The options that apply to each run. */
-type Setup = Pick<Words, "seconds" | "shards"> & { readonly checkout: string };
+type Setup = Pick<Words, "seconds" | "shards" | "payload"> & { readonly checkout: string };
 
 const sessions = 1000;
 const nodes = 3;
@@ -143,9 +146,10 @@ function cpuSecondsOfNodes(cluster: ClusterMachines): number {
 /**
  * Measures the cost of a message published to the last node for a session on that node.
  * @param count the number of nodes; any node beyond the storage nodes is stateless
+ * @param clients with `spread`, all nodes serve clients, and every message crosses nodes
  */
-function parts(setup: Setup, count: number): Promise<Measurement> {
-  const { seconds } = setup;
+function parts(setup: Setup, count: number, clients: "together" | "spread" = "together"): Promise<Measurement> {
+  const { seconds, payload } = setup;
   return withCluster(
     setup,
     async (cluster) => {
@@ -154,16 +158,20 @@ function parts(setup: Setup, count: number): Promise<Measurement> {
         return [...ofNodes, ...cluster.storing.map((machine) => cpuSecondsOf(cluster, machine, "etcd"))];
       };
       const marks: number[][] = [];
-      const { port } = cluster.endpointOf(count - 1);
+      const ports =
+        clients === "spread" ? { ...portsOf(cluster), apart: 1 } : { port: cluster.endpointOf(count - 1).port };
       const { delivered = 0 } = await runGenerator({
         workload: "durable-write",
-        options: { ...durableLoad, port, milliseconds: seconds * 1000 },
+        options: { ...durableLoad, ...ports, payload, milliseconds: seconds * 1000 },
         onMark: () => void marks.push(read()),
       });
       const [before = [], after = []] = marks;
       const used = after.map((cpu, index) => ((cpu - (before[index] ?? 0)) * 1e6) / delivered);
       const [others, members] = [used.slice(0, count - 1), used.slice(count)];
-      const ofNodes = { serving_us: used[count - 1] ?? 0, applying_us: meanOf(others) };
+      const ofNodes =
+        clients === "spread"
+          ? { node_us: meanOf(used.slice(0, count)) }
+          : { serving_us: used[count - 1] ?? 0, applying_us: meanOf(others) };
       return { ...ofNodes, etcd_us: meanOf(members), etcd_most_us: Math.max(...members) };
     },
     count,
@@ -298,6 +306,7 @@ const figures: Readonly<Record<string, (setup: Setup) => Promise<Measurement>>> 
   crossing: (setup) => durable(setup, 1),
   parts: (setup) => parts(setup, nodes),
   serving: (setup) => parts(setup, nodes + 1),
+  spread: (setup) => parts(setup, nodes, "spread"),
   pairs: (setup) => farther(setup, { publishers: 1000, subscribers: 1000 }),
   windows: (setup) => farther(setup, { publishers: 50, subscribers: 50, window: 32 }),
   "take-over": takeOver,
@@ -314,6 +323,7 @@ function readWords(): Words | null {
       repeat: { type: "string", default: "1" },
       seconds: { type: "string", default: "3" },
       shards: { type: "string", default: "1" },
+      payload: { type: "string", default: String(durableLoad.payload) },
       beside: { type: "string" },
       record: { type: "boolean", default: true },
       help: { type: "boolean", default: false },
@@ -326,6 +336,7 @@ function readWords(): Words | null {
     repeat: Number(repeat),
     seconds: Number(seconds),
     shards: Number(values.shards),
+    payload: Number(values.payload),
     record,
     beside: values.beside,
   };
@@ -340,15 +351,15 @@ function printComparisons(own: readonly Measurement[], other: readonly Measureme
   }
 }
 
-async function run({ only, repeat, seconds, shards, record, beside }: Words): Promise<void> {
+async function run({ only, repeat, seconds, shards, payload, record, beside }: Words): Promise<void> {
   for (const name of only) {
     const measure = figures[name];
     if (measure === undefined) throw new Error(`no figure ${name}: there are ${Object.keys(figures).join(", ")}`);
     const runs: Measurement[] = [];
     const otherRuns: Measurement[] = [];
     for (let round = 0; round < repeat; round++) {
-      runs.push(await measure({ seconds, shards, checkout: join(import.meta.dirname, "..") }));
-      if (beside !== undefined) otherRuns.push(await measure({ seconds, shards, checkout: resolve(beside) }));
+      runs.push(await measure({ seconds, shards, payload, checkout: join(import.meta.dirname, "..") }));
+      if (beside !== undefined) otherRuns.push(await measure({ seconds, shards, payload, checkout: resolve(beside) }));
     }
     const measured = medianOf(runs);
     const told = Object.entries(measured).map(([what, value]) => `${what} ${shortNumber(value)}`);
@@ -356,7 +367,7 @@ async function run({ only, repeat, seconds, shards, record, beside }: Words): Pr
     printComparisons(runs, otherRuns);
     if (!record) continue;
     const about = {
-      workload: `cluster-${name}`,
+      workload: payload === durableLoad.payload ? `cluster-${name}` : `cluster-${name}-${payload}`,
       peer: shards === 1 ? "akasa" : `akasa-shards-${shards}`,
       version: peers.get("akasa")?.version() ?? "",
     };
