@@ -9,7 +9,7 @@ export interface IncarnationRef {
 }
 
 /** A shard's read request to its store. */
-export type Reading = Exclude<ToStore, { readonly kind: "write" | "close" }>;
+export type Reading = Exclude<ToStore, { readonly kind: "write" | "close" | "acceptLive" | "live" | "confirm" }>;
 
 /**
  * A message from a stateless node to a storage node. Reads belong to a numbered read session, called a *visit*, so that

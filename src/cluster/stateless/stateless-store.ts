@@ -148,6 +148,8 @@ export class StatelessStore implements SharedStore {
     } else if (message.kind === "close") {
       reader.port.send({ kind: "closed" });
       if (this.#readers.get(reader.slot) === reader) this.detach(reader.slot);
+    } else if (message.kind === "acceptLive" || message.kind === "live" || message.kind === "confirm") {
+      throw new Error("a cluster has no live forwarding");
     } else {
       reader.read(message);
     }

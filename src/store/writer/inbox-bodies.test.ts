@@ -54,10 +54,11 @@ async function replicate(batches: readonly (readonly Buffer[])[]) {
     });
   }
   const page = new StoredPage(await writer.readQueue({ session: 2, after: 0, messagesMax: 9, bytesMax: 1e6 }), Number);
-  const entries = (await Array.fromAsync(writer.copy())).flat();
+  let bodies = 0;
+  for await (const entries of writer.copy()) bodies += entries.filter(([key]) => key[0] === KeySpace.body).length;
   await writer.close();
   const payloads = page.take(Infinity).map((message) => message.publication?.payload);
-  return { payloads, bodies: entries.filter(([key]) => key[0] === KeySpace.body).length };
+  return { payloads, bodies };
 }
 
 it("the record that queues a message from an inbox does not repeat its payload", () => {
