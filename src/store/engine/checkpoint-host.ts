@@ -57,6 +57,9 @@ const program = new URL(`./checkpoint-thread.${import.meta.url.endsWith(".ts") ?
 /** Frequent collections of the young generation free the buffers of rows promptly. */
 const resourceLimits = { maxYoungGenerationSizeMb: 3 } as const;
 
+const emptyRangesMax = 1024;
+const emptyRangeBytesMax = 64;
+
 /** Runs a {@link CheckpointDatabase} on this thread or on a thread of its own. */
 export class CheckpointHost implements Checkpoint {
   status: CheckpointStatus;
@@ -67,6 +70,11 @@ export class CheckpointHost implements Checkpoint {
   #location: Location;
   #callsInFlight = 0;
   #lastSnapshot = 0;
+  /**
+   * The starts of ranges without entries, by their ends in Latin-1. Readers that follow a queue or an inbox would
+   * otherwise wake the thread for every page. Replaced whenever the checkpoint may change.
+   */
+  #emptyRanges = new Map<string, Buffer>();
 
   /** @throws AkasaError `store_damaged` */
   constructor(folder: string, corruption: OnCorrupt | FailOnCorruption) {
@@ -83,8 +91,19 @@ export class CheckpointHost implements Checkpoint {
     this.#location = { kind: "inline", database, move: null };
   }
 
-  read(request: ReadRequest): Promise<Page> {
-    return this.#read(0, request);
+  async read(request: ReadRequest): Promise<Page> {
+    if (this.#location.kind !== "thread") return this.#read(0, request);
+    const ranges = this.#emptyRanges;
+    const [start, end] = [ownCopy(request.gte), request.lt.toString("latin1")];
+    if ((ranges.get(end)?.compare(start) ?? 1) <= 0) {
+      await nextTurn();
+      return { bytes: Buffer.alloc(0), count: 0, next: null };
+    }
+    const page = await this.#read(0, request);
+    if (page.count > 0 || page.next !== null || start.length + end.length > emptyRangeBytesMax) return page;
+    if (ranges.size === emptyRangesMax) ranges.clear();
+    ranges.set(end, start);
+    return page;
   }
 
   getMany(keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
@@ -164,9 +183,13 @@ export class CheckpointHost implements Checkpoint {
     call: Call,
     transferred: readonly ArrayBuffer[] = [],
   ): Promise<CheckpointResults[Call["kind"]]> {
+    // Calls run in order, so the result of a later read includes this change.
+    if (call.kind !== "read" && call.kind !== "getMany") this.#emptyRanges = new Map();
     try {
       return await this.#run(call, transferred);
     } catch (error) {
+      // A failure can roll deletions back.
+      this.#emptyRanges = new Map();
       if (isDamage(error)) this.#onDamage?.(error);
       throw error;
     }
@@ -223,6 +246,7 @@ export class CheckpointHost implements Checkpoint {
     worker.on("error", (error) => (cause = error));
     worker.on("exit", () => {
       if (this.#location.kind === "thread") this.#location = { kind: "lost" };
+      this.#emptyRanges = new Map();
       this.#calls.rejectAll(new Error("the checkpoint thread has exited", { cause }));
       resolve();
     });

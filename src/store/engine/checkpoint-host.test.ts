@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { mkdirSync } from "node:fs";
+import { it } from "node:test";
+import { testFolder } from "../contract/journal-kind.ts";
+import { queuedKey } from "../events/store-keys.ts";
+import { createCheckpoint } from "./checkpoint-database.ts";
+import { CheckpointHost } from "./checkpoint-host.ts";
+import { EntryList } from "./entries.ts";
+
+it("an empty range hides neither a later update nor an earlier key", async () => {
+  using folder = testFolder();
+  mkdirSync(folder.path, { recursive: true });
+  createCheckpoint(folder.path, 1);
+  const host = new CheckpointHost(folder.path, () => assert.fail("corruption"));
+  await host.startThread();
+  const countFrom = async (sequence: number): Promise<number> =>
+    (await host.read({ gte: queuedKey(1, sequence), lt: queuedKey(2, 0), limit: 9, bytesMax: 999 })).count;
+  const before = await countFrom(1);
+  await host.begin(1_000_000);
+  await host.apply(new EntryList().put(queuedKey(1, 5), Buffer.from("message")).bytes);
+  await host.finish(1);
+  const counts = [before, await countFrom(1), await countFrom(6), await countFrom(7), await countFrom(5)];
+  await host.close();
+  assert.deepEqual(counts, [0, 1, 0, 0, 1]);
+});
