@@ -3,6 +3,7 @@ import { cpSync } from "node:fs";
 import { it } from "node:test";
 import { ManualClock, SeededRandom } from "../base/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
+import { publicationOf } from "../session/fuzz/test-publication.ts";
 import type { PacedChannel } from "../store/fuzz/paced-ports.ts";
 import { DurableCluster } from "./fuzz/durable-cluster.ts";
 import type { MemoryClient } from "./fuzz/memory-client.ts";
@@ -123,6 +124,31 @@ it("the successor of a crashed shard gets the messages that were not confirmed",
   cluster.crash(1);
   assert.deepEqual(await next(cluster, publisher), ["puback #1"]);
   assert.deepEqual(await afterKill(folder.path, ["subscriber"]), [["one"]]);
+});
+
+it("a message that no publisher would resend is written before it is delivered", async () => {
+  using folder = testFolder();
+  await using test = await start(folder.path);
+  const { cluster, subscriber } = test;
+  cluster.journals[0]?.forward([1], { what: 1, header: Buffer.alloc(0), publication: publicationOf("t/a", "one", 1) });
+  cluster.journals[0]?.commit();
+  assert.deepEqual(await next(cluster, subscriber), ["one qos1 #1"]);
+  assert.deepEqual(await afterKill(folder.path, ["subscriber"]), [["one"]]);
+});
+
+it("a message is written before it is delivered while a redirect has to copy it", async () => {
+  using folder = testFolder();
+  await using test = await start(folder.path, { shards: 3 });
+  const { cluster, publisher, subscriber } = test;
+  const { commits } = cluster.server.statistics;
+  const thaw = freeze(cluster, 2);
+  cluster.journals[2]?.log.forwarded([2], { what: 6, header: Buffer.of(0, 0), publication: null });
+  cluster.journals[2]?.commit();
+  while (cluster.server.statistics.commits === commits) await cluster.pass();
+  publisher.publish("t/a", "one", { qos: 1 });
+  await next(cluster, subscriber);
+  thaw();
+  assert.equal(cluster.server.statistics.commits, commits + 2);
 });
 
 it("after a kill at any point, queues have each acknowledged message once, in order and without gaps", async () => {
