@@ -151,6 +151,17 @@ it("a message is written before it is delivered while a redirect has to copy it"
   assert.equal(cluster.server.statistics.commits, commits + 2);
 });
 
+it("a shard with 2 MiB of unconfirmed messages writes the next message, which applies backpressure", async () => {
+  using folder = testFolder();
+  await using test = await start(folder.path);
+  const { cluster, publisher } = test;
+  const thaw = freeze(cluster, 1);
+  for (let index = 0; index < 5; index++) publisher.publish("t/a", Buffer.alloc(512 * 1024), { qos: 1 });
+  const [first] = await next(cluster, publisher);
+  thaw();
+  assert.equal(first, "puback #1");
+});
+
 it("after a kill at any point, queues have each acknowledged message once, in order and without gaps", async () => {
   for (let seed = 1; seed <= Number(process.env["TEST_LIVE_SEEDS"] ?? 4); seed++) {
     const random = new SeededRandom(seed);

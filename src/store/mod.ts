@@ -37,7 +37,7 @@ export type { PackedValues } from "./packed-values.ts";
 export type { CommittedChange, RetainedListener } from "./ports/retained-follower.ts";
 export type { SharedJournal, SharedJournalDependencies } from "./ports/shared-journal.ts";
 export type { SessionDirectory } from "./writer/session-directory.ts";
-export { withInboxBodies } from "./writer/inbox-bodies.ts";
+export { inboxBodyBytes, withInboxBodies } from "./writer/inbox-bodies.ts";
 export { withoutWillConditions } from "./events/stored-event.ts";
 export type { FromStore, SessionOwner, StorePort, ToStore } from "./ports/store-message.ts";
 export type { SharedStore } from "./ports/shared-store.ts";

@@ -1,6 +1,7 @@
 import { coalesced, AkasaError, type Timer } from "../../base/mod.ts";
 import {
   type EntryVisitor,
+  inboxBodyBytes,
   type JournalStatistics,
   type LastNumbers,
   loadSessionDirectory,
@@ -305,7 +306,8 @@ export class ReplicatedWriter implements SharedWriter {
       this.heads.set(node, { run: record.run, sent: record.sent });
       await this.#options.frames.arrived(node, record);
     }
-    this.#arrived.push({ position, record, bytes: bytes.length });
+    const copiedBytes = record?.segments.reduce((sum, { events }) => sum + inboxBodyBytes(events), 0) ?? 0;
+    this.#arrived.push({ position, record, bytes: bytes.length + copiedBytes });
     this.#applyNext();
     if (this.#arrived.reduce((sum, each) => sum + each.bytes, 0) <= waitingBytesMax) return;
     await new Promise<void>((resolve) => {

@@ -48,8 +48,8 @@
  *     streamCommand  a `StreamCommand` as JSON. Since format 3
  *     recorded       session, kind (1), value: adds a `StateRecord`. Since format 4 and log version 2
  *     unrecorded     like recorded: deletes it
- *     inboxBody      like body, with the shard index (2) and number (6) of the inbox entry that has the message. Only
- *                    in records of log version 2
+ *     inboxBody      like body, with the shard index (2) and number (6) of the inbox entry that has the message, and
+ *                    the length of the body event (4). Only in records of log version 2
  *
  *     message        bits (1), expiry interval (4), wall clock ms of its arrival (6), length of topic (2), of publisher
  *                    (2), of properties (4); topic, publisher, properties, payload. If the `renamed` bit is set (since

@@ -101,7 +101,7 @@ export type StoredEvent =
 
 /** Minimum data length of each event type, indexed by type. */
 const restMin: readonly number[] = [
-  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7, 18,
+  0, 10, 20, 8, 11, 6, 29, 29, 18, 18, 19, 0, 29, 8, 8, 8, 6, 8, 24, 16, 33, 8, 33, 8, 32, 8, 6, 25, 2, 7, 7, 22,
 ];
 
 const keyedKinds = {

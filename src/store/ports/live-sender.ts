@@ -14,6 +14,9 @@ export interface LiveSenderDependencies {
 /** A batch is late after one to two of these intervals. A receiver waits up to 20 ms for its subscribers. */
 const checkMilliseconds = 25;
 
+/** Further messages go to the log, whose size pauses their publishers. */
+const unsafeBytesMax = 2 * 1024 * 1024;
+
 const sparesMax = 8;
 const spareBytesMax = 256 * 1024;
 
@@ -23,8 +26,9 @@ export class LiveSender {
   readonly events: EventBytes = new EventBytes();
   readonly #dependencies: LiveSenderDependencies;
   /** The batches that are not safe, oldest first. */
-  readonly #batches: { readonly id: number; readonly ticket: number }[] = [];
+  readonly #batches: { readonly id: number; readonly ticket: number; readonly bytes: number }[] = [];
   readonly #spares: ArrayBuffer[] = [];
+  #unsafeBytes = 0;
   #lastId = 0;
   /** The last batch that the store has been asked to write. */
   #requiredId = 0;
@@ -44,6 +48,10 @@ export class LiveSender {
     return this.events.used > 0 ? this.#dependencies.log.promised : (this.#batches.at(-1)?.ticket ?? 0);
   }
 
+  get isFull(): boolean {
+    return this.#unsafeBytes + this.events.used >= unsafeBytesMax;
+  }
+
   /** Sends the next batch. Call before the log starts a new ticket. */
   flush(): void {
     const { events } = this;
@@ -53,7 +61,8 @@ export class LiveSender {
     const copy = new Uint8Array(memory, 0, events.used);
     events.bytes.copy(copy, 0, 0, events.used);
     events.clear();
-    this.#batches.push({ id: ++this.#lastId, ticket: this.#dependencies.log.promised });
+    this.#batches.push({ id: ++this.#lastId, ticket: this.#dependencies.log.promised, bytes: copy.length });
+    this.#unsafeBytes += copy.length;
     this.#dependencies.send(this.#lastId, copy);
     this.#watch();
   }
@@ -62,7 +71,7 @@ export class LiveSender {
   complete(id: number, memory: ArrayBuffer): void {
     if (this.#spares.length < sparesMax && memory.byteLength <= spareBytesMax) this.#spares.push(memory);
     const index = this.#batches.findIndex((batch) => batch.id === id);
-    if (index >= 0) this.#batches.splice(index, 1);
+    if (index >= 0) this.#unsafeBytes -= this.#batches.splice(index, 1)[0]?.bytes ?? 0;
   }
 
   /** Makes the next segment complete all batches, so that they no longer wait for another shard. */

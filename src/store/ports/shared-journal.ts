@@ -206,7 +206,7 @@ export class SharedJournal extends EventJournal {
     const { publication } = content;
     const isResendable = publication === log.resendable && publication?.qos === 1 && !publication.retain;
     // Only events in the log count against the room of a small disk.
-    const hasRoom = !this.#sink.refuses && this.#sink.roomBytes === roomBytesMax;
+    const hasRoom = !this.#sink.refuses && this.#sink.roomBytes === roomBytesMax && this.#live?.isFull === false;
     if (this.#live === null || !isResendable || !hasRoom || log.forwards) log.forwarded(shardIndexes, content);
     else log.forwardedLive(this.#live.events, shardIndexes, content);
   }

@@ -8,7 +8,7 @@ import { KeySpace } from "../events/store-keys.ts";
 import { DiskStore } from "../folder/disk-store.ts";
 import { Publication } from "../publication.ts";
 import { StoredPage } from "../stored-page.ts";
-import { withInboxBodies } from "./inbox-bodies.ts";
+import { inboxBodyBytes, withInboxBodies } from "./inbox-bodies.ts";
 import { noListener, StoreWriter } from "./store-writer.ts";
 
 const payload = Buffer.alloc(2000, "payload");
@@ -63,6 +63,10 @@ async function replicate(batches: readonly (readonly Buffer[])[]) {
 
 it("the record that queues a message from an inbox does not repeat its payload", () => {
   assert.ok(queued.length < 200, `${queued.length} bytes`);
+});
+
+it("a record names the size of the bodies that it refers to", () => {
+  assert.deepEqual([forwarded, queued].map(inboxBodyBytes), [0, payload.length + 31]);
 });
 
 it("a replica copies the body from the inbox, however it divides the log into batches", async () => {

@@ -12,6 +12,7 @@ export const inboxBodyBytesMin = 512;
 
 /** Shard index and number. */
 const inboxKeyBytes = 2 + numberBytes;
+const sizeAt = bodyLayout.message + inboxKeyBytes;
 
 /** Replaces the bodies that `delivered` events name with `inboxBody` events. The result may be the argument. */
 export function withInboxBodies(events: Buffer): Buffer {
@@ -29,10 +30,20 @@ export function withInboxBodies(events: Buffer): Buffer {
     end = eventEnd(events, at, events.length);
     const key = events[at] === EventType.body ? keys.get(bodyOf(events, at)) : undefined;
     if (key === undefined) continue;
-    parts.push(events.subarray(copied, at), converted(events.subarray(at), EventType.inboxBody, key));
+    const content = Buffer.concat([key, events.subarray(at + 1, at + eventHead)]);
+    parts.push(events.subarray(copied, at), converted(events.subarray(at), EventType.inboxBody, content));
     copied = end;
   }
   return Buffer.concat([...parts, events.subarray(copied)]);
+}
+
+/** Returns the size of the bodies that applying these events has to read. */
+export function inboxBodyBytes(events: Buffer): number {
+  let bytes = 0;
+  for (let at = 0; at < events.length; at = eventEnd(events, at, events.length)) {
+    if (events[at] === EventType.inboxBody) bytes += events.readUInt32BE(at + sizeAt);
+  }
+  return bytes;
 }
 
 /**
@@ -43,7 +54,7 @@ export function withInboxBodies(events: Buffer): Buffer {
 export async function readInboxBodies(database: DatabaseReader, target: BatchTarget): Promise<Entry[]> {
   const events = target.inboxBodies.filter((event) => target.bodies.has(bodyOf(event, 0)));
   const keys = events.map((event) =>
-    Buffer.concat([Buffer.of(KeySpace.forwarded), event.subarray(bodyLayout.message)]),
+    Buffer.concat([Buffer.of(KeySpace.forwarded), event.subarray(bodyLayout.message, sizeAt)]),
   );
   const stored = await database.getMany(keys);
   const recent = new Map(
