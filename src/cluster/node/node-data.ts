@@ -129,7 +129,7 @@ async function openWriter(
   });
   const replica = new StoreWriter(database, { storeBytesMax: config.max_store_bytes }, { pace: clock, logger });
   const common = { log, logId: state.log, replica, run: membership.run, frames: relay, clock, logger, protocol };
-  const isExternal = config.cluster.etcd.length > 0;
+  const isExternal = (config.cluster?.etcd.length ?? 0) > 0;
   const writer = await ReplicatedWriter.open({ ...common, isExternal, onFenced: () => onGone(fenced) }, folder);
   return { replica, writer };
 }
