@@ -160,7 +160,10 @@ export class Shard {
 
     // Messages: routing, retained messages and delayed messages.
     const router = new Router(settings.router);
-    const retained = new MemoryRetainedStore(settings.retained, ({ topic }) => this.clearRetained(topic));
+    const retained = new MemoryRetainedStore(settings.retained, ({ topic }) => this.clearRetained(topic), {
+      // The mesh recognizes retained messages by object identity.
+      keepsIdentity: services.carrier !== undefined,
+    });
     const levels = new DurabilityLevels(settings.durability);
     const reports = { statistics, hooks };
     const { now } = loop;

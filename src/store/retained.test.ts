@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { collectGarbage } from "../../test/kit/collect-garbage.ts";
 import { type TopicFilter, topicMatches, topicName } from "../protocol/mod.ts";
 import { messageMemoryBytes, Publication } from "./publication.ts";
-import { levelBytes, MemoryRetainedStore, type RetainedCursor } from "./retained.ts";
+import { levelBytes, MemoryRetainedStore, packedFromCount, type RetainedCursor } from "./retained.ts";
 
 const unlimited = { messagesMax: Infinity, bytesMax: Infinity };
 
@@ -282,4 +282,80 @@ test("a retained message does not keep in memory a longer topic that began like 
   collectGarbage();
   const taken = process.memoryUsage().heapUsed - before;
   assert.ok(taken < 1_000_000, `${taken} bytes for a hundred short topics`);
+});
+
+/** Returns a store that packs further small messages. */
+function largeStore(
+  options = { keepsIdentity: false },
+  onExpired?: (message: Publication) => void,
+): MemoryRetainedStore {
+  const store = new MemoryRetainedStore(unlimited, onExpired, options);
+  for (let index = 0; index < packedFromCount; index++) store.set(message(`other/${index}`));
+  return store;
+}
+
+/** Returns all fields of a message, with its bytes instead of their offsets. */
+function contentOf(publication: Publication | null | undefined): object {
+  assert.ok(publication);
+  const { bytes, propertiesStart, propertiesEnd, payloadStart, payloadEnd, storedBytes, ...fields } = publication;
+  const properties = bytes.subarray(propertiesStart, propertiesEnd);
+  return { ...fields, storedBytes, properties, payload: bytes.subarray(payloadStart, payloadEnd) };
+}
+
+test("a large store returns every field of a message unchanged, and frees its bytes on deletion", () => {
+  const store = largeStore();
+  const { bytes } = store;
+  const parts = fc.record({
+    name: fc.constantFrom("a", "größe/温度/🌡", "x".repeat(300)).map(topicName),
+    payload: fc.uint8Array({ minLength: 1, maxLength: 300, size: "max" }),
+    properties: fc.uint8Array({ maxLength: 100, size: "max" }).map((array) => Buffer.from(array)),
+    qos: fc.constantFrom(0, 1, 2),
+    retain: fc.boolean(),
+    messageExpiryInterval: fc.constantFrom(-1, 0, 2 ** 32 - 1),
+    receivedAt: fc.double({ min: -1e9, max: 1e12, noNaN: true }),
+    publisherId: fc.string(),
+    userName: fc.option(fc.string()),
+  });
+  const more = fc.record({ durable: fc.boolean(), author: fc.option(fc.string()) });
+  fc.assert(
+    fc.property(parts, more, fc.constantFrom("set", "restore"), ({ name, ...rest }, fields, add) => {
+      const given = Object.assign(new Publication({ ...rest, topic: { name, bytes: Buffer.from(name) } }), fields);
+      const filter = name as string as TopicFilter;
+      assert.equal(store[add](given), null);
+      const reads = [store.get(name), walk(store.match(filter))[0], store.page(filter, null, 1).messages[0]];
+      for (const read of reads) assert.deepEqual(contentOf(read), contentOf(given));
+      store.delete(name);
+      assert.equal(store.bytes, bytes);
+    }),
+  );
+});
+
+test("a large store removes a message when it expires, and keeps the other messages", () => {
+  const expired: string[] = [];
+  const store = largeStore(undefined, ({ topic }) => expired.push(topic.name));
+  store.set(message("early", "x", 1));
+  store.set(message("late", "x", 2));
+  const step = store.sweep(1000);
+  for (let isDone = false; !isDone;) isDone = step?.() ?? true;
+  assert.deepEqual([expired, store.count], [["early"], packedFromCount + 1]);
+});
+
+test("a large store of a shard in a mesh returns the objects that the mesh has ordered", () => {
+  const store = largeStore({ keepsIdentity: true });
+  const [own, adopted] = [message("own"), message("adopted")];
+  store.set(own);
+  store.adopt(adopted);
+  assert.equal(store.get(own.topic.name), own);
+  assert.equal(store.get(adopted.topic.name), adopted);
+});
+
+test("a small message in a large store takes less than 600 bytes of heap, even after a replay", () => {
+  const [store, count] = [largeStore(), 20_000];
+  collectGarbage();
+  const before = process.memoryUsage().heapUsed;
+  for (let index = 0; index < count; index++) store.set(message(`d/${index}/s`, "x".repeat(64)));
+  for (const cursor = store.all(); !cursor.done;) cursor.next(1);
+  collectGarbage();
+  const each = (process.memoryUsage().heapUsed - before) / (store.count - packedFromCount);
+  assert.ok(each < 600, `${each} bytes per message`);
 });

@@ -1,13 +1,16 @@
-import { addChild, type Branch, isLeaf, ownText, removeChild, StripedMap } from "../base/mod.ts";
+import { addChild, type Branch, copyBytes, isLeaf, ownText, removeChild, StripedMap } from "../base/mod.ts";
+import { copyForwarded } from "../codec/mod.ts";
 import {
   isReservedTopic,
   isStateTopic,
   localName,
+  type Qos,
   tenantOf,
   type TopicFilter,
   type TopicName,
 } from "../protocol/mod.ts";
-import { messageMemoryBytes, type Publication } from "./publication.ts";
+import { MessageSlab } from "./message-slab.ts";
+import { messageMemoryBytes, Publication } from "./publication.ts";
 
 /** Why a retained message was refused. */
 export type RetainedRefusal = "too_many_messages" | "too_many_bytes";
@@ -33,7 +36,7 @@ export interface RetainedStore {
   /** The tenants that are not active. Every change replaces the map. */
   readonly lockedTenants: ReadonlyMap<string, TenantLock>;
   /**
-   * Replaces the topic's message with `message.keep()`. Returns null, or the reason for a rejection, in which case the
+   * Replaces the topic's message with a lasting copy. Returns null, or the reason for a rejection, in which case the
    * old message stays.
    */
   set(message: Publication): RetainedRefusal | null;
@@ -97,11 +100,97 @@ export interface RetainedLimits {
 /** Memory that a topic level takes. Topics that begin with the same levels share them. */
 export const levelBytes = 100;
 
+/** A smaller store packs nothing: it would save under 3 MB, and its messages tend to be replayed often. */
+export const packedFromCount = 4096;
+
+/** Up to this size, a message takes less of the V8 heap as a string than its buffer objects would take. */
+const packedBytesMax = 340;
+
+/** An unpacked message can keep its slab alive, so a slab is about as small as the overhead that limits count for it. */
+const slabBytes = 1024;
+
+/**
+ * A small retained message without buffers, which take several times the memory of their content. Unlike a
+ * `PackedPublication`, it does not keep its unpacked form, so that a replay leaves the store as small as it was.
+ */
+class PackedMessage {
+  readonly #topic: TopicName;
+  /** The forwarded properties and then the payload, one byte per character. */
+  readonly #body: string;
+  /** Bits 0 and 1: QoS. 2: RETAIN. 3: durable. 4 to 15: bytes of the topic. From 16: bytes of the properties. */
+  readonly #header: number;
+  readonly #receivedAt: number;
+  readonly #publisherId: string;
+  readonly #userName: string | null;
+  readonly #author: string | null;
+  readonly messageExpiryInterval: number;
+  readonly storedBytes: number;
+
+  static fits(message: Publication): boolean {
+    const bodyBytes = message.propertiesEnd - message.propertiesStart + message.payloadEnd - message.payloadStart;
+    return message.topic.bytes.length + bodyBytes <= packedBytesMax && message.publishedTopic === null;
+  }
+
+  /** @param scratch {@link packedBytesMax} bytes that may be overwritten */
+  constructor(message: Publication, scratch: Buffer) {
+    const propertiesBytes = copyForwarded(scratch, 0, message);
+    const end = copyBytes(scratch, propertiesBytes, message.bytes, message.payloadStart, message.payloadEnd);
+    const flags = message.qos | (message.retain ? 4 : 0) | (message.durable ? 8 : 0);
+    this.#topic = message.topic.name;
+    this.#body = scratch.toString("latin1", 0, end);
+    this.#header = flags | (message.topic.bytes.length << 4) | (propertiesBytes << 16);
+    this.#receivedAt = message.receivedAt;
+    this.#publisherId = message.publisherId;
+    this.#userName = message.userName;
+    this.#author = message.author;
+    this.messageExpiryInterval = message.messageExpiryInterval;
+    this.storedBytes = message.keptBytes;
+  }
+
+  /** Returns true if the expiry interval has elapsed at `now`, in monotonic milliseconds. */
+  isExpired(now: number): boolean {
+    return this.messageExpiryInterval >= 0 && now - this.#receivedAt >= this.messageExpiryInterval * 1000;
+  }
+
+  unpack(slab: MessageSlab): Publication {
+    const header = this.#header;
+    const topicBytes = (header >>> 4) & 0xfff;
+    const start = slab.take(topicBytes + this.#body.length);
+    const { bytes } = slab;
+    const propertiesStart = start + topicBytes;
+    bytes.write(this.#topic, start);
+    bytes.write(this.#body, propertiesStart, "latin1");
+    const message = new Publication({
+      topic: { name: this.#topic, bytes: bytes.subarray(start, propertiesStart) },
+      payload: null,
+      bytes,
+      propertiesStart,
+      propertiesEnd: propertiesStart + (header >>> 16),
+      payloadEnd: propertiesStart + this.#body.length,
+      qos: (header & 3) as Qos,
+      retain: (header & 4) !== 0,
+      messageExpiryInterval: this.messageExpiryInterval,
+      receivedAt: this.#receivedAt,
+      publisherId: this.#publisherId,
+      userName: this.#userName,
+    });
+    message.durable = (header & 8) !== 0;
+    message.author = this.#author;
+    return message;
+  }
+}
+
+type HeldMessage = Publication | PackedMessage;
+
+function unpacked(message: HeldMessage, slab: MessageSlab): Publication {
+  return message instanceof PackedMessage ? message.unpack(slab) : message;
+}
+
 /** A level of one or more topics. */
 interface Level extends Branch<Level, StripedMap<Level>> {
   readonly name: string;
   /** The retained message of the topic that ends at this level. */
-  message: Publication | null;
+  message: HeldMessage | null;
   /** Sequence number of the message among those published on this shard; 0 if it came from another shard. */
   number: number;
 }
@@ -135,6 +224,9 @@ export class MemoryRetainedStore implements RetainedStore {
   readonly #root = makeLevel("");
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
+  readonly #keepsIdentity: boolean;
+  readonly #scratch = Buffer.alloc(packedBytesMax);
+  readonly #slab = new MessageSlab(slabBytes);
   #count = 0;
   #lastNumber = 0;
   #bytes = 0;
@@ -143,8 +235,16 @@ export class MemoryRetainedStore implements RetainedStore {
   /** Number of messages with an expiry interval. */
   #expiring = 0;
 
-  /** @param onExpired called for each expired message that a sweep has removed */
-  constructor(limits: RetainedLimits, onExpired: (message: Publication) => void = () => {}) {
+  /**
+   * @param onExpired called for each expired message that a sweep has removed
+   * @param options with `keepsIdentity`, reads return the object `message.keep()` after `set`, as they do after `adopt`
+   */
+  constructor(
+    limits: RetainedLimits,
+    onExpired: (message: Publication) => void = () => {},
+    options: { readonly keepsIdentity: boolean } = { keepsIdentity: true },
+  ) {
+    this.#keepsIdentity = options.keepsIdentity;
     this.#limits = limits;
     this.#onExpired = onExpired;
   }
@@ -159,33 +259,38 @@ export class MemoryRetainedStore implements RetainedStore {
 
   set(message: Publication): RetainedRefusal | null {
     // The tenant that has filled the store is the one that an operator needs to suspend.
-    if (isStateTopic(message.topic.name)) return this.#put(message.keep(), null);
+    if (isStateTopic(message.topic.name)) return this.#put(message.topic.name, message.keep(), null);
     // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
-    if (this.count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
+    if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
     if (this.#exceedsBytes(message)) return "too_many_bytes";
-    return this.#put(message.keep(), this.#limits);
+    return this.#put(message.topic.name, this.#keepsIdentity ? message.keep() : this.#smallest(message), this.#limits);
+  }
+
+  #smallest(message: Publication): HeldMessage {
+    const packs = this.#count >= packedFromCount && PackedMessage.fits(message);
+    return packs ? new PackedMessage(message, this.#scratch) : message.keep();
   }
 
   /** True if the message's own bytes do not fit, even without the overhead that `#put` adds. */
   #exceedsBytes(message: Publication): boolean {
     const missing = this.#bytes + message.keptBytes - Math.max(this.#limits.bytesMax, this.#restoredBytesMax);
-    return missing > 0 && missing > memoryBytes(this.get(message.topic.name));
+    return missing > 0 && missing > memoryBytes(this.#find(message.topic.name));
   }
 
   restore(message: Publication): RetainedRefusal | null {
-    if (isStateTopic(message.topic.name)) return this.#put(message, null);
-    if (this.count >= this.#limits.messagesMax && this.get(message.topic.name) === null) return "too_many_messages";
-    this.#put(message, null);
+    if (isStateTopic(message.topic.name)) return this.#put(message.topic.name, message, null);
+    if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
+    this.#put(message.topic.name, this.#smallest(message), null);
     this.#restoredBytesMax = Math.max(this.#restoredBytesMax, this.#bytes * (1 + restoredGrowth));
     return null;
   }
 
   adopt(message: Publication, isLive = true): void {
-    this.#put(message, null, isLive);
+    this.#put(message.topic.name, message, null, isLive);
   }
 
-  #put(message: Publication, limits: RetainedLimits | null, isLive = true): RetainedRefusal | null {
-    const parts = message.topic.name.split("/");
+  #put(topic: TopicName, message: HeldMessage, limits: RetainedLimits | null, isLive = true): RetainedRefusal | null {
+    const parts = topic.split("/");
     const path = this.#pathOf(parts);
     let level = path.at(-1) as Level;
     const missing = parts.length + 1 - path.length;
@@ -193,7 +298,7 @@ export class MemoryRetainedStore implements RetainedStore {
     const bytes = this.#bytes + memoryBytes(message) - memoryBytes(old) + missing * levelBytes;
     if (limits !== null && bytes > Math.max(limits.bytesMax, this.#restoredBytesMax)) return "too_many_bytes";
     for (let depth = path.length - 1; depth < parts.length; depth++) {
-      const child = makeLevel(ownText(parts[depth] as string, message.topic.name));
+      const child = makeLevel(ownText(parts[depth] as string, topic));
       addChild(level, child, makeTable);
       level = child;
     }
@@ -202,17 +307,17 @@ export class MemoryRetainedStore implements RetainedStore {
     this.#expiring += expires(message) - expires(old);
     if (old === null) this.#count++;
     this.#bytes = bytes;
-    this.#countForTenant(message.topic.name, old, message);
+    this.#countForTenant(topic, old, message);
     return null;
   }
 
-  #countForTenant(topic: TopicName, removed: Publication | null, added: Publication | null): void {
+  #countForTenant(topic: TopicName, removed: HeldMessage | null, added: HeldMessage | null): void {
     const tenant = tenantOf(topic);
     if (tenant === undefined || isReservedTopic(localName(topic))) return;
     if (isStateTopic(topic)) {
       const locked = new Map(this.lockedTenants);
       if (added === null) locked.delete(tenant);
-      else locked.set(tenant, added.payload.toString() === "deleting" ? "deleting" : "suspended");
+      else locked.set(tenant, unpacked(added, this.#slab).payload.toString() === "deleting" ? "deleting" : "suspended");
       this.lockedTenants = locked;
       return;
     }
@@ -236,6 +341,11 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   get(topic: TopicName): Publication | null {
+    const message = this.#find(topic);
+    return message === null ? null : unpacked(message, this.#slab);
+  }
+
+  #find(topic: TopicName): HeldMessage | null {
     let level: Level | null = this.#root;
     for (const part of topic.split("/")) {
       level = childOf(level, part);
@@ -265,7 +375,7 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   match(filter: TopicFilter): RetainedCursor {
-    return new LevelCursor(this.#root, filter.split("/"), false, this.#lastNumber);
+    return new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
   }
 
   page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage {
@@ -274,23 +384,25 @@ export class MemoryRetainedStore implements RetainedStore {
     for (let step = 0; step < pageStepsMax; step++) {
       const level = walk.next();
       if (level === null) return { messages, next: null };
-      if (level.message !== null && walk.matches) messages.push(level.message);
+      if (level.message !== null && walk.matches) messages.push(unpacked(level.message, this.#slab));
       if (messages.length === limit) break;
     }
     return { messages, next: walk.topic };
   }
 
   all(): RetainedCursor {
-    return new LevelCursor(this.#root, ["#"], true, this.#lastNumber);
+    return new LevelCursor(this.#root, null, this.#lastNumber, this.#slab);
   }
 
   sweep(now: number): (() => boolean) | null {
     if (this.#expiring === 0) return null;
-    const cursor = this.all();
+    const cursor = new LevelCursor(this.#root, null, this.#lastNumber, this.#slab);
     return () => {
       for (let visited = 0; visited < sweptPerStep && !cursor.done; visited++) {
-        const message = cursor.next(1);
-        if (message?.secondsLeft(now) !== 0) continue;
+        const held = cursor.nextHeld(1);
+        if (held === null || !(held instanceof PackedMessage ? held.isExpired(now) : held.secondsLeft(now) === 0))
+          continue;
+        const message = unpacked(held, this.#slab);
         this.delete(message.topic.name);
         this.#onExpired(message);
       }
@@ -306,12 +418,12 @@ interface Frame {
   readonly depth: number;
 }
 
-function memoryBytes(message: Publication | null): number {
+function memoryBytes(message: HeldMessage | null): number {
   return message === null ? 0 : message.storedBytes + messageMemoryBytes;
 }
 
 /** 1 for a message with an expiry interval, else 0. */
-function expires(message: Publication | null): number {
+function expires(message: HeldMessage | null): number {
   return message !== null && message.messageExpiryInterval >= 0 ? 1 : 0;
 }
 
@@ -325,13 +437,15 @@ class LevelCursor implements RetainedCursor {
    */
   #found: Level | null = null;
   readonly #lastNumber: number;
+  readonly #slab: MessageSlab;
   isNewer = false;
 
-  /** @param all also match topics that begin with `$` */
-  constructor(root: Level, parts: readonly string[], all: boolean, lastNumber: number) {
+  /** @param parts the levels of the filter; null matches all topics, including those that begin with `$` */
+  constructor(root: Level, parts: readonly string[] | null, lastNumber: number, slab: MessageSlab) {
     this.#lastNumber = lastNumber;
-    this.#parts = parts;
-    this.#all = all;
+    this.#parts = parts ?? ["#"];
+    this.#all = parts === null;
+    this.#slab = slab;
     this.#enter(root, 0);
   }
 
@@ -340,6 +454,12 @@ class LevelCursor implements RetainedCursor {
   }
 
   next(steps: number): Publication | null {
+    const message = this.nextHeld(steps);
+    return message === null ? null : unpacked(message, this.#slab);
+  }
+
+  /** Like {@link next}, without the cost of unpacking. */
+  nextHeld(steps: number): HeldMessage | null {
     for (let step = 0; step <= steps; step++) {
       const message = this.#found?.message ?? null;
       this.isNewer = (this.#found?.number ?? 0) > this.#lastNumber;
