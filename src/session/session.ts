@@ -412,7 +412,7 @@ export class Session implements Receiver {
    * @returns true if it stopped early to let other sessions run
    */
   pump(): boolean {
-    if (this.durable !== null) this.#outbox ??= new Outbox(true);
+    if (this.durable !== null && this.durable.messages > 0) this.#outbox ??= new Outbox(true);
     const { writer } = this;
     const outbox = this.#outbox;
     if (writer === null || outbox === null) return false;
@@ -572,12 +572,13 @@ export class Session implements Receiver {
     (this.#received ??= new ReceivedIds()).addBefore(packetId);
   }
 
-  /** Frees the memory of stored messages, except for the first `kept`, after the client has disconnected. */
+  /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
   evict(kept: number = offlineMessagesMax): void {
     if (this.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
     this.discardNewest();
     this.durable.evict(this.#outbox, kept);
+    if (this.#outbox.queued === 0) this.#outbox = null;
     this.accountQueuedBytes();
   }
 
@@ -705,8 +706,7 @@ export class Session implements Receiver {
     this.sent(result, publication);
     if (result === SendResult.sent) return;
     // [MQTT-3.1.2-25] A message that is too large for the client counts as delivered.
-    const outbox = this.#outbox as Outbox;
-    this.#finish(outbox, outbox.find(packetId));
+    if (this.#outbox !== null) this.#finish(this.#outbox, this.#outbox.find(packetId));
   }
 
   /** Updates the statistics with the result of sending a PUBLISH. */

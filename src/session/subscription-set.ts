@@ -82,7 +82,8 @@ export class SubscriptionSet {
       for (const each of this.#several) tables.add(each);
       this.#several = tables;
     }
-    if (Array.isArray(this.#several)) this.#several.push(subscription);
+    // `push` would reserve space for 16 more entries.
+    if (Array.isArray(this.#several)) this.#several = this.#several.toSpliced(this.#several.length, 0, subscription);
     else this.#several.add(subscription);
   }
 

@@ -199,3 +199,19 @@ describe("queues of persistent sessions", () => {
     assert.deepEqual(received, upTo(20));
   });
 });
+
+describe("an offline session", () => {
+  it("frees its empty outbox, and later messages still arrive in order", async () => {
+    using folder = testFolder();
+    await using broker = await DurableBroker.start(folder.path, 0, {});
+    await away(broker, ["drained", "waiting"]);
+    await publish(broker, 3, 10);
+    await drain(broker, "drained", 3);
+    await broker.stored();
+    await away(broker, ["drained"]);
+    assert.equal(broker.shard.sessions.get("drained")?.outbox, null);
+    await publish(broker, 2, 10);
+    assert.deepEqual(await drain(broker, "drained", 2), [0, 1]);
+    assert.deepEqual(await drain(broker, "waiting", 5), [0, 1, 2, 0, 1]);
+  });
+});
