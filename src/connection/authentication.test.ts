@@ -151,3 +151,17 @@ test("a broker that stops does not wait for verdicts", async () => {
   await broker.settled();
   assert.deepEqual([client.words(), client.closed, broker.shard.sessions.size], [[], true, 0]);
 });
+
+test("an authenticator that copies a request keeps the client's peer", async () => {
+  const copies: AuthenticationRequest[] = [];
+  await using broker = brokerWith({
+    authenticate(request) {
+      copies.push({ ...request });
+      return { kind: "accepted", userName: null };
+    },
+    close() {},
+  });
+  broker.stream().connect("c");
+  await broker.settled();
+  assert.equal(typeof copies[0]?.peer.address, "string");
+});

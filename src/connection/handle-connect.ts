@@ -1,5 +1,4 @@
 import { allowed, type AuthenticationRequest, type Permissions, type Verdict } from "../auth/mod.ts";
-import type { Peer } from "../base/mod.ts";
 import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
 import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
@@ -32,7 +31,7 @@ import {
   claimedClientId,
   withUserNameAsClientId,
 } from "./negotiate.ts";
-import { permissionsOf } from "./principal.ts";
+import { permissionsOf, withPeer } from "./principal.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { Hold } from "./state.ts";
 import { checkTenantQuotas, joinTenant, qualifiedTerms } from "./join-tenant.ts";
@@ -153,19 +152,15 @@ function* authenticate(
 ): PacketSteps<AuthenticationOutcome> {
   const { hooks } = connection.context.dependencies;
   const { authenticator, name: listener } = connection.listener;
-  const request: AuthenticationRequest = {
+  const request: AuthenticationRequest = withPeer(connection, {
     clientId,
     userName: packet.userName,
     password: packet.password,
-    // Computed lazily: few authenticators use it, and it would cost memory for every connection.
-    get peer(): Peer {
-      return connection.channel.peer;
-    },
     listener,
     tenant: connection.listener.tenant ?? connection.listener.certificateTenant?.(connection.channel.peer) ?? undefined,
     // Concurrent login attempts must not get more password checks than sequential ones.
     isWaiting: () => connection.phase === "connecting" && !isBanned(connection),
-  };
+  });
   const { authenticationMethod: method, authenticationData } = packet.properties;
   if (method !== undefined) {
     connection.enhanced = new EnhancedAuthentication(connection, method);
