@@ -32,6 +32,7 @@ function derive(measured: Measurement, unit: Workload["unit"]): Measurement {
   const seconds = measured["seconds"] ?? 0;
   const count = (unit === "connection" ? measured["connections"] : undefined) ?? measured["delivered"] ?? 0;
   const units = unit === "second" ? seconds : count;
+  if (measured["delivered"] === 0 && unit === "message") throw new Error("no message arrived: raise --seconds");
   const wakeups = measured["wakeups"];
   return {
     ...measured,

@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { findPeer, flashmqPeer, namedPeer, peers, type Peer } from "./peers.ts";
+import { asBuilt, findPeer, flashmqPeer, namedPeer, peers, type Peer } from "./peers.ts";
 import { selectWorkloads } from "./select-workloads.ts";
 import type { Workload } from "./workload.ts";
 
@@ -26,6 +26,7 @@ const usage = `npm run bench -- [options]
   --peer 'NAME=COMMAND'  add a broker by its command line; repeatable (see bench/README.md)
   --repeat N        runs per case; the median is reported (default 3)
   --seconds N       measured time of one run (default 3)
+  --built           run the build of Akasa (npm run build) instead of its sources, unless the sources are newer
   --no-record       do not append to bench/results.ndjson
   --list            list the workloads and exit
 `;
@@ -57,6 +58,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
       repeat: { type: "string", default: "3" },
       seconds: { type: "string", default: "3" },
       record: { type: "boolean", default: true },
+      built: { type: "boolean", default: false },
       list: { type: "boolean", default: false },
       help: { type: "boolean", default: false },
     },
@@ -70,7 +72,7 @@ export function readOptions(words: readonly string[]): BenchOptions | string {
   return {
     workloads: selectWorkloads(values.workloads),
     peers: [
-      ...values.peers.split(",").map(selectPeer),
+      ...values.peers.split(",").map((name) => (values.built ? asBuilt(selectPeer(name)) : selectPeer(name))),
       ...(values.flashmq === undefined ? [] : [flashmqPeer(values.flashmq)]),
       ...values.peer.map(namedPeer),
     ],

@@ -226,6 +226,11 @@ export function preloading(peer: Peer, file: string, flags: readonly string[] = 
   return { ...peer, command: peer.command.flatMap((word) => (word === "{node}" ? node : [word])) };
 }
 
+/** Makes a checkout of Akasa run its build, if the build is current. Other brokers are returned unchanged. */
+export function asBuilt(peer: Peer): Peer {
+  return { ...peer, command: peer.command.map((word) => word.replace(mainFile, "bin/akasa.js")) };
+}
+
 /** Akasa as users start it, for measuring startup: the build from `npm ci`, with a warm compile cache. */
 export function asInstalled(peer: Peer, checkout: string = join(import.meta.dirname, "..")): Peer {
   return {

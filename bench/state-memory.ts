@@ -4,7 +4,7 @@ import { type BrokerProcess, startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { askHeap, collectGarbage, reporting } from "./node-heap.ts";
 import { positive, selectPeer } from "./options.ts";
-import type { Peer } from "./peers.ts";
+import { asBuilt, type Peer } from "./peers.ts";
 import { memoryOf } from "./process-memory.ts";
 import { shortNumber } from "./report.ts";
 
@@ -52,7 +52,7 @@ async function run(workload: string, peer: Peer): Promise<void> {
   const count = positive(values.count ?? String(load["count"]), "count");
   // The default limits depend on the machine's memory.
   const config = `${peer.config}max_retained_bytes: ${2000 * count}\nmax_retained_messages: ${2 * count}\n`;
-  const broker = await startBroker(reporting({ ...peer, config }), { withMessages: true, onAllCores: true });
+  const broker = await startBroker(reporting({ ...asBuilt(peer), config }), { withMessages: true, onAllCores: true });
   try {
     const before = await sample(broker);
     await runGenerator({ workload, options: { ...load, count, port: broker.port } });

@@ -4,7 +4,7 @@ import { startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
 import { isFaulty, medianOf } from "./median.ts";
 import { positive, selectPeer } from "./options.ts";
-import { type Peer, peerFor, preloading } from "./peers.ts";
+import { asBuilt, type Peer, peerFor, preloading } from "./peers.ts";
 import { markdownTable } from "./readme-table.ts";
 import { shortNumber } from "./report.ts";
 import { selectWorkloads } from "./select-workloads.ts";
@@ -51,7 +51,7 @@ function threadTimes(pid: number): Map<string, ThreadTime> {
 }
 
 async function measureThreads(peer: Peer, load: Workload["options"]): Promise<Measurement> {
-  const broker = await startBroker(preloading(peer, "thread-names.ts"), { onAllCores: true });
+  const broker = await startBroker(preloading(asBuilt(peer), "thread-names.ts"), { onAllCores: true });
   try {
     const marks: Map<string, ThreadTime>[] = [];
     const measured = await runGenerator({

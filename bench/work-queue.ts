@@ -8,7 +8,7 @@ import { describeMachine } from "./machine.ts";
 import { measure } from "./measure.ts";
 import { isFaulty, medianOf } from "./median.ts";
 import { positive } from "./options.ts";
-import { durableAkasa, type Peer } from "./peers.ts";
+import { asBuilt, durableAkasa, type Peer } from "./peers.ts";
 import { formatOutcomes } from "./report.ts";
 import { appendResult } from "./results.ts";
 import type { Workload } from "./workload.ts";
@@ -80,7 +80,7 @@ function rabbitmq(epmdPort: number, distributionPort: number): Peer {
 
 async function run(other: Peer, options: { repeat: number; seconds: number; record: boolean }): Promise<void> {
   const { repeat, seconds, record } = options;
-  const plain = durableAkasa(1);
+  const plain = asBuilt(durableAkasa(1));
   const own = { ...plain, config: `${plain.config}queues: { jobs: { filter: 'bench/flow/#' } }\n` };
   const runs = new Map<Peer, Measurement[]>([own, other].map((peer) => [peer, []]));
   for (let round = 0; round < repeat; round++) {

@@ -15,7 +15,7 @@ static void publish_all(const struct options *options) {
                            .qos = 1,
                            .retain = true};
   load_start(&load, &plan);
-  loop_until(&load.done, plan.count, "acknowledged retained messages");
+  while (load.done < plan.count) loop_until(&load.done, load.done + 1, "acknowledged retained messages");
 }
 
 /* Only leaves the retained messages behind. */
