@@ -87,6 +87,7 @@ async function withCluster<T>(
       folder,
       logs: join(folder, "logs"),
       leaseSeconds: 3,
+      startSeconds: 240,
       asInstalled: true,
       firstStart: () => ({ main: resolve(checkout, "bin/akasa.js") }),
       ownEtcd: true,
