@@ -12,6 +12,7 @@ import { manifests } from "./helm.ts";
 import { akasa, NamespaceContainers } from "./namespace-containers.ts";
 
 interface ContainerSpec {
+  readonly name: string;
   readonly command?: readonly string[];
   readonly args?: readonly string[];
   readonly env: readonly { name: string; value?: string; valueFrom?: { fieldRef: { fieldPath: string } } }[] | null;
@@ -87,9 +88,9 @@ class Release {
     const spec = this.#podSpec("StatefulSet");
     for (const container of spec.initContainers ?? []) {
       const init = this.#run(spec, container, `mqtt-akasa-${pod}`, host);
-      await init.line(/waiting for/);
+      if (container.name === "wait-for-dns") await init.line(/waiting for/);
       this.#containers.setName(dnsName(pod), host);
-      await init.finished;
+      assert.equal((await init.finished).exitCode, 0);
     }
     const process = this.#run(spec, spec.containers[0], `mqtt-akasa-${pod}`, host);
     this.pods.set(pod, { host, process });

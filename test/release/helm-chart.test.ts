@@ -9,6 +9,7 @@ import { chartWithInstalled, manifests } from "./helm.ts";
 
 interface Resource {
   readonly kind: string;
+  readonly metadata: { readonly name: string };
   readonly data?: Readonly<Record<string, string>>;
   readonly spec: {
     readonly replicas: number;
@@ -17,10 +18,14 @@ interface Resource {
   };
 }
 
-/** The resources of a release with these values, by their kinds; the configuration is one that Akasa takes. */
+/** The resources of a release by kind, except for the rollout and the API key. Validates the configuration. */
 function rendered(values: object): ReadonlyMap<string, Resource> {
   const resources = parseAllDocuments(manifests(JSON.stringify(values))).map((document) => document.toJS() as Resource);
-  const byKind = new Map(resources.map((resource) => [resource.kind, resource]));
+  const byKind = new Map(
+    resources
+      .filter(({ metadata }) => !/-(?:rollout|strategy|api-key)$/.test(metadata.name))
+      .map((resource) => [resource.kind, resource]),
+  );
   const file = join(temporaryFolder("helm"), "akasa.yaml");
   writeFileSync(file, byKind.get("ConfigMap")?.data?.["akasa.yaml"] ?? "");
   loadConfig({ file, env: {} });
@@ -101,22 +106,43 @@ scenario("the Helm chart gives a broker with probes and a disruption budget, and
   return Promise.resolve();
 });
 
-/** Renders an upgrade of a release with three replicas. */
+/** Renders an upgrade of a release with three replicas, by default without the rollout job. */
 function upgrade(version: string, readyReplicas: number, values: object = {}): string {
   const metadata = { labels: { "app.kubernetes.io/version": version } };
   const chart = chartWithInstalled({ metadata, spec: { replicas: 3 }, status: { readyReplicas } });
-  return manifests(JSON.stringify({ replicas: 3, ...values }), chart);
+  return manifests(JSON.stringify({ replicas: 3, updateStrategy: { type: "RollingUpdate" }, ...values }), chart);
 }
 
-scenario("the Helm chart refuses a rollout while a pod is down, unless forced or all pods are down", () => {
-  upgrade("0.2.0", 3);
-  upgrade("0.2.0", 0);
-  upgrade("0.2.0", 2, { cluster: { allowDegradedUpgrade: true } });
-  assert.throws(() => upgrade("0.2.0", 2), /only 2 of 3 pods are ready/);
+scenario("the Helm chart leaves a degraded or 0.1.0 cluster to its rollout job", () => {
+  for (const version of ["0.1.0", "0.2.0"])
+    assert.match(upgrade(version, 2, { updateStrategy: {} }), /type: OnDelete[^]*post-upgrade,post-rollback/);
+  assert.doesNotMatch(upgrade("0.2.0", 3), /OnDelete|kind: Role/);
   return Promise.resolve();
 });
 
-scenario("the Helm chart upgrades a 0.1.0 cluster only by stopping it", () => {
+scenario("the Helm chart generates an API key, unless the values decide on access to the API", () => {
+  const hasKey = (values: object): boolean => manifests(JSON.stringify(values)).includes("mqtt-akasa-api-key");
+  assert.equal(hasKey({}), true);
+  assert.equal(hasKey({ config: { auth: { enable: false } } }), true);
+  assert.equal(hasKey({ apiKey: { enabled: false } }), false);
+  assert.equal(hasKey({ apiKey: { secret: "own" } }), false);
+  assert.equal(hasKey({ config: { listeners: { http: { keys_file: "/keys" } } } }), false);
+  assert.equal(hasKey({ env: { AKASA_LISTENERS_HTTP_KEYS_FILE: "/keys" } }), false);
+  return Promise.resolve();
+});
+
+scenario(
+  "without its rollout job, the Helm chart refuses a rollout while only some pods are down, unless forced",
+  () => {
+    upgrade("0.2.0", 3);
+    upgrade("0.2.0", 0);
+    upgrade("0.2.0", 2, { cluster: { allowDegradedUpgrade: true } });
+    assert.throws(() => upgrade("0.2.0", 2), /only 2 of 3 pods are ready/);
+    return Promise.resolve();
+  },
+);
+
+scenario("without its rollout job, the Helm chart upgrades a 0.1.0 cluster only by stopping it", () => {
   assert.match(upgrade("0.1.0", 3, { replicas: 0 }), /replicas: 0/);
   assert.throws(() => upgrade("0.1.0", 3), /upgrade with replicas=0 first/);
   return Promise.resolve();

@@ -17,7 +17,7 @@ cluster:
   tlsSecret: ""
   # The hook that adds and removes nodes before an upgrade or a rollback.
   resizeJob: true
-  # Lets `helm upgrade` proceed while some pods are not ready, although a rollout can then cost the quorum.
+  # With your own updateStrategy: lets `helm upgrade` proceed while some pods are not ready, which can cost the quorum.
   allowDegradedUpgrade: false
 
 # Creates a new cluster from a backup. No broker runs until you clear `claim` again.
@@ -26,7 +26,14 @@ restore:
   claim: ""
   path: akasa.ndjson
 
-# Replaces the StatefulSet's rolling update, for example with { type: OnDelete }.
+# An admin key for the HTTP API, unless config sets its own API accounts or data_dir.
+apiKey:
+  enabled: true
+  # A Secret whose entry `key` has at least 32 random characters. If empty, the chart generates NAME-api-key.
+  secret: ""
+
+# If empty, a hook job replaces the pods of a cluster, each only while all other pods are ready. A strategy such as
+# { type: RollingUpdate } disables that job.
 updateStrategy: {}
 
 # The content of akasa.yaml (docs/reference/config.md). Overrides the chart's settings: listeners, data directory

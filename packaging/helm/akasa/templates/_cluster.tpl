@@ -47,7 +47,10 @@
 {{- /* No client can connect until an operator adds a user. The dashboard is meant for kubectl port-forward. */}}
 {{- $config = merge $config (dict "auth" (dict "enable" true) "managed_files" true) }}
 {{- end }}
-{{- if or $config.managed_files .Values.config.managed_files }}
+{{- if include "akasa.apiKeySecret" . }}
+{{- $_ := set $config.listeners.http "keys_file" (include "akasa.keysFile" .) }}
+{{- end }}
+{{- if or $config.managed_files .Values.config.managed_files $config.listeners.http.keys_file }}
 {{- $_ := set $config.listeners.http "allow_plaintext" true }}
 {{- end }}
 {{- mergeOverwrite $config (deepCopy .Values.config) | toYaml }}

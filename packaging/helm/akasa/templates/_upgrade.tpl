@@ -1,3 +1,8 @@
+{{- /* Not empty if the rollout job replaces the pods, instead of Kubernetes. */}}
+{{- define "akasa.hasRolloutJob" -}}
+{{- if and (gt (int .Values.replicas) 1) (not .Values.updateStrategy) (not (.Values.restore).claim) }}true{{ end }}
+{{- end }}
+
 {{- /* Refuses an upgrade that would hang or cost the quorum. Finds nothing with `helm template`. */}}
 {{- define "akasa.checkUpgrade" -}}
 {{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "akasa.name" .) }}
@@ -7,7 +12,7 @@
 {{- if and $wanted (.Values.restore).claim }}
 {{- fail (printf "restore.claim needs a new release, and would stop this release: %s#restoring-a-backup" $help) }}
 {{- end }}
-{{- if and (gt $wanted 1) (int .Values.replicas) }}
+{{- if and (gt $wanted 1) (int .Values.replicas) (not (include "akasa.hasRolloutJob" .)) }}
 {{- if eq (dig "metadata" "labels" "app.kubernetes.io/version" "" $installed) "0.1.0" }}
 {{- fail (printf "a 0.1.0 cluster has no rolling upgrade; upgrade with replicas=0 first: %s#upgrading-from-chart-010" $help) }}
 {{- end }}

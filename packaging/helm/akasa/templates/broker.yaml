@@ -1,5 +1,6 @@
 {{- $name := include "akasa.name" . }}
 {{- $isCluster := include "akasa.isCluster" . }}
+{{- $keySecret := include "akasa.apiKeySecret" . }}
 {{- $node := include "akasa.node" (dict "root" . "pod" "$(POD_NAME)") }}
 {{- include "akasa.checkUpgrade" . }}
 apiVersion: apps/v1
@@ -16,11 +17,10 @@ spec:
   # A returning node takes its sessions back before the next pod stops.
   minReadySeconds: 10
   {{- end }}
-  {{- with .Values.updateStrategy }}
-  updateStrategy: {{- toYaml . | nindent 4 }}
+  {{- if include "akasa.hasRolloutJob" . }}
+  updateStrategy: { type: OnDelete, rollingUpdate: null }
   {{- else }}
-  # With the MaxUnavailableStatefulSet feature, a rollout waits for any pod that is down.
-  updateStrategy: { type: RollingUpdate, rollingUpdate: { partition: 0, maxUnavailable: 1 } }
+  updateStrategy: {{- .Values.updateStrategy | default (dict "type" "RollingUpdate") | toYaml | nindent 4 }}
   {{- end }}
   selector:
     matchLabels: {{- include "akasa.selector" . | nindent 6 }}
@@ -33,8 +33,10 @@ spec:
     spec:
       terminationGracePeriodSeconds: {{ include "akasa.graceSeconds" . }}
       {{- include "akasa.podSettings" . | nindent 6 }}
-      {{- if $isCluster }}
-      initContainers: {{- include "akasa.waitForDns" (dict "root" . "pod" "$(POD_NAME)") | nindent 8 }}
+      {{- if or $isCluster $keySecret }}
+      initContainers:
+        {{- if $isCluster }}{{ include "akasa.waitForDns" (dict "root" . "pod" "$(POD_NAME)") | nindent 8 }}{{ end }}
+        {{- if $keySecret }}{{ include "akasa.installApiKey" . | nindent 8 }}{{ end }}
       {{- end }}
       containers:
         - name: akasa
@@ -68,6 +70,9 @@ spec:
             {{- include "akasa.sharedMounts" . | nindent 12 }}
       volumes:
         - { name: config, configMap: { name: {{ $name }} } }
+        {{- with $keySecret }}
+        - { name: admin-api-key, secret: { secretName: {{ quote . }} } }
+        {{- end }}
         {{- include "akasa.sharedVolumes" . | nindent 8 }}
       {{- if .Values.affinity }}
       affinity: {{- toYaml .Values.affinity | nindent 8 }}
