@@ -109,6 +109,11 @@ export class EtcdProcess {
     killTimer.cancel();
   }
 
+  /** Ends etcd without letting it run again, even if it is paused. */
+  kill(): void {
+    this.#child.kill("SIGKILL");
+  }
+
   #onOutput(line: string): void {
     const { level, msg, error, "remote-addr": from } = readLine(line);
     const said = [msg, from, error].filter((part) => part !== undefined).join(": ");
