@@ -83,7 +83,7 @@ export interface ApiSchemas {
       readonly members: readonly {
         readonly url: string;
         readonly version: string | null;
-        readonly state: "healthy" | "stalled" | "learner" | "down";
+        readonly state: "healthy" | "stalled" | "learner" | "alarm" | "down";
       }[];
       readonly hasQuorum: boolean;
       readonly failuresTolerated: number;
@@ -107,6 +107,7 @@ export interface ApiSchemas {
   readonly ClusterRebalance: {
     readonly state: "none" | "running" | "finished" | "aborted";
     readonly plannedClients: number;
+    readonly disconnectedClients: number;
     readonly movedClients: number;
   };
   readonly ClusterAddresses: {

@@ -37,8 +37,8 @@ export interface EtcdMemberStatus {
   readonly url: string;
   /** Null if the member does not respond. */
   readonly version: string | null;
-  /** `stalled`: responds, but has no quorum or lags. `learner`: is new and does not vote yet. */
-  readonly state: "healthy" | "stalled" | "learner" | "down";
+  /** `stalled`: responds, but has no quorum or lags. `learner`: does not vote yet. `alarm`: etcd is corrupt. */
+  readonly state: "healthy" | "stalled" | "learner" | "alarm" | "down";
 }
 
 /** The status of the etcd that the nodes run. */
@@ -170,6 +170,8 @@ export interface RebalanceStatus {
   readonly state: "none" | "running" | "finished" | "aborted";
   /** Clients to disconnect; 0 until all nodes have counted their clients. */
   readonly plannedClients: number;
+  readonly disconnectedClients: number;
+  /** Clients that the nodes below the average have gained; at most `disconnectedClients`. */
   readonly movedClients: number;
 }
 

@@ -12,13 +12,14 @@ scenario(
     using clients = new DisposableStack();
     const nodes = new Map<string, number>();
     let moves = 0;
+    let followsReference = true;
     const follow = async (clientId: string, node: number): Promise<void> => {
       const { client } = await cluster.client(node, { clientId });
       clients.defer(() => void client.end(true));
       nodes.set(clientId, node);
       client.on("disconnect", ({ properties }) => {
         moves++;
-        void follow(clientId, site.mqtt.indexOf(properties?.serverReference ?? ""));
+        void follow(clientId, followsReference ? site.mqtt.indexOf(properties?.serverReference ?? "") : node);
       });
     };
     const expectCounts = (...counts: readonly number[]): Promise<void> =>
@@ -47,10 +48,20 @@ scenario(
       await cluster.command("drain", "--cancel");
       await expectReady();
       const since = performance.now();
-      assert.match(await cluster.command("rebalance", "--rate", "1"), /finished; clients moved: 4/);
+      assert.match(
+        await cluster.command("rebalance", "--rate", "1"),
+        /finished; clients moved: 4 of 4 disconnected\n$/,
+      );
       assert.ok(performance.now() - since >= 4000);
       await expectCounts(4, 4, 4);
       assert.equal(moves, 12 + 4);
+    });
+    await cluster.inTime(async () => {
+      // With 4, 4 and 6 clients, one client is disconnected. It ignores the reference, and returns to its node.
+      followsReference = false;
+      for (const clientId of ["extra-1", "extra-2"]) await follow(clientId, 2);
+      assert.match(await cluster.command("rebalance"), /moved: 0 of 1 disconnected\n.*Server Reference/);
+      await expectCounts(4, 4, 6);
     });
     await cluster.inTime(async () => {
       // The nodes that gave up clients still accept new clients, which take a minute to move at this rate.

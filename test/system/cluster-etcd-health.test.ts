@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { makeApiKey } from "../../src/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
-import { damageMember, memberFolderIn } from "../kit/etcd.ts";
+import { askEtcd, damageMember, memberFolderIn } from "../kit/etcd.ts";
 import { freePorts, run, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
 import { MqttJs } from "./mqttjs-client.ts";
@@ -49,6 +49,20 @@ scenario(
     await statusMatches(/survives 1 more failure[^]*(?:healthy +3\.\d+\.\d+[^]*){3}/);
     await using bystander = await eventually(() => MqttJs.connected(machines.endpointOf(2), 5, { keepalive: 0 }));
     await bystander.client.subscribeAsync("news", { qos: 1 });
+
+    const alarm = (action: string): Promise<void> =>
+      eventually(async () => {
+        const request = { action, alarm: "CORRUPT", memberID: "1" };
+        assert.match(
+          JSON.stringify(await askEtcd(site.machines[0] ?? { etcd: "" }, "maintenance/alarm", request)),
+          /header/,
+        );
+      });
+    await alarm("ACTIVATE");
+    await readinessMatches(0, /^503 .*CORRUPT alarm/);
+    await statusMatches(/ alarm [^]*CORRUPT alarm blocks all writes/);
+    await alarm("DEACTIVATE");
+    await readinessMatches(0, /^200/);
 
     // The node has used up its replacements, so the member stays damaged.
     await machines.end(1, "node", "SIGTERM");

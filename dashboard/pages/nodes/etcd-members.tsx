@@ -6,7 +6,7 @@ import { texts } from "./texts.ts";
 
 type Etcd = NonNullable<ApiSchemas["Cluster"]["etcd"]>;
 
-const tones = { healthy: "success", learner: "info", stalled: "warning", down: "danger" } as const;
+const tones = { healthy: "success", learner: "info", stalled: "warning", alarm: "danger", down: "danger" } as const;
 
 /** The etcd members, and how many more of them can fail. */
 export function EtcdMembers({ etcd: { members, hasQuorum, failuresTolerated } }: { etcd: Etcd }) {

@@ -56,7 +56,13 @@ export const texts = defineTexts({
       etcdMember: "See its log, and stop no other storage node. A damaged member is replaced automatically.",
     },
     etcdMembers: "etcd members",
-    etcdStates: { healthy: "Healthy", stalled: "Stalled", learner: "Catching up", down: "Down" },
+    etcdStates: {
+      healthy: "Healthy",
+      stalled: "Stalled",
+      learner: "Catching up",
+      alarm: "CORRUPT alarm",
+      down: "Down",
+    },
     tolerance: (count: number) =>
       count === 0
         ? "The cluster survives no further failure."
@@ -138,7 +144,7 @@ export const texts = defineTexts({
       etcdMember: "请查看其日志，且不要停止其他存储节点。损坏的成员会被自动替换。",
     },
     etcdMembers: "etcd 成员",
-    etcdStates: { healthy: "正常", stalled: "停滞", learner: "正在同步", down: "未运行" },
+    etcdStates: { healthy: "正常", stalled: "停滞", learner: "正在同步", alarm: "CORRUPT 告警", down: "未运行" },
     tolerance: (count) => (count === 0 ? "集群无法再承受任何故障。" : `集群还能承受 ${count} 个成员故障。`),
     quorumLost: "已失去法定人数。如果多数成员的数据已丢失，请停止所有节点并运行 akasa cluster recover。",
     etcdOutdated: "版本过旧，请运行 akasa cluster upgrade-etcd。",

@@ -176,7 +176,9 @@ function etcdAdvice({ members, hasQuorum, failuresTolerated }: EtcdResponse): st
   return advice;
 }
 
-function quorumAdvice({ nodes }: ClusterResponse): string {
+function quorumAdvice({ nodes, etcd }: ClusterResponse): string {
+  if (etcd?.members.some(({ state }) => state === "alarm") === true)
+    return "etcd: the CORRUPT alarm blocks all writes; see docs/reference/topics/cluster-etcd.md#the-corrupt-alarm";
   // A node that has not reached etcd yet knows no nodes, and its cluster may never have had a quorum.
   return `etcd: ${nodes.length === 0 ? "no quorum" : "quorum lost"}; start a majority of the etcd members`;
 }

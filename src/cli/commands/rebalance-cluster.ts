@@ -16,6 +16,10 @@ const outcomes: Readonly<Record<RebalanceResponse["state"], string>> = {
   aborted: "the rebalance was aborted, because a node has stopped, is draining, or runs an older version",
 };
 
+const shortfallAdvice =
+  "the other clients are still offline or have returned to a busy node; to move, a client must follow the Server " +
+  "Reference, know several addresses, or use a load balancer";
+
 /** `akasa cluster rebalance`: starts or cancels a rebalance of the whole cluster. */
 export async function rebalanceCluster(options: DrainOptions): Promise<void> {
   const { rate, cancel = false, wait, json = false } = options;
@@ -28,9 +32,11 @@ export async function rebalanceCluster(options: DrainOptions): Promise<void> {
     await pollDelay(pollMilliseconds);
     status = await ask();
   }
-  const { state, movedClients } = status;
+  const { state, movedClients, disconnectedClients } = status;
   const hasEnded = state === "finished" || state === "aborted";
-  const text = `${outcomes[state]}${hasEnded ? `; clients moved: ${movedClients}` : ""}`;
+  const counts = hasEnded ? `; clients moved: ${movedClients} of ${disconnectedClients} disconnected` : "";
+  const advice = state === "finished" && movedClients < disconnectedClients ? `\n${shortfallAdvice}` : "";
+  const text = `${outcomes[state]}${counts}${advice}`;
   if (state === "aborted" || (state === "none" && !cancel)) throw new CommandError(ExitCode.failure, text);
   process.stdout.write(`${json ? JSON.stringify(status) : text}\n`);
 }

@@ -89,6 +89,8 @@ export class ManagedEtcd {
   /** Not null while the local member is unhealthy, so that a rolling restart does not continue with the next node. */
   get obstacle(): Obstacle | null {
     if (this.#member === null || this.#state === "healthy") return null;
+    if (this.status?.members.some(({ state }) => state === "alarm") === true)
+      return { cause: "etcdMember", message: "etcd has raised its CORRUPT alarm, and rejects all writes" };
     return { cause: "etcdMember", message: problems[this.#state === "vacant" ? "replacing" : this.#state] };
   }
 

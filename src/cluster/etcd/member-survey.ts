@@ -46,13 +46,19 @@ export class MemberSurvey implements Disposable {
       this.#clients.get(url) ?? new EtcdClient({ ...this.#source.settings, urls: [url], clock: this.#clock });
     this.#clients.set(url, client);
     const [status, read] = await Promise.allSettled([
-      client.call("/v3/maintenance/status", {}) as Promise<{ readonly version?: string }>,
+      client.call("/v3/maintenance/status", {}) as Promise<{
+        readonly version?: string;
+        readonly errors?: readonly string[];
+      }>,
       isLearner ? null : client.call("/v3/kv/range", { key: encoded(paddingKey) }),
     ]);
     const version = status.status === "fulfilled" ? (status.value.version ?? null) : null;
     // The next probe then connects with the current credentials.
     if (version === null && read.status === "rejected" && this.#clients.get(url) === client) this.#forget(url);
     if (isLearner) return { url, version, state: "learner" };
+    // During this alarm, current versions still serve reads and renew leases.
+    if (status.status === "fulfilled" && status.value.errors?.some((error) => error.includes("CORRUPT")) === true)
+      return { url, version, state: "alarm" };
     return { url, version, state: read.status === "fulfilled" ? "healthy" : version === null ? "down" : "stalled" };
   }
 

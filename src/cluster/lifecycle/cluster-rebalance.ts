@@ -28,8 +28,18 @@ interface Report {
   readonly id: string;
   /** Connected clients when the node first saw the order. */
   readonly clients: number;
-  moved: number;
+  disconnected: number;
+  /** On a node below the average: the increase of its clients. */
+  gained: number;
   state: Exclude<RebalanceStatus["state"], "none">;
+}
+
+interface OwnProgress {
+  readonly report: Report;
+  /** Start of the current wait: for the reports of the other nodes, and later for their last clients. */
+  since: number;
+  /** The number of clients that the rate allows to disconnect now. */
+  credit: number;
 }
 
 interface Stored {
@@ -47,11 +57,13 @@ const idleMilliseconds = 1000;
 /** How long the nodes wait for all reports. A node of an earlier release never reports. */
 const reportMilliseconds = 30_000;
 
+/** How long a node waits for more clients after the last client was disconnected. */
+const arrivalMilliseconds = 10_000;
+
 /** This node's part of a rebalance. */
 export class ClusterRebalance {
   readonly #options: ClusterRebalanceOptions;
-  /** `credit` is the number of clients that the rate allows to move now. */
-  #own: { readonly report: Report; readonly since: number; credit: number } | null = null;
+  #own: OwnProgress | null = null;
   #steppedAt = -Infinity;
   #isStepping = false;
 
@@ -72,10 +84,13 @@ export class ClusterRebalance {
         await this.#put(orderKey, { id: randomToken(), clientsPerSecond, nodes });
       }
       const stored = await this.#read();
+      const total = (field: "disconnected" | "gained"): number =>
+        stored?.reports.reduce((sum, report) => sum + (report?.[field] ?? 0), 0) ?? 0;
       return {
         state: stored === null ? "none" : stateOf(stored, nodes),
         plannedClients: clientsIn(stored?.transfers ?? []),
-        movedClients: stored?.reports.reduce((sum, report) => sum + (report?.moved ?? 0), 0) ?? 0,
+        disconnectedClients: total("disconnected"),
+        movedClients: Math.min(total("disconnected"), total("gained")),
       };
     } catch (error) {
       if (!(error instanceof EtcdUnavailable || error instanceof EtcdError)) throw error;
@@ -106,17 +121,24 @@ export class ClusterRebalance {
     }
     const { order, transfers } = stored;
     if (this.#own?.report.id !== order.id) {
-      const report: Report = { id: order.id, clients: await this.#countClients(), moved: 0, state: "running" };
+      const report: Report = {
+        id: order.id,
+        clients: await this.#countClients(),
+        disconnected: 0,
+        gained: 0,
+        state: "running",
+      };
       this.#own = { report, since: clock.now(), credit: 0 };
     } else if (this.#own.report.state === "running") {
       const own = this.#own;
       const { report } = own;
       const isLate = transfers === null && clock.now() - own.since > reportMilliseconds;
       if (isLate || stateOf(stored, readyNodes(state)) === "aborted") report.state = "aborted";
+      else if (transfers?.some(({ to }) => to === position) === true) await this.#countArrivals(own, stored, position);
       else if (transfers !== null) {
         const outgoing = transfers.filter(({ from }) => from === position);
         own.credit += (seconds * order.clientsPerSecond * clientsIn(outgoing)) / (clientsIn(transfers) || 1);
-        const limit = report.moved + Math.floor(own.credit);
+        const limit = report.disconnected + Math.floor(own.credit);
         own.credit %= 1;
         let planned = 0;
         for (const { to, clients } of outgoing) {
@@ -124,22 +146,33 @@ export class ClusterRebalance {
           const addresses = state.nodes.get(order.nodes[to]?.index ?? -1)?.clientAddresses ?? {};
           await this.#move(report, Math.min(limit, planned), addresses);
         }
-        if (report.moved >= planned || (await this.#countClients()) === 0) report.state = "finished";
+        if (report.disconnected >= planned || (await this.#countClients()) === 0) report.state = "finished";
       }
-      if (report.state !== "running") logger.info("rebalance ended", { state: report.state, moved: report.moved });
+      if (report.state !== "running")
+        logger.info("rebalance ended", { state: report.state, disconnected: report.disconnected });
     }
     const { report } = this.#own;
     const isStored = JSON.stringify(report) === JSON.stringify(stored.reports[position]);
     if (!isStored) await this.#put(`${Prefix.rebalance}${index}`, report);
   }
 
-  /** Refers clients to one node until `report.moved` has reached `limit`. The fullest shard goes first. */
+  /** A disconnected client has moved only if it arrives: a client that knows one address returns to its node. */
+  async #countArrivals(own: OwnProgress, { transfers, reports }: Stored, position: number): Promise<void> {
+    const { report } = own;
+    const now = this.#options.clock.now();
+    const incoming = transfers?.filter(({ to }) => to === position) ?? [];
+    if (transfers?.some(({ from }) => reports[from]?.state === "running") === true) own.since = now;
+    report.gained = Math.max((await this.#countClients()) - report.clients, 0);
+    if (report.gained >= clientsIn(incoming) || now - own.since > arrivalMilliseconds) report.state = "finished";
+  }
+
+  /** Refers clients to one node until `report.disconnected` has reached `limit`. The fullest shard goes first. */
   async #move(report: Report, limit: number, addresses: Readonly<Record<string, string>>): Promise<void> {
-    if (report.moved >= limit) return;
+    if (report.disconnected >= limit) return;
     const references = Object.fromEntries(Object.entries(addresses).map(([name, address]) => [name, [address]]));
     for (const { shard } of (await this.#shards()).toSorted((one, other) => other.clients - one.clients)) {
-      const { moved } = await this.#call(shard, limit - report.moved, references);
-      report.moved += moved;
+      const { moved } = await this.#call(shard, limit - report.disconnected, references);
+      report.disconnected += moved;
     }
   }
 

@@ -52,8 +52,9 @@ const etcdStatus = Type.Object({
     Type.Object({
       url: Type.String({ description: "The client URL, or the peer URL of a member that has never started." }),
       version: orNull(Type.String(), { description: "Null if the member does not respond." }),
-      state: oneOf(["healthy", "stalled", "learner", "down"], {
-        description: "stalled: responds, but has no quorum or lags. learner: is new and does not vote yet.",
+      state: oneOf(["healthy", "stalled", "learner", "alarm", "down"], {
+        description:
+          "stalled: responds, but has no quorum or lags. learner: is new and does not vote yet. alarm: rejects writes because of the CORRUPT alarm.",
       }),
     }),
   ),
@@ -141,7 +142,10 @@ const ClusterRebalance = Type.Object(
     plannedClients: Type.Integer({
       description: "Clients to disconnect. 0 until all nodes have counted their clients.",
     }),
-    movedClients: Type.Integer({ description: "Clients that have been disconnected." }),
+    disconnectedClients: Type.Integer({ description: "Clients that have been disconnected." }),
+    movedClients: Type.Integer({
+      description: "Clients that the nodes below the average have gained; at most disconnectedClients.",
+    }),
   },
   { $id: "ClusterRebalance" },
 );
