@@ -5,33 +5,25 @@ import { ManualClock } from "../../base/mod.ts";
 import { EtcdClient } from "./etcd-client.ts";
 import { FrozenLeaderWatch } from "./frozen-leader.ts";
 
-/** Member 1 leads in term 5, and then stops responding on some paths. Another member reports `theirs`. */
-async function isFrozen(silentPaths: RegExp, theirs: object): Promise<boolean> {
+/** Polls three times for a member in term 5, whose process reports these context switches in turn. */
+async function isFrozen(termOfOthers: number, switches: (number | null)[]): Promise<boolean> {
   const clock = new ManualClock();
-  let requests = 0;
-  await using own = await startHttpServer(({ path }) => {
-    if (requests++ === 0 || !silentPaths.test(path))
-      return { body: JSON.stringify({ header: { member_id: "1" }, leader: "1", raftTerm: "5" }) };
-    clock.advance(1000);
-    return null;
-  });
-  await using other = await startHttpServer(() => ({ body: JSON.stringify(theirs) }));
+  await using own = await startHttpServer(() => ({ body: JSON.stringify({ raftTerm: "5" }) }));
+  await using other = await startHttpServer(() => ({ body: JSON.stringify({ raftTerm: `${termOfOthers}` }) }));
   const client = new EtcdClient({ urls: [own.url, other.url], clock, tls: null });
-  using watch = new FrozenLeaderWatch({ client, url: own.url, leaseSeconds: 3, clock });
-  assert.equal(await watch.isFrozen(), false);
+  using watch = new FrozenLeaderWatch({ client, url: own.url, readSwitches: () => switches.shift() ?? null, clock });
+  await watch.readTerm();
+  assert.deepEqual([await watch.isFrozen(), await watch.isFrozen()], [false, false]);
   return await watch.isFrozen();
 }
 
-test("a silent etcd leader counts as frozen once it has a successor", async () => {
-  assert.equal(await isFrozen(/./, { leader: "2", raftTerm: "6" }), true);
+test("a paused etcd member is restarted only if it has missed an election", async () => {
+  assert.equal(await isFrozen(6, [9, 9, 9, 9]), true);
+  assert.equal(await isFrozen(5, [9, 9, 9, 9]), false);
 });
 
-test("a silent etcd leader without a successor is not restarted", async () => {
-  assert.equal(await isFrozen(/./, { raftTerm: "6" }), false);
-  assert.equal(await isFrozen(/./, { leader: "1", raftTerm: "6" }), false);
-  assert.equal(await isFrozen(/./, { leader: "2", raftTerm: "4" }), false);
-});
-
-test("an etcd leader that waits only for its disk is not restarted", async () => {
-  assert.equal(await isFrozen(/status/, { leader: "2", raftTerm: "6" }), false);
+test("an etcd member that is slow, waits for a core, or has just resumed is not restarted", async () => {
+  assert.equal(await isFrozen(6, [8, 9, 9, 9]), false);
+  assert.equal(await isFrozen(6, [null, null, null, null]), false);
+  assert.equal(await isFrozen(6, [9, 9, 9, 10]), false);
 });

@@ -1,7 +1,7 @@
 // An etcd leader that resumes after a freeze finds all leases expired. It can revoke them before it learns of its
 // successor, which evicts healthy nodes: etcd 3.7 guards against a stalled disk, but not against a paused process.
+import { readdirSync, readFileSync } from "node:fs";
 import { type Clock, pause } from "../../base/mod.ts";
-import { HttpLimitError, sendHttpRequest } from "../../runtime/mod.ts";
 import { EtcdClient } from "./etcd-client.ts";
 
 /** Options of a {@link FrozenLeaderWatch}. */
@@ -10,76 +10,89 @@ export interface FrozenLeaderOptions {
   readonly client: EtcdClient;
   /** The client URL of the local member. */
   readonly url: string;
-  readonly leaseSeconds: number;
+  /** See {@link readContextSwitches}. */
+  readonly readSwitches: () => number | null;
   readonly clock: Clock;
 }
 
 interface RaftStatus {
-  readonly header?: { readonly member_id?: string };
-  readonly leader?: string;
   readonly raftTerm?: string;
 }
 
 const pollMilliseconds = 500;
 
-/** Detects that the local member has not responded while the other members elected a leader. */
+/** Polls without any activity after which a process is frozen. An idle etcd wakes up several times per poll. */
+const idlePollsMin = 2;
+
+/**
+ * How often the threads of a process have been scheduled. Null if a thread is running or waits for a core, or if the
+ * system does not report that number. Unlike a timeout, it does not mistake overload or a slow disk for a freeze.
+ */
+export function readContextSwitches(pid: number): number | null {
+  try {
+    const folder = `/proc/${pid}/task`;
+    const text = readdirSync(folder)
+      .map((thread) => readFileSync(`${folder}/${thread}/status`, "latin1"))
+      .join("");
+    if (/^State:\s+R/m.test(text)) return null;
+    return [...text.matchAll(/ctxt_switches:\s+(\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0) || null;
+  } catch {
+    return null;
+  }
+}
+
+/** Detects that the local member has not run at all while the other members elected a leader. */
 export class FrozenLeaderWatch implements Disposable {
   readonly #options: FrozenLeaderOptions;
   readonly #own: EtcdClient;
-  /** Two timeouts and a poll fit into the time that a lease has left when its renewal is due. */
-  readonly #timeoutMilliseconds: number;
   /** Null until the member has started. */
   #latest: RaftStatus | null = null;
+  #switches: number | null = null;
+  #idlePolls = 0;
 
   constructor(options: FrozenLeaderOptions) {
     this.#options = options;
     this.#own = new EtcdClient({ ...options.client.settings, urls: [options.url], clock: options.clock });
-    this.#timeoutMilliseconds = (options.leaseSeconds * 1000) / 4;
   }
 
-  /** Polls until the member is frozen, or the watch is disposed. Never rejects. */
-  async run(onFrozen: () => void): Promise<void> {
-    while (!this.#own.isClosed) {
-      if ((await this.isFrozen()) && !this.#own.isClosed) return onFrozen();
-      await pause(this.#options.clock, pollMilliseconds);
-    }
+  /** Polls until the watch is disposed. Two loops, because a request to a frozen member blocks until its timeout. */
+  start(onFrozen: () => void): void {
+    void this.#repeat(() => this.readTerm());
+    void this.#repeat(async () => {
+      if (!(await this.isFrozen()) || this.#own.isClosed) return;
+      this.#own.close();
+      onFrozen();
+    });
   }
 
-  /** Checks once. A follower counts too, because it may have become the leader since its latest response. */
+  /** Records the latest election that the member knows. */
+  async readTerm(): Promise<void> {
+    this.#latest = (await statusOf(this.#own)) ?? this.#latest;
+  }
+
+  /** Polls once. A follower counts too, because it may have become the leader since its latest response. */
   async isFrozen(): Promise<boolean> {
-    const status = await this.#statusOf(this.#own);
-    this.#latest = status ?? this.#latest;
-    if (status !== null || this.#latest === null || this.#own.isClosed) return false;
-    const { header, raftTerm } = this.#latest;
-    if (!(await this.#isSilent())) return false;
-    const { client, url, clock } = this.#options;
+    const { client, url, readSwitches, clock } = this.#options;
+    const switches = readSwitches();
+    this.#idlePolls = switches !== null && switches === this.#switches ? this.#idlePolls + 1 : 0;
+    this.#switches = switches;
+    if (this.#idlePolls < idlePollsMin || this.#latest === null) return false;
     const urls = client.settings.urls.filter((each) => each !== url);
     const others = new EtcdClient({ ...client.settings, urls, clock });
-    const theirs = await this.#statusOf(others);
+    const theirs = await statusOf(others);
     others.close();
-    const hasOtherLeader = theirs?.leader !== undefined && theirs.leader !== header?.member_id;
-    return hasOtherLeader && Number(theirs.raftTerm) > Number(raftTerm);
+    return Number(theirs?.raftTerm) > Number(this.#latest.raftTerm) && readSwitches() === switches;
   }
 
   [Symbol.dispose](): void {
     this.#own.close();
   }
 
-  #statusOf(client: EtcdClient): Promise<RaftStatus | null> {
-    const status = client.call("/v3/maintenance/status", {}, this.#timeoutMilliseconds) as Promise<RaftStatus>;
-    return status.catch(() => null);
+  async #repeat(poll: () => Promise<void>): Promise<void> {
+    for (; !this.#own.isClosed; await pause(this.#options.clock, pollMilliseconds)) await poll();
   }
+}
 
-  /** The status also waits for a slow disk or a defragmentation. The response to an unknown path does not. */
-  #isSilent(): Promise<boolean> {
-    const { client, url, clock } = this.#options;
-    return sendHttpRequest({
-      url: new URL("/akasa-probe", url),
-      connection: { ...client.settings.tls, agent: false },
-      timeout: { clock, milliseconds: this.#timeoutMilliseconds },
-    }).then(
-      () => false,
-      (error: unknown) => error instanceof HttpLimitError,
-    );
-  }
+function statusOf(client: EtcdClient): Promise<RaftStatus | null> {
+  return (client.call("/v3/maintenance/status", {}) as Promise<RaftStatus>).catch(() => null);
 }

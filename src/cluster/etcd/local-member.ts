@@ -4,7 +4,7 @@ import { RestartBackoff } from "../../runtime/mod.ts";
 import { recordDataVersion } from "./data-version.ts";
 import { EtcdProcess, type MemberSettings } from "./etcd-process.ts";
 import { oldestMinor } from "./etcd-programs.ts";
-import { FrozenLeaderWatch } from "./frozen-leader.ts";
+import { FrozenLeaderWatch, readContextSwitches } from "./frozen-leader.ts";
 import { hasMemberData } from "./member-config.ts";
 import { isDataFailure } from "./member-damage.ts";
 import { type MemberOptions, programForRestart } from "./member-startup.ts";
@@ -80,9 +80,9 @@ export class LocalMember {
     if (this.#isStopped) return "stopped";
     this.#process = new EtcdProcess(this.settings, { clock, logger });
     logger.info("local etcd member started", { url: client, version: program.version, pid: this.#process.pid ?? 0 });
-    const leaseSeconds = this.#options.config.cluster.lease_seconds;
-    using watch = new FrozenLeaderWatch({ client: this.#options.client, url: client, leaseSeconds, clock });
-    void watch.run(() => {
+    const readSwitches = (): number | null => readContextSwitches(this.#process?.pid ?? 0);
+    using watch = new FrozenLeaderWatch({ client: this.#options.client, url: client, readSwitches, clock });
+    watch.start(() => {
       if (this.#isStopped) return;
       logger.warn("local etcd member is frozen and has missed a leader election; killing it");
       this.#process?.kill();
