@@ -117,7 +117,30 @@ interface DestinationFields {
 }
 
 /** A stream. Its messages and cursors have their own lines. */
-export interface StreamLine extends Omit<StreamDefinition, "filter">, DestinationFields {}
+export interface StreamLine extends Omit<StreamDefinition, "filter">, DestinationFields {
+  /** Present if the stream has had a limit per topic, so that its other limits do not count erased offsets. */
+  readonly wasCompacted?: true;
+}
+
+/** Offsets of a stream whose messages were purged or superseded. */
+export interface ErasedLine {
+  readonly kind: "erased";
+  readonly stream: string;
+  readonly offset: number;
+  readonly count: number;
+}
+
+/** A consumer group. */
+export interface GroupLine {
+  readonly kind: "consumer-group";
+  readonly stream: string;
+  readonly name: string;
+  readonly filter: string | null;
+  /** The group has finished all messages before this offset, except those in `pending`. */
+  readonly nextOffset: number;
+  readonly pending: readonly (readonly [offset: number, topic: string])[];
+  readonly totals: QueueTotals;
+}
 
 /** A queue. Its messages and dead letters have their own lines. */
 export interface QueueLine extends Omit<QueueDefinition, "filter">, DestinationFields {
@@ -152,6 +175,8 @@ export interface CursorLine {
   readonly filter: string;
   /** The client has acknowledged all messages before this offset. */
   readonly offset: number;
+  /** Before this offset, the client gets only the last message of each topic. */
+  readonly latestBefore?: number;
 }
 
 export interface QueueMessageLine {
@@ -178,6 +203,8 @@ export interface DeadLetterLine extends Omit<QueueMessageLine, "kind"> {
 export type DestinationLine =
   | StreamLine
   | StreamMessageLine
+  | ErasedLine
+  | GroupLine
   | CursorLine
   | QueueLine
   | QueueMessageLine
@@ -339,7 +366,30 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
   ),
   retained: Type.Object({ kind: Type.String(), message }, exact),
   delayed: Type.Object({ kind: Type.String(), due: count, message }, exact),
-  stream: Type.Object({ ...destinationFields, ageSecondsMax: orNull(rangeOf(streamKeys.max_age_seconds)) }, exact),
+  stream: Type.Object(
+    {
+      ...destinationFields,
+      ageSecondsMax: orNull(rangeOf(streamKeys.max_age_seconds)),
+      messagesPerTopicMax: Type.Optional(rangeOf(streamKeys.max_messages_per_topic)),
+      orderBy: Type.Optional(Type.String({ pattern: streamKeys.order_by.pattern })),
+      ackTimeoutSeconds: Type.Optional(rangeOf(streamKeys.ack_timeout_seconds)),
+      wasCompacted: Type.Optional(Type.Literal(true)),
+    },
+    exact,
+  ),
+  erased: Type.Object({ kind: Type.String(), stream: Type.String(), offset, count: offset }, exact),
+  "consumer-group": Type.Object(
+    {
+      kind: Type.String(),
+      stream: Type.String(),
+      name: Type.String(),
+      filter: orNull(Type.String()),
+      nextOffset: offset,
+      pending: Type.Array(Type.Tuple([offset, Type.String()])),
+      totals: Type.Object({ acknowledged: count, redelivered: count, expired: count }, exact),
+    },
+    exact,
+  ),
   "stream-message": Type.Object(
     {
       kind: Type.String(),
@@ -352,7 +402,14 @@ const schemas: { readonly [Kind in ArchiveLine["kind"]]: ReturnType<typeof Type.
     exact,
   ),
   cursor: Type.Object(
-    { kind: Type.String(), stream: Type.String(), clientId, filter: Type.String({ minLength: 1 }), offset },
+    {
+      kind: Type.String(),
+      stream: Type.String(),
+      clientId,
+      filter: Type.String({ minLength: 1 }),
+      offset,
+      latestBefore: Type.Optional(offset),
+    },
     exact,
   ),
   queue: Type.Object(

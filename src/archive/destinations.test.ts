@@ -81,6 +81,20 @@ describe("an archive with streams and queues", () => {
       job(2, 1),
       { ...job(4, 3), kind: "dead-letter", failure: "timeout", failedAt: time + 1 },
       job(5),
+      { ...stream, name: "sparse", orderBy: "levels:0", wasCompacted: true, messagesMax: 2 },
+      { ...record(0), stream: "sparse" },
+      { kind: "erased", stream: "sparse", offset: 1, count: 9990 },
+      { ...record(9991), stream: "sparse" },
+      { kind: "erased", stream: "sparse", offset: 9992, count: 8 },
+      {
+        kind: "consumer-group",
+        stream: "s",
+        name: "g",
+        filter: "a/#",
+        nextOffset: 7,
+        pending: [[5, "a"]],
+        totals: queue.totals,
+      },
     ];
     const folder = newFolder();
     await importInto(folder, lines);

@@ -1,8 +1,8 @@
 import { LastTopic, type LocalJournal, type ReadStreams, readMessage, timestampAt } from "../store/mod.ts";
-import type { ClockStepLine, DestinationLine } from "./archive-line.ts";
+import type { ClockStepLine, DestinationLine, ErasedLine } from "./archive-line.ts";
 import { type MessageLine, messageToLine } from "./message-line.ts";
 import type { MissingMessages } from "./missing-messages.ts";
-import { type FoundDestination, queueEntries, readDestinations, streamPages } from "./read-destinations.ts";
+import { type FoundDestination, queueEntries, readDestinations, readGroups, streamPages } from "./read-destinations.ts";
 
 /** What the export of streams and queues needs from the rest of the export. */
 export interface DestinationExport {
@@ -39,7 +39,9 @@ export async function* destinationLines(
     const { definition, next: nextOffset, queue } = found;
     if (definition.kind === "stream") {
       const { wantedLimits: _, ...settings } = definition;
-      yield [{ ...settings, source: found.source, nextOffset }];
+      const extent = await source.read({ kind: "extent", id: found.id });
+      const wasCompacted = extent?.isCompacted === true && settings.messagesPerTopicMax === undefined;
+      yield [{ ...settings, source: found.source, nextOffset, ...(wasCompacted && { wasCompacted }) }];
       yield* streamLines(found, source);
     } else {
       const { acknowledged = 0, redelivered = 0, expired = 0 } = queue ?? {};
@@ -47,6 +49,7 @@ export async function* destinationLines(
       yield* queueLines(found, source);
     }
   }
+  yield* groupLines(all, source);
   if (all.length === 0 || steps.every(({ shift }) => shift === today)) return;
   yield steps.map(({ from, shift, floors = {} }): ClockStepLine => ({
     kind: "clock-step",
@@ -59,31 +62,58 @@ export async function* destinationLines(
 async function* streamLines(found: FoundDestination, source: Source): AsyncGenerator<readonly DestinationLine[]> {
   const stream = found.definition.name;
   const gaps = { messages: 0, firstOffset: 0, lastOffset: 0 };
-  for await (const { start, lost, bytes, bounds, timestamps } of streamPages(source.read, found)) {
+  for await (const { start, lost, bytes, bounds, timestamps, sparse } of streamPages(source.read, found)) {
     if (lost > 0) {
       if (gaps.messages === 0) gaps.firstOffset = start - lost;
       gaps.lastOffset = start - 1;
       gaps.messages += lost;
     }
-    yield Array.from(timestamps, (stored, index) => {
+    let next = start;
+    const erasedBefore = (end: number): ErasedLine[] =>
+      end > next ? [{ kind: "erased", stream, offset: next, count: end - next }] : [];
+    const lines: DestinationLine[] = [];
+    for (const [index, stored] of timestamps.entries()) {
+      const offset = sparse?.offsets[index] ?? next;
       const { timestamp, shift } = source.timeOf(stored, found.id);
       const message = source.messageOf(bytes.subarray(bounds[index * 2], bounds[index * 2 + 1]));
-      return {
+      lines.push(...erasedBefore(offset), {
         kind: "stream-message",
         stream,
-        offset: start + index,
+        offset,
         timestamp,
         ...(shift === 0 ? {} : { clockShift: shift }),
         message: { ...message, arrived: Math.max(0, timestamp - (stored - message.arrived)) },
-      };
-    });
+      });
+      next = offset + 1;
+    }
+    yield [...lines, ...erasedBefore(sparse?.end ?? next)];
   }
   if (gaps.messages > 0) source.onMissing({ from: "stream", name: stream, ...gaps });
   const { cursors } = await source.read({ kind: "cursorsOfStream", id: found.id, limit: Infinity });
-  yield cursors.flatMap(({ session, filter, offset }) => {
+  yield cursors.flatMap(({ session, filter, offset, latestBefore }) => {
     const clientId = source.clientIdOf(session);
-    return clientId === null ? [] : [{ kind: "cursor", stream, clientId, filter, offset }];
+    return clientId === null
+      ? []
+      : [{ kind: "cursor", stream, clientId, filter, offset, ...(latestBefore !== undefined && { latestBefore }) }];
   });
+}
+
+async function* groupLines(
+  all: readonly FoundDestination[],
+  source: Source,
+): AsyncGenerator<readonly DestinationLine[]> {
+  for (const { id, group, next: nextOffset, queue } of await readGroups(source.read)) {
+    const stream = all.find((found) => found.id === group.stream)?.definition.name;
+    if (stream === undefined || queue === null) continue;
+    const pending: [number, string][] = [];
+    for await (const { offset, message } of queueEntries(source.read, id)) {
+      if (message !== null) pending.push([offset, source.messageOf(message).topic]);
+    }
+    const { acknowledged, redelivered, expired } = queue;
+    yield [
+      { kind: "consumer-group", ...group, stream, nextOffset, pending, totals: { acknowledged, redelivered, expired } },
+    ];
+  }
 }
 
 async function* queueLines(found: FoundDestination, source: Source): AsyncGenerator<readonly DestinationLine[]> {

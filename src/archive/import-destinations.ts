@@ -5,7 +5,14 @@ import {
   destinationNameProblem,
   destinationsMax,
 } from "../config/mod.ts";
-import { localName, tenantOf, type TopicFilter } from "../protocol/mod.ts";
+import {
+  groupLimits,
+  isStoredTopicName,
+  isTopicFilter,
+  localName,
+  tenantOf,
+  type TopicFilter,
+} from "../protocol/mod.ts";
 import {
   type ClockStep,
   clockStepsMax,
@@ -18,6 +25,8 @@ import type {
   CursorLine,
   DeadLetterLine,
   DestinationLine,
+  ErasedLine,
+  GroupLine,
   QueueLine,
   QueueMessageLine,
   StreamLine,
@@ -53,6 +62,7 @@ export class DestinationImporter {
   readonly #sessionOf: (clientId: string) => number;
   readonly #known = { stream: new Map<string, Imported>(), queue: new Map<string, Imported>() };
   readonly #steps: ClockStep[] = [];
+  readonly #groups: Pick<GroupLine, "stream" | "name" | "filter">[] = [];
 
   /** @param sessionOf returns the number of an imported session, or throws */
   constructor(log: EventLog, counts: DestinationCounts, sessionOf: (clientId: string) => number) {
@@ -68,6 +78,10 @@ export class DestinationImporter {
         return this.#define(line);
       case "stream-message":
         return this.#streamMessage(line);
+      case "erased":
+        return this.#erased(line);
+      case "consumer-group":
+        return this.#group(line);
       case "cursor":
         return this.#cursor(line);
       case "queue-message":
@@ -97,13 +111,57 @@ export class DestinationImporter {
     const { kind, name } = line;
     const definition = definitionOf(line);
     if (this.#known[kind].has(name)) throw new Error(`duplicate ${kind} "${name}"`);
-    // An empty store assigns identifiers from 1 on.
-    const id = this.#known.stream.size + this.#known.queue.size + 1;
-    if (id > destinationsMax) throw new Error(`expected at most ${destinationsMax} streams and queues`);
+    const id = this.#nextId;
+    if (id - this.#groups.length > destinationsMax)
+      throw new Error(`expected at most ${destinationsMax} streams and queues`);
     this.#known[kind].set(name, { id, end: line.nextOffset, next: 0, timestamp: 0 });
+    if (definition.kind === "stream" && "wasCompacted" in line)
+      this.#record({ kind: "define", definition: { ...definition, messagesPerTopicMax: 1 } });
     this.#record({ kind: "define", definition, ...declarations[line.source] });
     if (line.kind === "queue") this.#record({ kind: "totals", id, totals: line.totals });
     this.#counts[kind === "stream" ? "streams" : "queues"]++;
+  }
+
+  /** An empty store assigns identifiers from 1 on. */
+  get #nextId(): number {
+    return this.#known.stream.size + this.#known.queue.size + this.#groups.length + 1;
+  }
+
+  #erased({ stream: name, offset, count }: ErasedLine): void {
+    const stream = this.#find("stream", name);
+    const { id, next, end } = stream;
+    if (offset < next || offset + count > end) throw new Error(`expected erased offsets from ${next} to ${end - 1}`);
+    if (offset > next) this.#record({ kind: "advance", id, offset, timestamp: 0 });
+    this.#record({ kind: "gap", id, count });
+    stream.next = offset + count;
+  }
+
+  #group({ stream, name, filter, nextOffset, pending, totals }: GroupLine): void {
+    const { id: streamId, end } = this.#find("stream", stream);
+    const tenant = tenantOf(stream);
+    const ofName = destinationNameProblem(name);
+    if (ofName !== null) throw new Error(`invalid consumer group name: ${ofName}`);
+    if (filter !== null && (!isTopicFilter(filter) || tenantOf(filter) !== tenant))
+      throw new Error("invalid consumer group filter");
+    if (nextOffset > end) throw new Error(`offset ${nextOffset} is above nextOffset, ${end}`);
+    const owned = this.#groups.filter((other) =>
+      tenant === undefined ? other.stream === stream : tenantOf(other.stream) === tenant,
+    );
+    if (owned.some((other) => other.stream === stream && other.name === name && other.filter === filter))
+      throw new Error(`duplicate consumer group "${name}"`);
+    if (owned.length >= groupLimits.perOwner || this.#groups.length >= groupLimits.total)
+      throw new Error("too many consumer groups");
+    const references = pending.map(([offset, topic], index) => {
+      if (offset >= (pending[index + 1]?.[0] ?? nextOffset))
+        throw new Error("expected ascending offsets below nextOffset");
+      if (!isStoredTopicName(topic)) throw new Error("invalid topic of a pending message");
+      return [offset, topic] as const;
+    });
+    const id = this.#nextId;
+    this.#groups.push({ stream, name, filter });
+    this.#record({ kind: "group", group: { stream: streamId, name, filter }, offset: 0 });
+    this.#record({ kind: "fill", id, from: 0, to: nextOffset, references, lost: 0 });
+    this.#record({ kind: "totals", id, totals });
   }
 
   #streamMessage(line: StreamMessageLine): void {
@@ -143,10 +201,20 @@ export class DestinationImporter {
     target.timestamp = timestamp;
   }
 
-  #cursor({ stream, clientId, filter, offset }: CursorLine): void {
+  #cursor({ stream, clientId, filter, offset, latestBefore }: CursorLine): void {
     const { id, end } = this.#find("stream", stream);
     if (offset > end) throw new Error(`offset ${offset} is above nextOffset, ${end}`);
-    this.#record({ kind: "cursor", cursor: { id, session: this.#sessionOf(clientId), filter, clientId, offset } });
+    this.#record({
+      kind: "cursor",
+      cursor: {
+        id,
+        session: this.#sessionOf(clientId),
+        filter,
+        clientId,
+        offset,
+        ...(latestBefore !== undefined && { latestBefore: Math.min(latestBefore, end) }),
+      },
+    });
   }
 
   #find(kind: "stream" | "queue", name: string): Imported {
@@ -180,7 +248,10 @@ function definitionOf(line: StreamLine | QueueLine): DestinationDefinition {
   }
   const extras = line.extraFilters === undefined ? {} : { extraFilters: line.extraFilters };
   const common = { name, filter: line.filter as TopicFilter, ...extras, messagesMax, bytesMax };
-  if (line.kind === "stream") return { kind: "stream", ...common, ageSecondsMax: line.ageSecondsMax };
+  if (line.kind === "stream") {
+    const { source: _source, nextOffset: _nextOffset, wasCompacted: _wasCompacted, ...settings } = line;
+    return { ...settings, ...common };
+  }
   const { source: _source, nextOffset: _nextOffset, totals: _totals, ...settings } = line;
   return { ...settings, ...common };
 }

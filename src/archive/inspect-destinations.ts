@@ -45,9 +45,9 @@ export async function summarizeDestinations(
     const corruptMessages = verifies ? await countCorrupt(read, found, onProgress) : null;
     const common = { name: definition.name, filter: definition.filter, source, nextOffset, corruptMessages };
     if (queue === null) {
-      const { first = nextOffset, bytes = 0 } = (await read({ kind: "extent", id })) ?? {};
+      const { first = nextOffset, bytes = 0, erased = 0 } = (await read({ kind: "extent", id })) ?? {};
       const { count } = await read({ kind: "cursorsOfStream", id, limit: 0 });
-      streams.push({ ...common, messages: nextOffset - first, bytes, firstOffset: first, cursors: count });
+      streams.push({ ...common, messages: nextOffset - first - erased, bytes, firstOffset: first, cursors: count });
     } else {
       const { messages, bytes, deadLetters, deadLetterBytes } = queue;
       queues.push({ ...common, messages, bytes, deadLetters, deadLetterBytes });

@@ -3,6 +3,7 @@ import type {
   AvailableMessage,
   Destination,
   DestinationStatus,
+  GroupIdentity,
   QueueDeadLetter,
   QueuePage,
   ReadStreams,
@@ -19,6 +20,19 @@ const messagesPerPage = 1000;
 
 /** Returns all streams and queues, oldest first. */
 export async function readDestinations(read: ReadStreams): Promise<FoundDestination[]> {
+  return (await readAll(read)).filter(({ definition }) => !("group" in definition));
+}
+
+/** Returns the windows of all consumer groups. */
+export async function readGroups(read: ReadStreams): Promise<(FoundDestination & { readonly group: GroupIdentity })[]> {
+  return (await readAll(read)).flatMap((found) =>
+    found.definition.kind === "queue" && found.definition.group !== undefined
+      ? [{ ...found, group: found.definition.group }]
+      : [],
+  );
+}
+
+async function readAll(read: ReadStreams): Promise<FoundDestination[]> {
   const { destinations, statuses } = await read({ kind: "watch", after: -1 });
   const byId = new Map(statuses.map((status) => [status.id, status]));
   return (destinations ?? []).map(({ id, definition, declaredBy }) => ({
@@ -35,7 +49,7 @@ export async function* streamPages(read: ReadStreams, { id, next }: FoundDestina
     const page = await read({ kind: "read", id, from, filter: null });
     if (page === null) return;
     yield page;
-    from = page.start + page.timestamps.length;
+    from = page.sparse?.end ?? page.start + page.timestamps.length;
   }
 }
 

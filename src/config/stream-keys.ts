@@ -41,6 +41,27 @@ export const streamKeys = {
     default: null,
     description: "Number of messages beyond which the oldest are deleted. null: no limit.",
   },
+  max_messages_per_topic: {
+    type: ["integer", "null"],
+    minimum: 1,
+    maximum: 10_000,
+    default: null,
+    description: "Only this many of each topic's newest messages are kept. null: no limit.",
+  },
+  order_by: {
+    type: "string",
+    pattern: "^(?:topic|levels:[0-9]{1,3}(?:,[0-9]{1,3}){0,15})$",
+    default: "topic",
+    description: "The key that consumer groups keep in order: topic, or levels:1,2 (from 0).",
+  },
+  ack_timeout_seconds: {
+    type: "integer",
+    minimum: 1,
+    maximum: 604_800,
+    default: 60,
+    unit: "seconds",
+    description: "Time for a member of a consumer group to acknowledge a message before it is redelivered.",
+  },
 } as const;
 
 /** The keys of a queue. */
@@ -137,7 +158,13 @@ interface Limited {
 
 /** A stream or queue in the form that the store keeps. Its name and filter are qualified with its tenant. */
 export type DeclaredDestination =
-  | (Limited & { readonly kind: "stream"; readonly ageSecondsMax: number | null })
+  | (Limited & {
+      readonly kind: "stream";
+      readonly ageSecondsMax: number | null;
+      readonly messagesPerTopicMax?: number;
+      readonly orderBy?: string;
+      readonly ackTimeoutSeconds?: number;
+    })
   | (Limited & {
       readonly kind: "queue";
       readonly attemptsMax: number;
@@ -213,16 +240,27 @@ export function destinationFilters<Filter>(definition: {
 }
 
 /** Converts valid settings. */
-export function streamDefinition(name: DestinationName, settings: StreamConfig): DeclaredDestination {
+export function streamDefinition(
+  name: DestinationName,
+  settings: StreamConfig,
+): DeclaredDestination & { readonly kind: "stream" } {
   const { max_messages: messagesMax = null, max_bytes: bytesMax = null, max_age_seconds = null } = settings;
-  return { kind: "stream", ...namesOf(name, settings), messagesMax, bytesMax, ageSecondsMax: max_age_seconds };
+  const optional = optionalFields(settings, streamKeys);
+  return {
+    kind: "stream",
+    ...namesOf(name, settings),
+    messagesMax,
+    bytesMax,
+    ageSecondsMax: max_age_seconds,
+    ...optional("messagesPerTopicMax", "max_messages_per_topic"),
+    ...optional("orderBy", "order_by"),
+    ...optional("ackTimeoutSeconds", "ack_timeout_seconds"),
+  };
 }
 
 /** Converts valid settings. */
 export function queueDefinition(name: DestinationName, settings: QueueConfig): DeclaredDestination {
-  // Defaults are left out, so that a definition equals the definition that Akasa 0.2.0 stores for the same keys.
-  const optional = (field: string, key: keyof Omit<QueueConfig, "filter">): object =>
-    settings[key] === undefined || settings[key] === queueKeys[key].default ? {} : { [field]: settings[key] };
+  const optional = optionalFields(settings, queueKeys);
   return {
     kind: "queue",
     ...namesOf(name, settings),
@@ -237,6 +275,15 @@ export function queueDefinition(name: DestinationName, settings: QueueConfig): D
     ...optional("workerQosMin", "min_worker_qos"),
     ...optional("deadLetterAgeSecondsMax", "max_dead_letter_age_seconds"),
   };
+}
+
+/** Defaults are left out, so that a definition equals the definition that Akasa 0.2.0 stores for the same keys. */
+function optionalFields<Settings>(
+  settings: Settings,
+  keys: Readonly<Record<Exclude<keyof Settings, "filter">, { readonly default: unknown }>>,
+): (field: string, key: Exclude<keyof Settings, "filter">) => object {
+  return (field, key) =>
+    settings[key] === undefined || settings[key] === keys[key].default ? {} : { [field]: settings[key] };
 }
 
 function namesOf(

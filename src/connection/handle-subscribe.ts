@@ -86,7 +86,7 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
       ({ code } = consumer);
       reason ??= consumer.reason;
     } else if (decision.allowed) {
-      code = subscribe(connection, session, entry, identifier, consumer?.from ?? null);
+      code = subscribe(connection, session, entry, identifier, consumer ?? null);
       if (isFailure(code)) reason ??= reasonOf(code);
       else if (consumer?.next !== undefined) userProperties.push(["akasa-next-offset", String(consumer.next)]);
     } else {

@@ -24,5 +24,5 @@ export { resolveTenant } from "./join-tenant.ts";
 export { describeConnection, disconnectCauseOf } from "./connection-record.ts";
 export { refusalKeyOf, type RefusedClient, shortened } from "./refused-clients.ts";
 export type { Takeover } from "./takeovers.ts";
-export type { Consumers, PreparedFilter, StreamSubscriptions } from "./stream-subscriptions.ts";
+export type { Consumers, PreparedFilter, PreparedStart, StreamSubscriptions } from "./stream-subscriptions.ts";
 export { closeLockedTenants } from "./locked-tenants.ts";

@@ -13,11 +13,14 @@ export type PreparedFilter =
   | { readonly ok: true; readonly from: number | null; readonly next?: number }
   | { readonly ok: false; readonly code: ReasonCode; readonly reason: string };
 
+/** A {@link PreparedFilter} that is accepted. */
+export type PreparedStart = PreparedFilter & { readonly ok: true };
+
 /** The subscriptions to streams and queues on a shard. Filters and topics include the client's mount point. */
 export interface StreamSubscriptions {
   /** Returns true if the filter or topic names an existing stream or queue of the client's tenant. */
   addresses(connection: Connection, filter: TopicFilter | TopicName): boolean;
-  /** Returns true for `$queue/NAME@extend`, and then restarts the timeouts of the client's messages of that queue. */
+  /** Returns true for `$queue/NAME@extend` and `$stream/NAME@extend`, and restarts the client's timeouts there. */
   extend(connection: Connection, topic: TopicName): boolean;
   /** Returns the filter that access rules are checked against, so that a position cannot bypass a rule. */
   withoutPosition(connection: Connection, target: FilterTarget): FilterTarget;
@@ -28,7 +31,7 @@ export interface StreamSubscriptions {
     isAllowed: (index: number) => boolean,
   ): Promise<ReadonlyMap<number, PreparedFilter>> | null;
   /** Adds a reader or worker for the subscription, unless it has one. It waits for {@link Consumers.start}. */
-  subscribed(connection: Connection, session: Session, subscription: Subscription, from: number | null): void;
+  subscribed(connection: Connection, session: Session, subscription: Subscription, start: PreparedStart | null): void;
   /** Adds and starts the readers and workers for the subscriptions of a resumed session. */
   resumed(connection: Connection, session: Session): void;
   /** Returns the number of streams and queues of each tenant that has any. */

@@ -22,6 +22,7 @@ import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
 import { addPendingRetained, PendingRetained } from "./pending-retained.ts";
 import { hasRetainAsPublished } from "./retain-seen.ts";
+import type { PreparedStart } from "./stream-subscriptions.ts";
 import { admitsSubscription } from "./tenant-quotas.ts";
 
 /** Maximum length of a share name, which is kept with every message queued for the shared subscription. */
@@ -51,14 +52,14 @@ export function reasonOf(code: ReasonCode): string {
 
 /**
  * Applies one SUBSCRIBE entry and returns its reason code.
- * @param from the first offset, if the filter addresses a stream and its position has been resolved
+ * @param start present if the filter addresses a stream and its position has been resolved
  */
 export function subscribe(
   connection: Connection,
   session: Session,
   entry: SubscribeEntry,
   identifier: number,
-  from: number | null = null,
+  start: PreparedStart | null = null,
 ): ReasonCode {
   const { limits } = connection;
   const { dependencies, streams } = connection.context;
@@ -77,7 +78,7 @@ export function subscribe(
   if (identifier > 0 && !limits.subscriptionIdentifierAvailable) {
     return ReasonCode.subscriptionIdentifiersNotSupported;
   }
-  const isConsumer = streams !== null && !shared && streams.addresses(connection, local.filter);
+  const isConsumer = streams !== null && streams.addresses(connection, local.filter);
   // [MQTT-3.2.2-10]
   const qos = Math.min(entry.qos, limits.maximumQos, isConsumer ? 1 : 2) as Qos;
   // As in Mosquitto, bridges get No Local and Retain As Published, which they cannot request. Otherwise their messages
@@ -100,7 +101,7 @@ export function subscribe(
   // [MQTT-3.8.4-3] [MQTT-3.8.4-4]
   const subscription = subscribeSession(session, dependencies.router, wanted);
   connection.context.events?.subscribed(connection, entry.filter, qos);
-  if (isConsumer) streams.subscribed(connection, session, subscription, from);
+  if (isConsumer) streams.subscribed(connection, session, subscription, start);
   else if (isNew) warnOfMissingDestination(connection, local.filter);
   // [MQTT-3.3.1-9] [MQTT-3.3.1-10] [MQTT-3.3.1-11]; section 4.8.2: shared subscriptions get no retained messages.
   const wantsRetained = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);

@@ -273,6 +273,9 @@ export interface ApiSchemas {
     readonly maxAgeSeconds?: number | null;
     readonly maxBytes?: number | null;
     readonly maxMessages?: number | null;
+    readonly maxMessagesPerTopic?: number | null;
+    readonly orderBy?: string;
+    readonly ackTimeoutSeconds?: number;
   };
   readonly QueueSettings: {
     readonly filter: string;
@@ -297,6 +300,9 @@ export interface ApiSchemas {
     readonly maxAgeSeconds: number | null;
     readonly maxBytes: number | null;
     readonly maxMessages: number | null;
+    readonly maxMessagesPerTopic: number | null;
+    readonly orderBy: string;
+    readonly ackTimeoutSeconds: number;
     readonly firstOffset: number;
     readonly nextOffset: number;
     readonly messages: number;
@@ -307,6 +313,8 @@ export interface ApiSchemas {
     readonly lagMax: number;
     readonly skipped: number;
     readonly narrowedGaps: number;
+    readonly purged: number;
+    readonly erasing: boolean;
     readonly corruptBlocks: number;
     readonly driftingNodes: readonly string[];
   };
@@ -317,6 +325,18 @@ export interface ApiSchemas {
     readonly offset: number;
     readonly lag: number;
     readonly inflight: number;
+    readonly skipped: number;
+    readonly possiblySkipped?: number;
+  };
+  readonly StreamGroup: {
+    readonly name: string;
+    readonly filter: string | null;
+    readonly members: number;
+    readonly offset: number;
+    readonly lag: number;
+    readonly inflight: number;
+    readonly acknowledged: number;
+    readonly redelivered: number;
     readonly skipped: number;
   };
   readonly StreamMessage: {
@@ -358,6 +378,7 @@ export interface ApiSchemas {
     readonly acknowledged: number;
     readonly redelivered: number;
     readonly expired: number;
+    readonly purged: number;
     readonly full: boolean;
   };
   readonly QueueWorker: {

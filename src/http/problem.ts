@@ -17,6 +17,8 @@ export const problemKinds = {
   "connection-not-found": { status: 404, title: "Connection not found" },
   "connection-in-use": { status: 409, title: "Flows use the connection" },
   "stream-not-found": { status: 404, title: "Stream not found" },
+  "group-not-found": { status: 404, title: "Consumer group not found" },
+  "group-in-use": { status: 409, title: "The consumer group has connected members" },
   "queue-not-found": { status: 404, title: "Queue not found" },
   "declared-in-configuration": { status: 409, title: "The configuration declares the stream or queue" },
   "not-empty": { status: 409, title: "The stream or queue holds messages; deleting it needs confirmation" },

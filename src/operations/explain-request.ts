@@ -424,8 +424,8 @@ async function explainSubscribe(
   const access = await explainAccess(authorizer, principal, { action: "subscribe", target: checked }, args);
   const ownRules = args.mayHaveOwnRules && access.isFinal !== true;
   if (!access.allowed) return withRemarks(access, { ownRules });
-  const isShared = addressed !== null && target.shareName !== null;
-  const problem = isShared ? "streams and queues cannot be shared subscriptions" : (addressed?.problem ?? null);
+  const ofGroup = target.shareName === null ? null : addressed?.groupProblem(target.shareName);
+  const problem = ofGroup ?? addressed?.problem ?? null;
   if (problem !== null) return denied("badTopic", problem, { reason: problem });
   const definition = addressed?.destination.definition;
   if (definition?.kind === "queue" && (args.qos ?? 1) < (definition.workerQosMin ?? 0)) {

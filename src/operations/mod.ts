@@ -11,6 +11,7 @@ export { type ShardCalls, ShardOperations } from "./shard-operations.ts";
 export { type ClientFilterArgs, subscribeEntry } from "./client-actions.ts";
 export type {
   DestinationStats,
+  GroupReport,
   OpenConsumerArgs,
   PulledMessage,
   StoredMessageReport,

@@ -117,6 +117,8 @@ import type {
   DeleteArgs,
   DestinationArgs,
   DestinationUsage,
+  GroupArgs,
+  GroupReport,
   MessagePage,
   OpenConsumerArgs,
   PulledMessage,
@@ -124,7 +126,10 @@ import type {
   QueuedMessageReport,
   QueueMessagesArgs,
   ReaderReport,
+  PurgedStream,
   PurgeQueueArgs,
+  PurgeStreamArgs,
+  ResetGroupArgs,
   RemoveQueueDeadLettersArgs,
   StreamExcessArgs,
   SettleArgs,
@@ -358,8 +363,14 @@ export interface Operations extends TenantOperations {
   >;
   /** Deletes messages and dead letters of a queue. Unless `next` is null, call it again with `after`. */
   readonly purgeQueue: Fallible<PurgeQueueArgs, { readonly messages: number; readonly next: string | null }>;
-  /** Deletes all messages of a stream. Its offsets continue. */
-  readonly purgeStream: Fallible<DestinationArgs, { readonly messages: number }>;
+  /** Deletes the messages of a stream, or only those of some topics. Its offsets continue. */
+  readonly purgeStream: Fallible<PurgeStreamArgs, PurgedStream>;
+  /** Lists the consumer groups of a stream. */
+  readonly streamGroups: Fallible<DestinationArgs, { readonly items: readonly GroupReport[] }>;
+  /** Moves a consumer group to a position. */
+  readonly resetStreamGroup: Fallible<ResetGroupArgs, { readonly offset: number }>;
+  /** Deletes a consumer group that has no connected members. */
+  readonly deleteStreamGroup: Fallible<GroupArgs, object>;
   /** Returns what other limits would delete from a stream now. */
   readonly streamExcess: Fallible<StreamExcessArgs, { readonly messages: number; readonly bytes: number }>;
   /** Internal: makes all shards load the current streams and queues. Returns false if a shard has not confirmed it. */
@@ -522,6 +533,9 @@ const operations: Operations = {
   removeQueueDeadLetters: fallible(({ messages }, args) => messages.removeDeadLetters(args)),
   purgeQueue: fallible(({ messages }, args) => messages.purgeQueue(args)),
   purgeStream: fallible(({ changes }, args) => changes.purgeStream(args)),
+  streamGroups: fallible(({ groups }, args) => groups.list(args)),
+  resetStreamGroup: fallible(({ groups }, args) => groups.reset(args)),
+  deleteStreamGroup: fallible(({ groups }, args) => groups.delete(args)),
   streamExcess: fallible(({ changes }, args) => changes.excess(args)),
   refreshDestinations: onAllShards(
     false,

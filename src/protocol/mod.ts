@@ -38,6 +38,7 @@ export {
   filterText,
   routedTopicName,
   topicBytesMax,
+  groupLimits,
   hasWildcard,
   isAnnouncement,
   isReservedTopic,

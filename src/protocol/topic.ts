@@ -97,6 +97,9 @@ export function parseAddress(text: string): Address | null {
   return { kind: kind === "queue" ? "queue" : "stream", name, position, filter };
 }
 
+/** Maximum consumer groups of a broker, and of one stream or tenant. Replicas must agree on these numbers. */
+export const groupLimits = { total: 1000, perOwner: 100 } as const;
+
 /** The prefix under which clients, such as Mosquitto bridges, publish their connection status. */
 const announcements = "$SYS/broker/connection/";
 

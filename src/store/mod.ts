@@ -92,6 +92,7 @@ export type {
   QueueStatus,
   SlotWorkers,
   QueueTotals,
+  GroupIdentity,
   StreamCursor,
   StreamDefinition,
   QueueNotice,

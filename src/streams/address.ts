@@ -10,13 +10,14 @@ const unitMilliseconds: Readonly<Record<string, number>> = { s: 1000, m: 60_000,
 const timePattern = /^(\d{4}-\d\d-\d\d)(?:T(?:[01]\d|2[0-3]):\d\d(?::\d\d(?:\.\d{1,9})?)?(?:Z|[+-]\d\d:\d\d))?$/;
 
 /**
- * Parses `earliest`, `latest`, `offset:N`, `last:N`, `since:TIME` or `since:DURATION`.
+ * Parses `earliest`, `latest`, `last-per-topic`, `offset:N`, `last:N`, `since:TIME` or `since:DURATION`.
  * @param now wall clock milliseconds
  */
 export function parsePosition(text: string, now: number): PositionResult {
-  if (text === "earliest" || text === "latest") return { ok: true, position: { kind: text } };
+  if (text === "earliest" || text === "latest" || text === "last-per-topic")
+    return { ok: true, position: { kind: text } };
   const [, kind, value = ""] = /^(offset|last|since):(.*)$/s.exec(text) ?? [];
-  if (kind === undefined) return invalid("expected earliest, latest, offset:N, last:N or since:TIME");
+  if (kind === undefined) return invalid("expected earliest, latest, last-per-topic, offset:N, last:N or since:TIME");
   if (kind === "since") {
     const time = parseTime(value, now);
     // An age is measured in store time, like the age limit of a stream.
@@ -29,6 +30,12 @@ export function parsePosition(text: string, now: number): PositionResult {
   if (!/^\d{1,15}$/.test(value)) return invalid(`${kind}: expects an integer of at most 15 digits`);
   const number = Number(value);
   return { ok: true, position: kind === "last" ? { kind, count: number } : { kind: "offset", offset: number } };
+}
+
+/** Separates the option `,marker` from the position in a reader's filter. */
+export function splitMarker(text: string | null): { readonly position: string | null; readonly hasMarker: boolean } {
+  const position = text?.replace(/,marker$/, "") ?? null;
+  return { position, hasMarker: position !== text };
 }
 
 /** Parses the user property `stream-offset`, in which a bare number is a Unix time in microseconds. */

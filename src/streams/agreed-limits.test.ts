@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { type StreamConfig, streamDefinition } from "../config/mod.ts";
 import type { Destination } from "../store/mod.ts";
-import { driftingNodes, withAgreedLimits } from "./agreed-limits.ts";
+import { driftingNodes, withAgreedLimits, withEditedLimits } from "./agreed-limits.ts";
 
 const streamOf = (limits: Partial<StreamConfig>) => streamDefinition({ name: "s" }, { filter: "#", ...limits });
 
@@ -30,4 +30,17 @@ it("one node raises or removes a limit, and an older file does not undo that", (
 
 it("a starting node never lowers a limit that was set through the API", () => {
   assert.deepEqual(afterStarts(null, ["a", 1], ["a", 1], ["a", 20]), ["20 a", "20 a", "20"]);
+});
+
+it("a reload of a drifting node lowers only the limits that were edited", () => {
+  const stored: Destination = { id: 1, definition: streamOf({ max_messages: 20 }), declaredBy: ["a", "b"] };
+  const drifting = { max_messages: 1, max_messages_per_topic: 1 };
+  const afterReload = (edits: Partial<StreamConfig>): unknown[] => {
+    const own = streamOf({ ...drifting, ...edits });
+    const definition = withEditedLimits(withAgreedLimits(own, "a", stored), own, streamOf(drifting));
+    return [definition.messagesMax, definition.bytesMax, "messagesPerTopicMax" in definition];
+  };
+  assert.deepEqual(afterReload({}), [20, null, false]);
+  assert.deepEqual(afterReload({ max_bytes: 9 }), [20, 9, false]);
+  assert.deepEqual(afterReload({ max_messages: 2 }), [2, null, false]);
 });

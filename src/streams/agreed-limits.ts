@@ -1,7 +1,7 @@
 // A lower limit deletes a stream's history on all nodes. A node that starts therefore only proposes its lower limits,
 // and each limit is the highest that any declaring node wants.
 import { isDeepStrictEqual } from "node:util";
-import type { Destination, DestinationDefinition, StreamLimits } from "../store/mod.ts";
+import type { Destination, DestinationDefinition, StreamDefinition, StreamLimits } from "../store/mod.ts";
 
 /** Returns the definition to store when a cluster node declares `own` without being told to lower any limit. */
 export function withAgreedLimits(
@@ -17,16 +17,35 @@ export function withAgreedLimits(
   const wanted = new Map(others.map((other) => [other, limitsOf(definition.wantedLimits?.[other] ?? definition)]));
   const all = [...wanted.set(node, limitsOf(own)).values()];
   const highest = (limit: keyof StreamLimits): number | null =>
-    all.some((each) => each[limit] === null) ? null : Math.max(...all.map((each) => each[limit] ?? 0));
-  const agreed = {
-    messagesMax: highest("messagesMax"),
-    bytesMax: highest("bytesMax"),
-    ageSecondsMax: highest("ageSecondsMax"),
-  };
+    all.some((each) => (each[limit] ?? null) === null) ? null : Math.max(...all.map((each) => each[limit] ?? 0));
+  const agreed = limitsFrom(highest);
   const { wantedLimits: _, ...settings } = own;
   if ([...wanted].every(([name, limits]) => name === "" || isDeepStrictEqual(limits, agreed))) return settings;
   const byName = [...wanted].toSorted(([one], [other]) => (one < other ? -1 : 1));
-  return { ...settings, ...agreed, wantedLimits: Object.fromEntries(byName) };
+  return { ...withLimits(settings, agreed), wantedLimits: Object.fromEntries(byName) };
+}
+
+/**
+ * Returns the definition to store when a cluster node reloads its configuration. Only a limit that was edited applies
+ * without the other nodes, because a reload may be meant for a certificate.
+ * @param previous the node's definition before the reload
+ */
+export function withEditedLimits(
+  agreed: DestinationDefinition,
+  own: DestinationDefinition,
+  previous: DestinationDefinition | undefined,
+): DestinationDefinition {
+  if (agreed.kind !== "stream" || own.kind !== "stream" || previous?.kind !== "stream") return own;
+  const valueOf = (limit: keyof StreamLimits): number | null =>
+    (own[limit] === previous[limit] ? agreed : own)[limit] ?? null;
+  const limits = limitsFrom(valueOf);
+  return isDeepStrictEqual(limits, limitsOf(agreed)) ? agreed : withLimits(own, limits);
+}
+
+/** Replaces all limits of a stream. */
+export function withLimits(definition: StreamDefinition, limits: StreamLimits): StreamDefinition {
+  const { messagesPerTopicMax: _, ...unlimited } = definition;
+  return { ...(limits.messagesPerTopicMax === undefined ? unlimited : definition), ...limits };
 }
 
 /** Returns the nodes whose configurations have lower limits than the stream. */
@@ -37,6 +56,16 @@ export function driftingNodes({ definition, declaredBy }: Destination): string[]
 }
 
 /** Returns only the limits of a stream. */
-export function limitsOf({ messagesMax, bytesMax, ageSecondsMax }: StreamLimits): StreamLimits {
-  return { messagesMax, bytesMax, ageSecondsMax };
+export function limitsOf(limits: StreamLimits): StreamLimits {
+  return limitsFrom((limit) => limits[limit] ?? null);
+}
+
+function limitsFrom(valueOf: (limit: keyof StreamLimits) => number | null): StreamLimits {
+  const messagesPerTopicMax = valueOf("messagesPerTopicMax");
+  return {
+    messagesMax: valueOf("messagesMax"),
+    bytesMax: valueOf("bytesMax"),
+    ageSecondsMax: valueOf("ageSecondsMax"),
+    ...(messagesPerTopicMax === null ? {} : { messagesPerTopicMax }),
+  };
 }

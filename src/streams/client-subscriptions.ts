@@ -1,9 +1,10 @@
-import type { Connection, PreparedFilter, StreamSubscriptions } from "../connection/mod.ts";
+import type { Connection, PreparedFilter, PreparedStart, StreamSubscriptions } from "../connection/mod.ts";
 import {
   type Address,
   clientFields,
   type FilterTarget,
   filterText,
+  hasWildcard,
   localName,
   parseAddress,
   parseFilter,
@@ -16,9 +17,10 @@ import {
 } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import type { Session } from "../session/mod.ts";
-import type { StreamPosition } from "../store/mod.ts";
-import { parseOffsetProperty, parsePosition, type PositionResult } from "./address.ts";
+import type { GroupIdentity, StreamCursor, StreamPosition } from "../store/mod.ts";
+import { parseOffsetProperty, parsePosition, type PositionResult, splitMarker } from "./address.ts";
 import { ClientConsumers, type Consumer } from "./client-consumers.ts";
+import { groupProblem, type GroupResult } from "./consumer-groups.ts";
 import type { KnownDestination } from "./destinations.ts";
 import type { Streams } from "./streams.ts";
 import { SubscriptionOutput } from "./subscription-output.ts";
@@ -35,6 +37,14 @@ interface Resolved {
   readonly filter: TopicFilter | null;
 }
 
+/** Where a reader starts. `next` is the offset of its first live message. */
+interface ReaderStart extends Pick<StreamCursor, "offset" | "latestBefore"> {
+  readonly next: number;
+}
+
+/** Interval at which a missing consumer group of a connected member is created again after a failure. */
+const recreateMilliseconds = 5000;
+
 /**
  * Connects subscriptions to streams and queues. Such a subscription is stored and handed off with its session like any
  * other, but gets its messages from a reader or worker that lasts as long as the connection.
@@ -43,6 +53,8 @@ export class ClientSubscriptions implements StreamSubscriptions {
   readonly #streams: Streams;
   /** When each warning was last logged for a destination. */
   readonly #warnedAt = new WeakMap<KnownDestination, Map<string, number>>();
+  /** The connections that wait for each missing consumer group, by its identity as JSON. */
+  readonly #awaitedGroups = new Map<string, Set<Connection>>();
 
   constructor(streams: Streams) {
     this.#streams = streams;
@@ -63,8 +75,11 @@ export class ClientSubscriptions implements StreamSubscriptions {
 
   extend(connection: Connection, topic: TopicName): boolean {
     const resolved = this.#resolve(connection, topic);
-    if (resolved?.address.kind !== "queue" || resolved.address.position !== "extend") return false;
-    if (connection.consumers instanceof ClientConsumers) connection.consumers.extend(resolved.known.destination.id);
+    if (resolved?.address.position !== "extend") return false;
+    const { known } = resolved;
+    for (const { destination } of [known, ...this.#streams.destinations.groupsOf(known.destination.id)]) {
+      if (connection.consumers instanceof ClientConsumers) connection.consumers.extend(destination.id);
+    }
     return true;
   }
 
@@ -99,24 +114,39 @@ export class ClientSubscriptions implements StreamSubscriptions {
           prepared.set(index, { ok: false, code: ReasonCode.implementationSpecificError, reason });
           continue;
         }
+        if (target.shareName !== null) {
+          const { sharedSubscriptionAvailable, wildcardSubscriptionAvailable } = connection.limits;
+          // A subscription that is about to be refused must not create a group.
+          const isAvailable =
+            sharedSubscriptionAvailable && (wildcardSubscriptionAvailable || !hasWildcard(target.filter));
+          if (isAvailable) prepared.set(index, await this.#prepareGroup(resolved, target.shareName, property));
+          continue;
+        }
         const routed = { ...target, filter: qualified(connection.namespace?.tenant, target.filter) };
         const isNew = connection.session?.subscriptions.get(routed) === null;
-        prepared.set(index, await this.#prepareOne(resolved, { target, property, isNew }));
+        prepared.set(index, await this.#prepareOne(resolved, { property, isNew }));
       }
       return prepared;
     };
     return prepareAll();
   }
 
-  subscribed(connection: Connection, session: Session, subscription: Subscription, from: number | null): void {
-    this.#attach(connection, session, subscription, from ?? "new");
+  subscribed(
+    connection: Connection,
+    session: Session,
+    subscription: Subscription,
+    prepared: PreparedStart | null,
+  ): void {
+    const { from = null, next = 0 } = prepared ?? {};
+    this.#attach(connection, session, subscription, from === null ? "new" : { offset: from, next });
   }
 
   resumed(connection: Connection, session: Session): void {
     const { consumers } = connection;
-    const { all } = this.#streams.destinations;
+    const { destinations } = this.#streams;
     if (consumers instanceof ClientConsumers) {
-      for (const [subscription, { id }] of consumers.all) if (!all.has(id)) consumers.unsubscribe(subscription);
+      for (const [subscription, { id }] of consumers.all)
+        if (destinations.get(id) === undefined) consumers.unsubscribe(subscription);
     }
     for (const subscription of session.subscriptions) this.#attach(connection, session, subscription, "resume");
     connection.consumers?.start();
@@ -148,23 +178,65 @@ export class ClientSubscriptions implements StreamSubscriptions {
     return { address, known, filter: filter as TopicFilter | null };
   }
 
+  /** Creates the consumer group unless it exists. A position applies only to a new group. */
+  async #prepareGroup(resolved: Resolved, name: string, property: string | null): Promise<PreparedFilter> {
+    const { destinations, groups, access } = this.#streams;
+    const reason = groupProblem(name, resolved.address);
+    if (reason !== null && resolved.address.kind === "queue")
+      return { ok: false, code: ReasonCode.sharedSubscriptionsNotSupported, reason };
+    if (reason !== null) return invalid(reason);
+    const identity = identityOf(resolved, name);
+    const start = await this.#prepareOne(resolved, { property, isNew: destinations.findGroup(identity) === null });
+    if (!start.ok || start.from === null) return start;
+    const created = await groups.define(identity, start.from, "create").catch((error: unknown): GroupResult => {
+      access.retryLater(error, () => {});
+      return { ok: false, cause: "unavailable", error: "the stream cannot be read now" };
+    });
+    if (created.ok) return start;
+    const code = created.cause === "limit" ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
+    return { ok: false, code, reason: created.error };
+  }
+
+  /** A subscription can be older than its stream, or outlast its group. The group is then created in the background. */
+  #groupOf(connection: Connection, resolved: Resolved, name: string): KnownDestination | null {
+    const identity = identityOf(resolved, name);
+    const group = this.#streams.destinations.findGroup(identity);
+    if (group !== null || groupProblem(name, resolved.address) !== null) return group;
+    const key = JSON.stringify(identity);
+    if (!this.#awaitedGroups.has(key)) {
+      this.#awaitedGroups.set(key, new Set());
+      void this.#recreateGroup(connection, resolved, name);
+    }
+    this.#awaitedGroups.get(key)?.add(connection);
+    return null;
+  }
+
+  async #recreateGroup(connection: Connection, resolved: Resolved, name: string): Promise<void> {
+    const { access } = this.#streams;
+    const result = await this.#prepareGroup(resolved, name, "earliest");
+    if (!result.ok) this.#warn("consumer group of a subscription could not be created; retrying", connection, resolved);
+    const key = JSON.stringify(identityOf(resolved, name));
+    // A new group has attached its members already.
+    access.loop.after(result.ok ? 1 : recreateMilliseconds, () => {
+      const waiting = this.#awaitedGroups.get(key) ?? [];
+      this.#awaitedGroups.delete(key);
+      for (const each of waiting)
+        if (!access.isStopped && each.phase === "open" && each.session !== null) this.resumed(each, each.session);
+    });
+  }
+
   async #prepareOne(
     { address, known, filter }: Resolved,
-    {
-      target,
-      property,
-      isNew,
-    }: { readonly target: FilterTarget; readonly property: string | null; readonly isNew: boolean },
+    { property, isNew }: { readonly property: string | null; readonly isNew: boolean },
   ): Promise<PreparedFilter> {
-    if (target.shareName !== null) {
-      const reason = "streams and queues cannot be shared subscriptions; use $queue/NAME for a pool of workers";
-      return { ok: false, code: ReasonCode.sharedSubscriptionsNotSupported, reason };
-    }
     if (address.filter === "") return invalid("the filter after the name is empty");
     if (address.kind === "queue") {
       return address.position === null ? { ok: true, from: null } : invalid("a queue has no positions");
     }
     const parsed = this.#positionOf(address, property);
+    // The start is found again when the session resumes, and only the filter is stored.
+    if (address.position === null && property === "last-per-topic")
+      return invalid("last-per-topic must be in the filter");
     if (!parsed.ok) return invalid(parsed.error);
     if (!isNew) return { ok: true, from: null, next: known.status.next };
     if (this.#streams.access.isCutOff) {
@@ -182,7 +254,8 @@ export class ClientSubscriptions implements StreamSubscriptions {
   }
 
   /** A position in the filter has priority over the user property, which applies to all filters of its packet. */
-  #positionOf({ position }: Address, property: string | null): PositionResult {
+  #positionOf(address: Address, property: string | null): PositionResult {
+    const { position } = splitMarker(address.position);
     const now = this.#streams.access.loop.wallTime();
     if (position !== null) return parsePosition(position, now);
     return parseOffsetProperty(property ?? "latest", now);
@@ -192,10 +265,12 @@ export class ClientSubscriptions implements StreamSubscriptions {
     connection: Connection,
     session: Session,
     subscription: Subscription,
-    start: number | "new" | "resume",
+    start: ReaderStart | "new" | "resume",
   ): void {
-    const resolved = subscription.group === null ? this.#resolve(connection, subscription.node.filter) : null;
-    if (resolved === null) return;
+    const resolved = this.#resolve(connection, subscription.node.filter);
+    const shareName = subscription.group?.shareName ?? null;
+    const known = resolved && (shareName === null ? resolved.known : this.#groupOf(connection, resolved, shareName));
+    if (resolved === null || known === null) return;
     const consumers =
       connection.consumers instanceof ClientConsumers ? connection.consumers : new ClientConsumers(connection, session);
     connection.consumers = consumers;
@@ -205,13 +280,13 @@ export class ClientSubscriptions implements StreamSubscriptions {
     }
     if (consumers.all.has(subscription)) return;
     const { access } = this.#streams;
-    const { id, definition } = resolved.known.destination;
-    const target = this.withoutPosition(connection, { filter: localName(subscription.node.filter), shareName: null });
+    const { id, definition } = known.destination;
+    const target = this.withoutPosition(connection, { filter: localName(subscription.node.filter), shareName });
     const output: SubscriptionOutput = new SubscriptionOutput({
       connection,
       session,
       subscription,
-      filter: definition.kind === "queue" ? resolved.filter : null,
+      filter: resolved.address.kind === "queue" ? resolved.filter : null,
       qosMin: () => qosMinOf(resolved.known),
       right: new SubscriptionRight(connection, target),
       room: () => consumers.roomOf(consumer),
@@ -223,7 +298,7 @@ export class ClientSubscriptions implements StreamSubscriptions {
     consumers.all.set(subscription, consumer);
     if (definition.kind === "queue") {
       const sibling = [...consumers.all.values()].find((other) => other.id === id)?.worker;
-      consumer.worker = this.#streams.pumpOf(resolved.known).open(session.clientId, output, sibling);
+      consumer.worker = this.#streams.pumpOf(known).open(session.clientId, output, sibling);
       return;
     }
     const isTwin = ([{ node }, other]: readonly [Subscription, Consumer]): boolean =>
@@ -231,7 +306,8 @@ export class ClientSubscriptions implements StreamSubscriptions {
     if (start !== "resume" && [...consumers.all].some(isTwin)) {
       this.#warn("session subscribed to a stream at a second position; it gets messages twice", connection, resolved);
     }
-    const open = (from: number): void => {
+    const { position, hasMarker } = splitMarker(resolved.address.position);
+    const open = ({ offset: from, latestBefore, next }: ReaderStart): void => {
       if (consumers.all.get(subscription) !== consumer) return;
       consumer.reader = this.#streams.readers.open({
         stream: resolved.known,
@@ -241,11 +317,14 @@ export class ClientSubscriptions implements StreamSubscriptions {
         session: () => session.durable?.session ?? null,
         output,
         from,
+        latestBefore,
+        marker: hasMarker ? { offset: next, send: () => output.sendMarker(resolved.address.name, next) } : undefined,
       });
       consumer.reader.store("prompt");
       consumer.reader.wake();
     };
-    if (typeof start === "number") return open(start);
+    if (typeof start === "object")
+      return open({ ...start, ...(position === "last-per-topic" && { latestBefore: start.next }) });
     const find = (): void =>
       void this.#findStart(resolved, session, subscription, start).then(open, (error: unknown) =>
         access.retryLater(error, find),
@@ -258,18 +337,28 @@ export class ClientSubscriptions implements StreamSubscriptions {
     session: Session,
     { node }: Subscription,
     start: "new" | "resume",
-  ): Promise<number> {
+  ): Promise<ReaderStart> {
     const { id } = resolved.known.destination;
     const stored =
-      start === "resume" ? await this.#streams.cursorOf(id, session.durable?.session ?? null, node.filter) : null;
-    if (stored !== null) return stored;
+      start === "resume" ? await this.#streams.storedCursor(id, session.durable?.session ?? null, node.filter) : null;
+    if (stored !== null) {
+      const next = splitMarker(resolved.address.position).hasMarker
+        ? (await this.#streams.seek(id, { kind: "latest" }, null))?.next
+        : undefined;
+      return { ...stored, next: next ?? resolved.known.status.next };
+    }
     const parsed = this.#positionOf(resolved.address, null);
     // A resumed subscription without a cursor is older than its stream, so all of the stream's messages are new to it.
     const fallback: StreamPosition = { kind: start === "new" ? "latest" : "earliest" };
     const position = parsed.ok && start === "new" ? parsed.position : fallback;
     const found = await this.#streams.seek(id, position, resolved.filter);
-    return Math.min(found?.offset ?? 0, found?.next ?? 0);
+    const { offset = 0, next = 0 } = found ?? {};
+    return { offset: Math.min(offset, next), next, ...(position.kind === "last-per-topic" && { latestBefore: next }) };
   }
+}
+
+function identityOf({ known, filter }: Resolved, name: string): GroupIdentity {
+  return { stream: known.destination.id, name, filter };
 }
 
 function qosMinOf({ destination: { definition } }: KnownDestination): number {

@@ -1,10 +1,15 @@
-import type { Destination, DestinationStatus, StreamChanges } from "../store/mod.ts";
+import type { Destination, DestinationStatus, GroupIdentity, StreamChanges } from "../store/mod.ts";
 import type { StreamAccess } from "./stream-access.ts";
 
 /** A destination as this shard knows it. */
 export interface KnownDestination {
   destination: Destination;
   status: DestinationStatus;
+}
+
+/** The window of a consumer group, which is stored as a queue. */
+export interface KnownGroup extends KnownDestination {
+  readonly identity: GroupIdentity;
 }
 
 /** Notifications from {@link Destinations}. */
@@ -23,9 +28,14 @@ function keyOf(kind: string, name: string): string {
 export class Destinations {
   /** By identifier. */
   readonly all: Map<number, KnownDestination> = new Map();
+  /** By identifier. They are not in {@link all}. */
+  readonly groups: Map<number, KnownGroup> = new Map();
   readonly #byName = new Map<string, KnownDestination>();
   readonly #access: StreamAccess;
   readonly #listener: DestinationListener;
+  #groupsByStream = new Map<number, KnownGroup[]>();
+  /** The current definitions as JSON. */
+  #described = "[]";
   #version = -1;
 
   constructor(access: StreamAccess, listener: DestinationListener) {
@@ -36,6 +46,19 @@ export class Destinations {
   /** @param name qualified if the destination belongs to a tenant */
   find(kind: "stream" | "queue", name: string): KnownDestination | null {
     return this.#byName.get(keyOf(kind, name)) ?? null;
+  }
+
+  /** Returns a stream, a queue or the window of a consumer group. */
+  get(id: number): KnownDestination | undefined {
+    return this.all.get(id) ?? this.groups.get(id);
+  }
+
+  groupsOf(stream: number): readonly KnownGroup[] {
+    return this.#groupsByStream.get(stream) ?? [];
+  }
+
+  findGroup({ stream, name, filter }: GroupIdentity): KnownGroup | null {
+    return this.groupsOf(stream).find(({ identity }) => identity.name === name && identity.filter === filter) ?? null;
   }
 
   /** Loads the state that includes this shard's commits, or with `all` the commits of all nodes. */
@@ -60,7 +83,7 @@ export class Destinations {
     this.#version = version;
     const isRedefined = destinations !== null && this.#define(destinations, statuses);
     const changed = statuses.flatMap((status) => {
-      const known = this.all.get(status.id);
+      const known = this.get(status.id);
       if (known === undefined) return [];
       const before = known.status;
       known.status = status;
@@ -72,17 +95,24 @@ export class Destinations {
 
   /** Returns false if no definition has changed. */
   #define(destinations: readonly Destination[], statuses: readonly DestinationStatus[]): boolean {
-    const before = new Map(this.all);
-    const described = JSON.stringify([...before.values()].map(({ destination }) => destination));
+    const before = new Map([...this.all, ...this.groups]);
+    const described = this.#described;
+    this.#described = JSON.stringify(destinations);
+    this.groups.clear();
     this.all.clear();
     this.#byName.clear();
     for (const destination of destinations) {
       const { id, definition } = destination;
       const status = statuses.find((each) => each.id === id) ?? { id, next: 0, queue: null };
       const known = Object.assign(before.get(id) ?? { status }, { destination });
+      if (definition.kind === "queue" && definition.group !== undefined) {
+        this.groups.set(id, Object.assign(known, { identity: definition.group }));
+        continue;
+      }
       this.all.set(id, known);
       this.#byName.set(keyOf(definition.kind, definition.name), known);
     }
-    return described !== JSON.stringify(destinations);
+    this.#groupsByStream = Map.groupBy(this.groups.values(), ({ identity }) => identity.stream);
+    return described !== this.#described;
   }
 }

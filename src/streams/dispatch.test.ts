@@ -3,11 +3,12 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { type Loop, ManualClock, nextTurn, SeededRandom, silentLogger } from "../base/mod.ts";
-import { type QueueConfig, queueDefinition, streamDefinition } from "../config/mod.ts";
+import { type QueueConfig, queueDefinition, type StreamConfig, streamDefinition } from "../config/mod.ts";
 import { type TopicFilter, topicName } from "../protocol/mod.ts";
 import { restoredJournal } from "../store/contract/restored-journal.ts";
 import { type DestinationDefinition, Publication, type QueueStatus, type ReadStreams } from "../store/mod.ts";
 import { Destinations, type KnownDestination } from "./destinations.ts";
+import { GroupWindow, windowLimits } from "./group-window.ts";
 import { type PumpDependencies, QueuePump } from "./queue-pump.ts";
 import type { QueueDelivery, QueueWorker } from "./queue-worker.ts";
 import { Readers } from "./readers.ts";
@@ -32,6 +33,8 @@ class Site implements AsyncDisposable {
   readers!: Readers;
   readonly #path = temporaryFolder("dispatch");
   #journal!: Awaited<ReturnType<typeof restoredJournal>>;
+  #definition!: DestinationDefinition;
+  #hasGroup = false;
   #running = 0;
   #steps = 0;
 
@@ -41,6 +44,13 @@ class Site implements AsyncDisposable {
 
   static stream(max_messages: number | null = null): Promise<Site> {
     return new Site().start(streamDefinition({ name: "s" }, { filter: "#", max_messages }));
+  }
+
+  /** The workers of this site are the members of a consumer group. */
+  static group(settings: Partial<StreamConfig> = {}): Promise<Site> {
+    const site = new Site();
+    site.#hasGroup = true;
+    return site.start(streamDefinition({ name: "s" }, { filter: "#", ack_timeout_seconds: 604_800, ...settings }));
   }
 
   get status(): QueueStatus {
@@ -61,16 +71,30 @@ class Site implements AsyncDisposable {
     const access = Object.assign(new StreamAccess(journal, loop as unknown as Loop, silentLogger), { read });
     this.access = access;
     access.record({ kind: "define", definition });
+    this.#definition = definition;
+    if (this.#hasGroup) access.record({ kind: "group", group: { stream: id, name: "g", filter: null }, offset: 0 });
     access.record({ kind: "restart", slotsEnd: 1 });
     await journal.settled();
-    let changed: (() => void) | null = null;
-    const destinations = new Destinations(access, { defined: () => {}, changed: () => changed?.() });
+    let changed: ((known: KnownDestination) => void) | null = null;
+    const destinations = new Destinations(access, { defined: () => {}, changed: (known) => changed?.(known) });
     await destinations.refresh("own");
-    this.known = destinations.all.get(id) ?? assert.fail("not defined");
+    const [group] = destinations.groupsOf(id);
+    const hasMembers = (): boolean => this.pump.workers.size > 0;
+    const window = group && new GroupWindow(group, { access, destinations, logger: silentLogger, hasMembers });
+    this.known = group ?? destinations.all.get(id) ?? assert.fail("not defined");
     const atTurnEnd = (step: () => boolean): void => void this.#track(nextTurn().then(() => step() || atTurnEnd(step)));
-    this.pump = new QueuePump(this.known, { access, atTurnEnd, newKey: () => `${this.#steps++}` } as PumpDependencies);
+    this.pump = new QueuePump(this.known, {
+      access,
+      atTurnEnd,
+      window,
+      newKey: () => `${this.#steps++}`,
+    } as PumpDependencies);
     this.readers = new Readers({ access, atTurnEnd, logger: silentLogger, statistics: { messagesPublished: 0 } });
-    changed = () => (definition.kind === "queue" ? this.pump.changed() : this.readers.changed(id));
+    changed = ({ status }) => {
+      window?.changed();
+      if (status.queue === null) this.readers.changed(id);
+      else this.pump.changed();
+    };
     destinations.follow();
     return this;
   }
@@ -78,7 +102,7 @@ class Site implements AsyncDisposable {
   async restart(): Promise<void> {
     await this[Symbol.asyncDispose]();
     this.jobs.length = 0;
-    await this.start(this.known.destination.definition);
+    await this.start(this.#definition);
   }
 
   worker(inflightMax: number, filter: string | null = null): QueueWorker {
@@ -403,5 +427,81 @@ for (const order_by of [null, "topic"]) {
     const roundOf = (offset: number): number => rounds.findIndex((round) => round.includes(offset));
     assert.deepEqual([rounds.flat().length, site.status.messages, rounds.length > 2], [260, 0, order_by !== null]);
     for (let key = 0; order_by !== null && key < 130; key++) assert.ok(roundOf(2 * key) < roundOf(2 * key + 1));
+  });
+}
+
+it("a slow key of a consumer group delays only the messages beyond the window, until they are purged", async () => {
+  await using site = await Site.group();
+  const { messages } = windowLimits;
+  site.publish("slow", messages - 1000);
+  site.publish("near");
+  site.publish("slow", 2000);
+  site.publish("far");
+  site.worker(10);
+  const jobs = await site.take();
+  assert.deepEqual(named(jobs), ["0#1", `${messages - 1000}#1`]);
+  assert.ok(site.status.messages <= messages);
+  site.access.record({ kind: "erase", id, filter: "slow" as TopicFilter, before: messages * 2, messages: 0 });
+  for (const job of jobs) job.worker.settle(job, null);
+  assert.deepEqual([named(await site.take()), site.status.expired], [[`${messages + 1001}#1`], 0]);
+});
+
+it("a consumer group that retention overtakes counts the skipped messages, and continues at the oldest", async () => {
+  await using site = await Site.group({ max_messages: 5 });
+  site.publish("a", 4);
+  const member = site.worker(1);
+  await site.take();
+  member.close(null);
+  site.publish("a", 16);
+  await site.pass();
+  site.worker(1);
+  assert.deepEqual(named(await site.take()), ["15#1"]);
+  assert.deepEqual(await site.access.read({ kind: "groupProgress", id: 2 }), { offset: 15, lag: 5, skipped: 15 });
+});
+
+for (const [seed, order_by] of ["topic", "levels:0"].entries()) {
+  it(`a group by ${order_by} keeps keys in order across retries, purges and restarts (seed ${seed})`, async () => {
+    const random = new SeededRandom(seed);
+    await using site = await Site.group({ order_by });
+    const model: { topic: string; key: string; isOpen: boolean }[] = [];
+    let held: Job[] = [];
+    const receive = async (milliseconds: number): Promise<void> => {
+      for (const job of await site.take(milliseconds)) {
+        const { key, topic } = model[job.offset] ?? assert.fail();
+        const oldest = model.findIndex((each) => each.key === key && each.isOpen);
+        assert.deepEqual([job.offset, job.publication.topic.name], [oldest, topic]);
+        assert.ok(!held.some(({ offset }) => model[offset]?.key === key), `${key} is at two members`);
+        held.push(job);
+      }
+    };
+    const finish = (job: Job): void => {
+      (model[job.offset] ?? assert.fail()).isOpen = false;
+      job.worker.settle(job, null);
+    };
+    for (let step = 0; step < 250; step++) {
+      const [choice, topic] = [random.below(60), `${random.below(3)}/${random.below(2)}`];
+      if (choice < 24) {
+        model.push({ topic, key: order_by === "topic" ? topic : topic.slice(0, 1), isOpen: true });
+        site.publish(topic);
+      } else if (choice < 30) site.worker(2);
+      else if (choice < 46) for (const job of held.splice(random.below(3), 2)) finish(job);
+      else if (choice < 52) for (const job of held.splice(0, 1)) job.worker.settle(job, "rejected");
+      else if (choice < 56) {
+        const leaver = held[0]?.worker;
+        leaver?.close("disconnected");
+        held = held.filter(({ worker }) => worker !== leaver);
+      } else if (choice < 59) {
+        site.access.record({ kind: "erase", id, filter: topic as TopicFilter, before: model.length, messages: 0 });
+        for (const each of model) if (each.topic === topic) each.isOpen = false;
+      } else {
+        await site.restart();
+        held = [];
+      }
+      await receive(0);
+      await receive(random.below(3000));
+    }
+    site.worker(10);
+    for (await receive(30_000); held.length > 0; await receive(0)) for (const job of held.splice(0)) finish(job);
+    assert.deepEqual([model.filter(({ isOpen }) => isOpen), site.status.messages, site.status.expired], [[], 0, 0]);
   });
 }

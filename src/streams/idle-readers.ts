@@ -75,7 +75,7 @@ export class IdleReaders {
     const matches = new Map<StreamReader, number[]>();
     // Each reader counts its own loss.
     if (page.lost > 0) for (const reader of this.#idle) if (reader.offset < page.start) matches.set(reader, []);
-    for (let offset = page.start; offset < page.end; offset++) {
+    for (let offset = page.offsetFrom(page.start); offset < page.end; offset = page.offsetFrom(offset + 1)) {
       for (const reader of this.#byFilter.matching(page.topicOf(offset))) {
         if (offset < reader.offset) continue;
         const offsets = matches.get(reader);

@@ -5,6 +5,7 @@ import type { AvailableMessage, Publication, QueueDefinition, QueueNotice, Queue
 import { DelayedNotices } from "./delayed-notices.ts";
 import type { KnownDestination } from "./destinations.ts";
 import { FilterGroups } from "./filter-groups.ts";
+import type { GroupWindow } from "./group-window.ts";
 import { QueueExpiry } from "./queue-expiry.ts";
 import { QueueRivals } from "./queue-rivals.ts";
 import { type QueueOutput, QueueWorker } from "./queue-worker.ts";
@@ -39,6 +40,8 @@ export interface PumpDependencies extends DropReports {
   readonly atTurnEnd: (step: () => boolean) => void;
   /** Returns a string that no other worker has. */
   readonly newKey: () => string;
+  /** Present if the queue is the window of a consumer group. */
+  readonly window?: GroupWindow | undefined;
 }
 
 /** The outcomes of one turn. */
@@ -48,6 +51,8 @@ interface Settled {
   readonly released: Release[];
   /** Acknowledged after their timeout. */
   readonly late: number[];
+  /** Only in a consumer group: erased or expired in the stream. */
+  obsolete?: number[];
 }
 
 /** A read for the workers that have one filter. */
@@ -136,6 +141,7 @@ export class QueuePump {
     this.#byFilter.add(output.filter, worker);
     worker.cursor.to = this.#queue.status.next;
     if (output.filter !== null && !this.#hasRequestedIndex) this.#requestIndex(output.filter);
+    this.#dependencies.window?.changed();
     this.#announceLater();
     return worker;
   }
@@ -470,10 +476,17 @@ export class QueuePump {
   }
 
   /** Returns null for a message that is expired or corrupt, and removes it unless a replica may have it. */
-  #decode({ offset, message }: AvailableMessage): Publication | null {
+  #decode({ offset, message, absence }: AvailableMessage): Publication | null {
     const publication = message === null ? null : this.#access.decode(message);
     if (publication !== null && publication.secondsLeft(this.#access.log.time.monotonicOf(this.#access.now())) !== 0) {
       return publication;
+    }
+    const { window } = this.#dependencies;
+    if (window !== undefined) {
+      const settled = this.#toSettle();
+      (absence === "lost" ? settled.expired : (settled.obsolete ??= [])).push(offset);
+      if (absence !== undefined) window.sweepOldest();
+      return null;
     }
     const { name } = this.#queue.destination.definition;
     const fields = { queue: localName(name), ...tenantField(name), offset };

@@ -1,5 +1,6 @@
 import type { Logger } from "../base/mod.ts";
 import { clientFields, localName } from "../protocol/mod.ts";
+import type { DestinationDefinition } from "../store/mod.ts";
 import { IdleReaders } from "./idle-readers.ts";
 import type { StreamAccess } from "./stream-access.ts";
 import { StreamPages } from "./stream-pages.ts";
@@ -27,6 +28,12 @@ export interface ReadersDependencies {
   readonly statistics: { readonly messagesPublished: number };
   /** Calls `step` at the end of each turn until it returns true. */
   readonly atTurnEnd: (step: () => boolean) => void;
+}
+
+/** Returns false if a reader with this filter wants every message of the stream. */
+export function isNarrowed(stream: DestinationDefinition, filter: string | null): boolean {
+  const isWhole = filter === stream.filter && stream.extraFilters === undefined;
+  return filter !== null && !isWhole && localName(filter) !== "#";
 }
 
 /** The stream readers of a shard, which take turns. */
@@ -100,9 +107,7 @@ export class Readers {
   /** Counts and logs messages that a reader has missed. */
   overtaken({ options: { stream, clientId, filter }, offset }: StreamReader, messages: number): void {
     const { id, definition } = stream.destination;
-    const isWhole = filter === definition.filter && definition.extraFilters === undefined;
-    const isNarrowed = filter !== null && !isWhole && localName(filter) !== "#";
-    if (isNarrowed) this.narrowedGaps.set(id, (this.narrowedGaps.get(id) ?? 0) + 1);
+    if (isNarrowed(definition, filter)) this.narrowedGaps.set(id, (this.narrowedGaps.get(id) ?? 0) + 1);
     else this.lost.set(id, (this.lost.get(id) ?? 0) + messages);
     const now = this.access.loop.now();
     if (now - this.#warnedAt < warningMilliseconds) return;

@@ -35,6 +35,8 @@ export class SharedPage {
   readers = 1;
   readonly #access: StreamAccess;
   readonly #stream: number;
+  /** Null if every offset has a message. */
+  #offsets: Float64Array | null;
   #page: (StreamPage & { readonly bytes: Buffer }) | null;
   /** Null for a single reader. Several readers share the decoded messages, so that each is encoded once. */
   #messages: (StreamMessage | undefined)[] | null;
@@ -42,8 +44,9 @@ export class SharedPage {
   constructor(stream: number, page: StreamPage, use: "single" | "shared", access: StreamAccess) {
     const { bytes, timestamps } = page;
     this.start = page.start;
-    this.end = page.start + timestamps.length;
+    this.end = page.sparse?.end ?? page.start + timestamps.length;
     this.lost = page.lost;
+    this.#offsets = page.sparse?.offsets ?? null;
     this.memoryBytes =
       overheadBytes + (use === "shared" ? bytes.length * 2 + timestamps.length * overheadBytes : bytes.length);
     this.#access = access;
@@ -58,12 +61,18 @@ export class SharedPage {
 
   evict(): void {
     this.#page = null;
+    this.#offsets = null;
     this.#messages = null;
+  }
+
+  /** Returns the first offset from this offset on that has a message, or else the end of the page. */
+  offsetFrom(offset: number): number {
+    return this.#offsets === null || offset >= this.end ? offset : (this.#offsets[this.#indexOf(offset)] ?? this.end);
   }
 
   topicOf(offset: number): TopicName {
     const { bytes, bounds } = this.#page as StreamPage & { readonly bytes: Buffer };
-    const start = bounds[(offset - this.start) * 2] as number;
+    const start = bounds[this.#indexOf(offset) * 2] as number;
     const topicAt = start + messageLayout.topic;
     return bytes.toString(
       "utf8",
@@ -72,10 +81,11 @@ export class SharedPage {
     ) as TopicName;
   }
 
-  /** Returns the message at an offset, or null if its topic does not match the UTF-8 filter. */
+  /** Returns the message at an offset, or null if it is erased or its topic does not match the UTF-8 filter. */
   message(offset: number, filter: Buffer | null): StreamMessage | null {
     const { bytes, bounds, timestamps } = this.#page as StreamPage & { readonly bytes: Buffer };
-    const index = offset - this.start;
+    const index = this.#indexOf(offset);
+    if (this.#offsets !== null && this.#offsets[index] !== offset) return null;
     const start = bounds[index * 2] as number;
     if (filter !== null) {
       const topicAt = start + messageLayout.topic;
@@ -90,6 +100,17 @@ export class SharedPage {
     };
     if (this.#messages !== null) this.#messages[index] = message;
     return message;
+  }
+
+  #indexOf(offset: number): number {
+    if (this.#offsets === null) return offset - this.start;
+    let low = 0;
+    for (let high = this.#offsets.length; low < high;) {
+      const middle = (low + high) >>> 1;
+      if ((this.#offsets[middle] as number) < offset) low = middle + 1;
+      else high = middle;
+    }
+    return low;
   }
 }
 

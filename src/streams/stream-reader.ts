@@ -1,6 +1,7 @@
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { KnownDestination } from "./destinations.ts";
 import type { IdleReaders } from "./idle-readers.ts";
+import { LastPerTopic } from "./last-per-topic.ts";
 import type { Readers } from "./readers.ts";
 import type { SharedPage, StreamMessage } from "./stream-pages.ts";
 
@@ -33,6 +34,10 @@ export interface ReaderOptions {
   readonly session: () => number | null;
   readonly output: StreamOutput;
   readonly from: number;
+  /** Before this offset, the reader gets only the last message of each topic. */
+  readonly latestBefore?: number | undefined;
+  /** `send` is called once, while the output is ready, between the messages before `offset` and the later messages. */
+  readonly marker?: { readonly offset: number; readonly send: () => void } | undefined;
 }
 
 /** A position that has advanced only over other topics is stored after this many messages. */
@@ -59,6 +64,9 @@ export class StreamReader {
   #page: SharedPage | null = null;
   /** The offsets of the page that match and are not sent yet, highest first; null if they are unknown. */
   #matches: number[] | null = null;
+  readonly #latest: LastPerTopic | null;
+  /** The offset of the marker; Infinity if no marker is left to send. */
+  #markerAt: number;
   #isReading = false;
   #isClosed = false;
   /** The last stored position. */
@@ -72,6 +80,9 @@ export class StreamReader {
     this.offset = options.from;
     this.#stored = options.from;
     this.#readers = readers;
+    const { latestBefore, stream, filter, marker } = options;
+    this.#latest = latestBefore === undefined ? null : new LastPerTopic(stream.destination.id, filter, latestBefore);
+    this.#markerAt = marker?.offset ?? Infinity;
     this.#filterBytes = options.filter === null ? null : Buffer.from(options.filter);
   }
 
@@ -89,7 +100,16 @@ export class StreamReader {
   wake(): void {
     if (this.#isClosed || this.#isReading || this.#idle.has(this)) return;
     if (this.#page?.isEvicted === true) this.#releasePage();
-    if (this.#page === null && this.#filterBytes !== null && this.#idle.add(this)) return;
+    if (this.#latest?.lacks(this.offset) === true) {
+      this.#loadLatest(this.#latest);
+      return;
+    }
+    if (this.offset >= this.#markerAt) {
+      if (this.options.output.isReady()) this.#readers.schedule(this);
+      return;
+    }
+    const isLive = this.#markerAt === Infinity && this.offset >= (this.#latest?.before ?? 0);
+    if (this.#page === null && this.#filterBytes !== null && isLive && this.#idle.add(this)) return;
     const hasMore = this.#page !== null || this.offset < this.options.stream.status.next;
     if (!hasMore || !this.options.output.isReady()) return;
     if (this.#page === null) this.#read();
@@ -107,14 +127,22 @@ export class StreamReader {
     const page = this.#page;
     const { output } = this.options;
     let effort = 0;
+    if (this.offset >= this.#markerAt && output.isReady() && !this.#isClosed) {
+      this.#markerAt = Infinity;
+      this.options.marker?.send();
+      this.wake();
+      return 1;
+    }
     if (page === null) return effort;
     while (effort < effortMax && this.offset < page.end && !page.isEvicted && output.isReady()) {
+      if (this.offset >= this.#markerAt || this.#latest?.lacks(this.offset) === true) break;
       const message = page.message(this.offset, this.#filterBytes);
       const offer = message === null ? "skipped" : output.offer(message);
       if (offer === "wait" || this.#isClosed) return effort;
       if (offer === "sent") this.#unacknowledged.add(this.offset);
       else if (offer === "done") this.#hasProgress = true;
-      this.offset = this.#matches === null ? this.offset + 1 : (this.#matches.pop() ?? page.end);
+      this.offset =
+        this.#matches === null ? this.#wanted(page.offsetFrom(this.offset + 1)) : (this.#matches.pop() ?? page.end);
       effort += message === null ? skipEffort : 1;
     }
     if (this.offset >= page.end) this.#releasePage();
@@ -131,7 +159,7 @@ export class StreamReader {
   take(page: SharedPage, lost: number, matches: readonly number[] | null): void {
     this.#page = page;
     this.#matches = matches?.toReversed() ?? null;
-    this.offset = this.#matches === null ? page.start : (this.#matches.pop() ?? page.end);
+    this.offset = this.#matches === null ? this.#wanted(page.start) : (this.#matches.pop() ?? page.end);
     this.lost += lost;
     if (lost > 0) this.#readers.overtaken(this, lost);
     this.#readers.schedule(this, "first");
@@ -149,7 +177,15 @@ export class StreamReader {
     this.#hasProgress = false;
     if (session === null || this.#isClosed || (urgency === "lazy" && offset === this.#stored)) return;
     this.#stored = offset;
-    const cursor = { id: stream.destination.id, session, filter, clientId, offset };
+    const latestBefore = this.#latest?.before ?? 0;
+    const cursor = {
+      id: stream.destination.id,
+      session,
+      filter,
+      clientId,
+      offset,
+      ...(offset < latestBefore && { latestBefore }),
+    };
     this.#readers.access.record({ kind: "cursor", cursor }, urgency);
   }
 
@@ -158,6 +194,22 @@ export class StreamReader {
     this.#isClosed = true;
     this.#releasePage();
     this.#readers.remove(this);
+  }
+
+  #wanted(offset: number): number {
+    return this.#latest?.skip(offset) ?? offset;
+  }
+
+  #loadLatest(latest: LastPerTopic): void {
+    const { access } = this.#readers;
+    const resume = (): void => {
+      this.#isReading = false;
+      this.offset = latest.skip(this.offset);
+      this.wake();
+    };
+    this.#releasePage();
+    this.#isReading = true;
+    latest.load(access, this.offset).then(resume, (error: unknown) => access.retryLater(error, resume));
   }
 
   #read(): void {

@@ -3,12 +3,20 @@ import { destinationFilters } from "../config/mod.ts";
 import { type ConnectionContext, forEachConnection } from "../connection/mod.ts";
 import { localName, tenantField, tenantOf, type TopicFilter } from "../protocol/mod.ts";
 import { quotasOf } from "../session/mod.ts";
-import type { DestinationDefinition, DestinationStatus, StreamPosition, StreamResponse } from "../store/mod.ts";
+import type {
+  DestinationDefinition,
+  DestinationStatus,
+  StreamCursor,
+  StreamPosition,
+  StreamResponse,
+} from "../store/mod.ts";
 import { parsePosition, type PositionResult } from "./address.ts";
-import { limitsOf, withAgreedLimits } from "./agreed-limits.ts";
+import { limitsOf, withAgreedLimits, withEditedLimits, withLimits } from "./agreed-limits.ts";
 import { DestinationAppender } from "./appender.ts";
 import { ClientSubscriptions } from "./client-subscriptions.ts";
+import { ConsumerGroups } from "./consumer-groups.ts";
 import { Destinations, type KnownDestination } from "./destinations.ts";
+import { gatedKeysOf, withoutGatedKeys } from "./gated-settings.ts";
 import { QueuePump } from "./queue-pump.ts";
 import { Readers } from "./readers.ts";
 import { StreamAccess } from "./stream-access.ts";
@@ -38,7 +46,8 @@ export class Streams {
   readonly access: StreamAccess;
   readonly destinations: Destinations;
   readonly readers: Readers;
-  /** By queue identifier. */
+  readonly groups: ConsumerGroups;
+  /** By the identifier of a queue or consumer group. */
   readonly pumps: Map<number, QueuePump> = new Map();
   readonly #dependencies: StreamsDependencies;
   readonly #appender: DestinationAppender;
@@ -46,6 +55,8 @@ export class Streams {
   /** Called after destinations were created, updated or deleted. */
   readonly #observers = new Set<() => void>();
   /** The destinations of this node's configuration. */
+  #configured: readonly DestinationDefinition[] = [];
+  /** The same destinations, without the settings that wait for the upgrade of other nodes. */
   #declared: readonly DestinationDefinition[] = [];
   /** By queue name: the dead letters that have not been logged yet. */
   readonly #newDeadLetters = new Map<string, number>();
@@ -53,6 +64,7 @@ export class Streams {
   /** The number of running declarations. */
   #declaring = 0;
   #ticks = 0;
+  #upgradeTimer: Timer | null = null;
   #timer: Timer | null = null;
 
   private constructor(dependencies: StreamsDependencies) {
@@ -64,6 +76,8 @@ export class Streams {
       defined: () => this.#defined(),
       changed: (known, before) => this.#changed(known, before),
     });
+    const hasMembers = (id: number): boolean => (this.pumps.get(id)?.workers.size ?? 0) > 0;
+    this.groups = new ConsumerGroups({ access: this.access, destinations: this.destinations, logger, hasMembers });
     const hasQuota = (name: string): boolean => this.quotaOf(name) < Infinity;
     this.#appender = new DestinationAppender(journal, this.access.log, dependencies.context.dependencies, hasQuota);
     this.#subscriptions = new ClientSubscriptions(this);
@@ -83,18 +97,52 @@ export class Streams {
    * @param slotsEnd the number of slots of a standalone broker, which may have had more before; null in a cluster
    */
   restart(slotsEnd: number | null): void {
-    const hasQueues = [...this.destinations.all.values()].some(({ status }) => status.queue !== null);
-    if (hasQueues) this.access.record({ kind: "restart", slotsEnd });
+    if (this.#queues().length > 0) this.access.record({ kind: "restart", slotsEnd });
   }
 
   /** Stores the destinations of this node's configuration. Those that it no longer has become inactive. */
   async declare(configured: readonly DestinationDefinition[], cause: "start" | "reload"): Promise<void> {
     this.#declaring++;
-    const definitions = cause === "start" ? this.#agreed(configured) : configured;
-    this.#declared = configured;
-    this.#warnOfDrift(definitions);
-    await this.#store(definitions).finally(() => this.#declaring--);
+    const previous = this.#configured;
+    this.#configured = configured;
+    try {
+      const mustWait = await this.#mustWaitForUpgrade(configured);
+      const declared = mustWait ? configured.map(withoutGatedKeys) : configured;
+      const definitions = this.#agreed(declared).map((agreed, index) => {
+        const before = previous.find(({ kind, name }) => kind === agreed.kind && name === agreed.name);
+        return cause === "start" ? agreed : withEditedLimits(agreed, declared[index] ?? agreed, before);
+      });
+      this.#declared = declared;
+      this.#warnOfDrift(definitions);
+      if (mustWait) this.#waitForUpgrade();
+      await this.#store(definitions);
+    } finally {
+      this.#declaring--;
+    }
     this.#correctWantedLimits();
+  }
+
+  async #mustWaitForUpgrade(definitions: readonly DestinationDefinition[]): Promise<boolean> {
+    if (this.#dependencies.node === "" || definitions.flatMap(gatedKeysOf).length === 0) return false;
+    return (await this.access.read({ kind: "supports", logVersion: 2 })) !== true;
+  }
+
+  #waitForUpgrade(): void {
+    const { access } = this;
+    const keys = [...new Set(this.#configured.flatMap(gatedKeysOf))].join(" ");
+    const message = "stream or queue settings need all nodes to be upgraded; applying them after the upgrade";
+    this.#dependencies.context.dependencies.logger.warn(message, { keys });
+    const poll = async (): Promise<void> =>
+      (await this.#mustWaitForUpgrade(this.#configured)) ? schedule() : this.declare(this.#configured, "start");
+    const schedule = (): void => {
+      this.#upgradeTimer?.cancel();
+      if (access.isStopped) return;
+      this.#upgradeTimer = access.loop.after(
+        tickMilliseconds,
+        () => void poll().catch((error: unknown) => access.retryLater(error, schedule)),
+      );
+    };
+    schedule();
   }
 
   async #store(definitions: readonly DestinationDefinition[]): Promise<void> {
@@ -129,12 +177,13 @@ export class Streams {
       ({ kind, name }) =>
         this.destinations.find(kind, name)?.destination.declaredBy?.includes(this.#dependencies.node) !== true,
     );
-    if (isMissing) await this.declare(this.#declared, "start");
+    if (isMissing) await this.declare(this.#configured, "start");
   }
 
   /** Notes the destinations of this node's configuration, which another shard of the node has stored. */
-  adopt(definitions: readonly DestinationDefinition[]): void {
-    this.#declared = definitions;
+  async adopt(definitions: readonly DestinationDefinition[]): Promise<void> {
+    this.#configured = definitions;
+    this.#declared = (await this.#mustWaitForUpgrade(definitions)) ? definitions.map(withoutGatedKeys) : definitions;
   }
 
   /** Withdraws the declarations of all nodes that are not among the cluster's members. */
@@ -183,11 +232,16 @@ export class Streams {
 
   /** Returns the stored position of a session's subscription, or null if it has none in this stream. */
   async cursorOf(id: number, session: number | null, filter: string): Promise<number | null> {
+    return (await this.storedCursor(id, session, filter))?.offset ?? null;
+  }
+
+  /** Like {@link cursorOf}, but returns the whole cursor. */
+  async storedCursor(id: number, session: number | null, filter: string): Promise<StreamCursor | null> {
     if (session === null) return null;
     // The client's previous connection may have recorded its position moments ago.
     await this.access.written();
     const cursors = await this.access.read({ kind: "cursorsOfSession", session, consistency: "all" });
-    return cursors.find((cursor) => cursor.id === id && cursor.filter === filter)?.offset ?? null;
+    return cursors.find((cursor) => cursor.id === id && cursor.filter === filter) ?? null;
   }
 
   /** See {@link DestinationAppender.isFull}. */
@@ -200,8 +254,10 @@ export class Streams {
     const { statistics, hooks } = context.dependencies;
     const newKey = (): string => `${this.access.slot}-${random.below(2 ** 31)}`;
     const { id } = queue.destination;
+    const group = this.destinations.groups.get(id);
+    const window = group && this.groups.windowOf(group);
     const pump =
-      this.pumps.get(id) ?? new QueuePump(queue, { access: this.access, statistics, hooks, atTurnEnd, newKey });
+      this.pumps.get(id) ?? new QueuePump(queue, { access: this.access, statistics, hooks, atTurnEnd, newKey, window });
     this.pumps.set(id, pump);
     return pump;
   }
@@ -210,6 +266,7 @@ export class Streams {
   stop(): void {
     this.access.isStopped = true;
     this.#timer?.cancel();
+    this.#upgradeTimer?.cancel();
     for (const pump of this.pumps.values()) pump.stop();
   }
 
@@ -229,7 +286,7 @@ export class Streams {
       if (own.kind !== "stream" || stored?.definition.kind !== "stream" || !stored.definition.wantedLimits) continue;
       const wanted = stored.definition.wantedLimits[node] ?? limitsOf(stored.definition);
       if (JSON.stringify(wanted) === JSON.stringify(limitsOf(own)) || !stored.declaredBy?.includes(node)) continue;
-      const definition = withAgreedLimits({ ...stored.definition, ...limitsOf(own) }, node, stored);
+      const definition = withAgreedLimits(withLimits(stored.definition, limitsOf(own)), node, stored);
       this.access.record({ kind: "define", definition, now: this.access.now() });
     }
   }
@@ -269,7 +326,7 @@ export class Streams {
     this.#correctWantedLimits();
     context.dependencies.dispatcher.appender = this.#appender.isEmpty ? null : this.#appender;
     for (const [id, pump] of this.pumps) {
-      if (all.has(id)) continue;
+      if (this.destinations.get(id) !== undefined) continue;
       pump.stop();
       this.pumps.delete(id);
     }
@@ -282,6 +339,7 @@ export class Streams {
 
   #changed({ destination, status }: KnownDestination, before: DestinationStatus): void {
     const { id, definition } = destination;
+    this.groups.changed(id);
     if (status.queue === null) {
       this.readers.changed(id);
       return;
@@ -292,20 +350,27 @@ export class Streams {
     this.#newDeadLetters.set(definition.name, (this.#newDeadLetters.get(definition.name) ?? 0) + added);
   }
 
+  /** Returns the queues and the windows of consumer groups. */
+  #queues(): KnownDestination[] {
+    const { all, groups } = this.destinations;
+    return [...all.values(), ...groups.values()].filter(({ status }) => status.queue !== null);
+  }
+
   #tick(): void {
-    const queues = [...this.destinations.all.values()].filter(({ status }) => status.queue !== null);
+    const queues = this.#queues();
     const isOn = queues.length > 0 && !this.access.isStopped;
     this.#timer = isOn ? this.access.loop.after(tickMilliseconds, () => this.#onTick(queues)) : null;
   }
 
   #onTick(queues: readonly KnownDestination[]): void {
     this.#ticks++;
+    for (const group of this.destinations.groups.values()) this.groups.windowOf(group).tick();
     for (const known of queues) {
       const { queue } = known.status;
       if (
         queue === null ||
         queue.messages + queue.deadLetters === 0 ||
-        !this.destinations.all.has(known.destination.id)
+        this.destinations.get(known.destination.id) === undefined
       )
         continue;
       if (this.access.slot === 0) void this.pumpOf(known).expiry.run();

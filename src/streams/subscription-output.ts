@@ -1,8 +1,8 @@
 import type { Connection } from "../connection/mod.ts";
-import { type TopicFilter, topicMatches } from "../protocol/mod.ts";
+import { qualified, type TopicFilter, topicMatches, type TopicName } from "../protocol/mod.ts";
 import type { Subscription } from "../router/mod.ts";
 import { admitted, DropReason, type Session } from "../session/mod.ts";
-import type { Publication } from "../store/mod.ts";
+import { Publication } from "../store/mod.ts";
 import { annotated } from "./annotated.ts";
 import type { QueueDelivery, QueueOutput } from "./queue-worker.ts";
 import type { StreamMessage } from "./stream-pages.ts";
@@ -117,6 +117,24 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
     if (sent === null) return "refused";
     if (connection.version !== 5) return this.#send(sent, offset, claim);
     return this.#send(annotated(sent, offset, arrivalOf(publication), attempt), offset, claim);
+  }
+
+  /** Sends the message that separates history from live messages. Its payload is the first live offset. */
+  sendMarker(stream: string, offset: number): void {
+    const { namespace, context } = this.#options.connection;
+    const name = qualified(namespace?.tenant, `${namespace?.mountPoint ?? ""}$stream/${stream}@live` as TopicName);
+    const marker = new Publication({
+      topic: { name, bytes: Buffer.from(name) },
+      qos: 1,
+      retain: false,
+      messageExpiryInterval: -1,
+      receivedAt: context.turn.now,
+      publisherId: "",
+      payload: Buffer.from(String(offset)),
+      properties: Buffer.alloc(0),
+    });
+    // No message has this offset, so the PUBACK acknowledges none.
+    this.#send(marker, Infinity, 0);
   }
 
   #hooked(publication: Publication): Publication | null {

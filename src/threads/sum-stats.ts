@@ -77,6 +77,9 @@ function plus(left: BrokerStats, right: BrokerStats): BrokerStats {
 function sumOfDestinations(left?: DestinationStats, right?: DestinationStats): DestinationStats | undefined {
   if (left === undefined || right === undefined) return left ?? right;
   return {
+    // Every shard reports whole consumer groups.
+    ...right,
+    ...left,
     streams: joinByName([...left.streams, ...right.streams], (one, other) => ({
       readers: one.readers + other.readers,
       lagMax: Math.max(one.lagMax, other.lagMax),

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { startTestBroker, type TestBroker } from "./broker-under-test.ts";
 import { prop } from "./property-table.ts";
@@ -11,6 +12,13 @@ import { temporaryFolder } from "./temporary-folder.ts";
 export function durableBrokers(settings: ConfigOverrides): (more?: ConfigOverrides) => Promise<TestBroker> {
   const data_dir = join(temporaryFolder("streams"), "data");
   return (more = {}) => startTestBroker({ durability: "local", data_dir, ...settings, ...more });
+}
+
+/** Writes access rules, and returns the setting `acl`. */
+export function aclFile(text: string): { file: string } {
+  const file = join(temporaryFolder("acl"), "acl");
+  writeFileSync(file, text);
+  return { file };
 }
 
 /** CONNECT options for a persistent MQTT 5.0 session. */

@@ -209,7 +209,8 @@ describe("a flow that reads from a stream", { concurrency: true }, () => {
     await createStream("bad");
     await api("PUT /queues/jobs", { filter: "jobs" });
     const errors = {
-      "$stream/bad@first": "invalid stream position: expected earliest, latest, offset:N, last:N or since:TIME",
+      "$stream/bad@first":
+        "invalid stream position: expected earliest, latest, last-per-topic, offset:N, last:N or since:TIME",
       "$stream/bad@offset:7": "the offset is beyond the end of the stream; waiting for it",
       "$queue/jobs": "a flow cannot read from a queue; use a stream",
       "$queue/absent": "a flow cannot read from a queue; use a stream",

@@ -141,8 +141,10 @@ const impossible = [
   "POST /flows/{flow}/skip",
   // These need a store; stream-api.test.ts covers them.
   ...["GET", "PUT", "DELETE"].flatMap((method) => [`${method} /streams/{name}`, `${method} /queues/{name}`]),
-  ...["readers", "messages", "excess"].map((list) => `GET /streams/{name}/${list}`),
+  ...["readers", "messages", "excess", "groups"].map((list) => `GET /streams/{name}/${list}`),
   ...["workers", "messages", "dead-letters"].map((list) => `GET /queues/{name}/${list}`),
+  "POST /streams/{name}/groups/{group}/reset",
+  "DELETE /streams/{name}/groups/{group}",
   "POST /queues/{name}/dead-letters/retry",
   "DELETE /queues/{name}/dead-letters",
   ...["streams", "queues"].map((kind) => `DELETE /${kind}/{name}/messages`),

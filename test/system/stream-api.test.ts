@@ -141,6 +141,19 @@ scenario("a tenant manages only its own streams, within its quota", async () => 
     assert.equal((await request(`GET /streams/${name}/messages`)).status, 404, name);
   }
   assert.equal((await request("GET /streams/secret?tenant=zeta")).status, 403);
+  for (const [tenant, name] of [
+    ["acme", "c"],
+    ["zeta", "secret"],
+  ] as const) {
+    const member = await RawClient.connected(admin, 5, loginOf(tenant));
+    await member.subscribe(`$share/g/$stream/${name}@earliest/t`, { qos: 1 });
+    assert.equal((await member.receive()).payload.toString(), `of ${tenant}`);
+  }
+  assert.match(await (await request("GET /streams/c/groups")).text(), /"name":"g","filter":"t"/);
+  const reset = async (name: string): Promise<number> =>
+    (await request(`POST /streams/${name}/groups/g/reset?filter=t`, { to: "latest" })).status;
+  assert.deepEqual([await reset("c"), await reset("secret")], [200, 404]);
+  assert.deepEqual(await (await request("DELETE /streams/c/messages?filter=%23")).json(), { messages: 1 });
 });
 
 scenario("a tenant cannot exceed its quota by lowering the limit of a full queue, or with wills", async () => {
@@ -191,7 +204,7 @@ scenario("explanations cover the subscriptions to streams", async () => {
   assert.equal(await causeOf("receive", "a/1"), "stream");
   assert.equal(await causeOf("receive", "a/2"), "notSubscribed");
   assert.equal(await causeOf("subscribe", "$stream/s@never"), "badTopic");
-  assert.equal(await causeOf("subscribe", "$share/g/$stream/s"), "badTopic");
+  assert.equal(await causeOf("subscribe", "$share/g/$stream/s@last-per-topic"), "badTopic");
   assert.equal(await causeOf("publish", "$stream/s"), "badTopic");
 });
 

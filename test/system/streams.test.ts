@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
-import { join } from "node:path";
 import { describe, it } from "node:test";
-import { prop, property, RawClient, temporaryFolder, type TestBroker } from "../kit/mod.ts";
+import { prop, property, RawClient, type TestBroker } from "../kit/mod.ts";
 import {
+  aclFile,
   durableBrokers,
   numbers,
   payloads,
@@ -23,12 +23,6 @@ async function fill(broker: TestBroker, from: number, to: number): Promise<RawCl
   const messages = numbers(from, to).map((text) => [`plant/${Number(text) % 10}`, text.padEnd(200)] as const);
   await publishAll(publisher, messages);
   return publisher;
-}
-
-function aclFile(text: string): { file: string } {
-  const file = join(temporaryFolder("acl"), "acl");
-  writeFileSync(file, text);
-  return { file };
 }
 
 describe("a stream", () => {
@@ -114,7 +108,7 @@ describe("a stream", () => {
       assert.deepEqual(suback.reasonCodes, [0x8f], position);
       assert.match(String(property(suback, prop.reasonString)), /^invalid stream position: /);
     }
-    assert.deepEqual((await client.subscribe("$share/g/$stream/telemetry")).reasonCodes, [0x9e]);
+    assert.deepEqual((await client.subscribe("$share/a b/$stream/telemetry")).reasonCodes, [0x8f]);
   });
 
   it("leaves $stream and $queue filters ordinary unless the name exists", async () => {

@@ -85,10 +85,15 @@ export async function requestBatches(
   path: string,
   query: URLSearchParams,
 ): Promise<number> {
-  type Batch = { readonly messages: number; readonly next?: string | null };
+  type Batch = { readonly messages: number; readonly next?: string | null; readonly countIncomplete?: true };
   for (let sum = 0; ;) {
-    const { messages, next = null } = await requestJson<Batch>(options, `${path}?${query.toString()}`, { method });
+    const {
+      messages,
+      next = null,
+      countIncomplete,
+    } = await requestJson<Batch>(options, `${path}?${query.toString()}`, { method });
     sum += messages;
+    if (countIncomplete) process.stderr.write("akasa: all matching messages are deleted, but not all are counted\n");
     if (next === null) return sum;
     query.set("after", next);
   }
@@ -148,8 +153,8 @@ export function addDestinationCommands<Item extends Destination>(
 function addPurge(parent: Command, kind: Kind): void {
   const content = kind === "queue" ? "messages and dead letters" : "messages";
   const command = namedCommand(parent, "purge", `Delete the ${content} of a ${kind}.`);
+  command.option("--filter <filter>", "only the topics that match this filter");
   if (kind === "queue") {
-    command.option("--filter <filter>", "only the topics that match this filter");
     command.option("--offsets <list>", "only these offsets, separated by commas", parseOffsets);
   }
   command.option("--yes", "delete without asking");
@@ -171,7 +176,7 @@ async function confirmLimits(
   options: ApiOptions & Record<string, unknown>,
   before: Readonly<Record<string, unknown>>,
 ): Promise<void> {
-  const lowered = ["maxAgeSeconds", "maxBytes", "maxMessages"]
+  const lowered = ["maxAgeSeconds", "maxBytes", "maxMessages", "maxMessagesPerTopic"]
     .filter((key) => Number(options[key]) > 0 && Number(options[key]) < Number(before[key] ?? Infinity))
     .map((key) => `${key}=${Number(options[key])}`);
   // A broker that does not report drift is too old to have the route.
@@ -221,7 +226,7 @@ function optionOf(name: string, key: Key, action: "create" | "update"): Option {
       value === none ? [] : [...others, value];
     return new Option(`${flag} <filter>`, `${help} May be repeated; ${none} removes them.`).argParser(collect);
   }
-  if (key.type === "string") return new Option(`${flag} <${name}>`, help).makeOptionMandatory(action === "create");
+  if (name === "filter") return new Option(`${flag} <${name}>`, help).makeOptionMandatory(action === "create");
   if (key.type?.includes("string") === true) return new Option(`${flag} <key>`, help);
   const mayBeNone = key.type?.includes("null") === true;
   return new Option(`${flag} <number>`, help).argParser((value) =>

@@ -245,6 +245,8 @@ export class StreamSources {
   > {
     const parsed = streams.parsePosition(address.position ?? "latest");
     if (!parsed.ok) return { ...parsed, isAhead: false };
+    if (parsed.position.kind === "last-per-topic")
+      return { ok: false, error: "a flow cannot start at last-per-topic", isAhead: false };
     if (address.filter === "") return { ok: false, error: "the filter after the name is empty", isAhead: false };
     const isNew = !this.#positioned.has(filter);
     // All messages of a stream that is newer than the subscription are new to the flow.

@@ -21,6 +21,7 @@ export const requestExamples: Readonly<Record<string, unknown>> = {
   postRules: { name: "legacy", text: "refuse_unless: topic != 'legacy/status'\n" },
   postAccessRules: { effect: "allow", actions: ["publish"], topic: "meters/#", users: ["meter-1"] },
   putStreamsByName: { filter: "plant/#", maxAgeSeconds: 604_800, maxBytes: 10_000_000_000 },
+  postStreamsByNameGroupsByGroupReset: { to: "since:1h" },
   putQueuesByName: { filter: "jobs/#", maxAttempts: 5, ackTimeoutSeconds: 60 },
   postApiKeys: { name: "monitoring", role: "viewer" },
   postLogins: { name: "ann", password: "correct horse battery staple", role: "operator" },

@@ -44,7 +44,8 @@ const readQuery = Type.Object(
   {
     from: Type.Optional(
       Type.String({
-        description: "earliest (the default), latest, offset:N, last:N, since:2026-01-01T00:00:00Z or since:15m.",
+        description:
+          "earliest (the default), latest, last-per-topic, offset:N, last:N, since:2026-01-01T00:00:00Z or since:15m.",
       }),
     ),
     until: Type.Optional(
@@ -68,12 +69,32 @@ const removeQuery = Type.Object(
 
 const purgeQuery = Type.Object({ filter: readQuery.properties.filter, ...removeQuery.properties }, closed);
 
-const noQuery = Type.Object({}, closed);
+const filterQuery = Type.Object({ filter: readQuery.properties.filter }, closed);
+
+const groupParams = Type.Object({
+  ...params.properties,
+  group: Type.String({ description: "Name of the consumer group." }),
+});
+
+const groupQuery = Type.Object(
+  { filter: Type.Optional(Type.String({ description: "The group's filter, if it has one." })) },
+  closed,
+);
+
+const resetBody = Type.Object(
+  { to: Type.String({ description: "earliest, latest, offset:N, last:N, since:2026-01-01T00:00:00Z or since:15m." }) },
+  closed,
+);
 
 const optionalLimit = Type.Optional(Type.Integer({ minimum: 1, description: "Default: no limit." }));
 
 const excessQuery = Type.Object(
-  { maxAgeSeconds: optionalLimit, maxBytes: optionalLimit, maxMessages: optionalLimit },
+  {
+    maxAgeSeconds: optionalLimit,
+    maxBytes: optionalLimit,
+    maxMessages: optionalLimit,
+    maxMessagesPerTopic: optionalLimit,
+  },
   closed,
 );
 
@@ -94,6 +115,7 @@ export function addStreamRoutes(api: FastifyInstance, broker: Broker): void {
   for (const schema of streamSchemas) api.addSchema(schema);
   addDefinitionRoutes(api, broker, "stream");
   addReadRoutes(api, broker);
+  addGroupRoutes(api, broker);
   addDefinitionRoutes(api, broker, "queue");
   addQueueRoutes(api, broker);
   addPurgeRoutes(api, broker);
@@ -207,6 +229,56 @@ function addReadRoutes(api: FastifyInstance, broker: Broker): void {
   );
 }
 
+function addGroupRoutes(api: FastifyInstance, broker: Broker): void {
+  type Request = { Params: Static<typeof groupParams>; Querystring: Static<typeof groupQuery> };
+  const config = { role: "operator", tenants: "scoped" } as const;
+  const address = { params: groupParams, querystring: groupQuery };
+  api.get<Named>(
+    "/streams/:name/groups",
+    {
+      config: forViewers,
+      schema: { summary: "List the consumer groups of a stream", params, response: listOf("StreamGroup", {}) },
+    },
+    async (incoming) => accepted("stream", await inTenant(broker, incoming).call("streamGroups", incoming.params)),
+  );
+  api.post<Request & { Body: Static<typeof resetBody> }>(
+    "/streams/:name/groups/:group/reset",
+    {
+      config,
+      schema: {
+        summary: "Move a consumer group to a position",
+        description: "Connected members continue at the new position.",
+        ...address,
+        body: resetBody,
+        response: { 200: Type.Object({ offset: Type.Integer() }) },
+      },
+    },
+    async (incoming) => {
+      const args = { ...incoming.query, ...incoming.params, to: incoming.body.to };
+      const result = await inTenant(broker, incoming).call("resetStreamGroup", args);
+      return accepted("stream", result, !result.ok && result.field?.name === "to" ? "body" : "query");
+    },
+  );
+  api.delete<Request>(
+    "/streams/:name/groups/:group",
+    {
+      config,
+      schema: {
+        summary: "Delete a consumer group that has no connected members",
+        ...address,
+        response: { 204: Type.Null({ description: "The group is deleted." }) },
+      },
+    },
+    async (incoming, reply) => {
+      accepted(
+        "stream",
+        await inTenant(broker, incoming).call("deleteStreamGroup", { ...incoming.query, ...incoming.params }),
+      );
+      return reply.code(204).send();
+    },
+  );
+}
+
 function addQueueRoutes(api: FastifyInstance, broker: Broker): void {
   api.get<Named<typeof limitQuery>>(
     "/queues/:name/workers",
@@ -286,18 +358,26 @@ function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
       return accepted("queue", await inTenant(broker, incoming).call("purgeQueue", args));
     },
   );
-  api.delete<Named<typeof noQuery>>(
+  api.delete<Named<typeof filterQuery>>(
     "/streams/:name/messages",
     {
       config,
       schema: {
-        summary: "Purge all messages of a stream",
+        summary: "Purge the messages of a stream",
+        description: "The messages are hidden immediately, and erased from the files in the background.",
         params,
-        querystring: noQuery,
-        response: { 200: Type.Object({ messages }) },
+        querystring: filterQuery,
+        response: {
+          200: Type.Object({
+            messages,
+            countIncomplete: Type.Optional(
+              Type.Boolean({ description: "True if there were too many messages to count." }),
+            ),
+          }),
+        },
       },
     },
-    async (incoming) => accepted("stream", await inTenant(broker, incoming).call("purgeStream", incoming.params)),
+    async (incoming) => accepted("stream", await inTenant(broker, incoming).call("purgeStream", argsOf(incoming))),
   );
   api.get<Named<typeof excessQuery>>(
     "/streams/:name/excess",
@@ -311,8 +391,11 @@ function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
       },
     },
     async (incoming) => {
-      const { maxAgeSeconds, maxBytes, maxMessages } = incoming.query;
-      const args = { name: incoming.params.name, limits: settingsOf({ maxAgeSeconds, maxBytes, maxMessages }) };
+      const { maxAgeSeconds, maxBytes, maxMessages, maxMessagesPerTopic } = incoming.query;
+      const args = {
+        name: incoming.params.name,
+        limits: settingsOf({ maxAgeSeconds, maxBytes, maxMessages, maxMessagesPerTopic }),
+      };
       return accepted("stream", await inTenant(broker, incoming).call("streamExcess", args));
     },
   );
@@ -351,6 +434,8 @@ function mapItems<Item>(list: { readonly items: readonly Item[] }, show: (item: 
 }
 
 const problemsByCause = {
+  group_not_found: "group-not-found",
+  in_use: "group-in-use",
   exists: "already-exists",
   no_store: "not-configured",
   configured: "declared-in-configuration",

@@ -13,10 +13,11 @@ import {
 } from "../../config/mod.ts";
 import { tenantOf } from "../../protocol/mod.ts";
 import type { DestinationDefinition } from "../../store/mod.ts";
-import type { KnownDestination, Streams } from "../../streams/mod.ts";
+import { gatedKeysOf, type KnownDestination, type Streams } from "../../streams/mod.ts";
 import { checkedTenant } from "../tenants.ts";
 import { type DestinationLookup, type Found, invalid, OperationFailure } from "./destination-lookup.ts";
-import type { DefineArgs, DeleteArgs, DestinationArgs, StreamExcessArgs } from "./stream-reports.ts";
+import { purgeStream } from "./purge-stream.ts";
+import type { DefineArgs, DeleteArgs, PurgedStream, PurgeStreamArgs, StreamExcessArgs } from "./stream-reports.ts";
 
 /** Maximum number of streams and queues of one tenant, so that a tenant cannot use up {@link destinationsMax}. */
 const tenantDestinationsMax = 100;
@@ -71,21 +72,15 @@ export class DestinationChanges {
     });
   }
 
-  /** Deletes the messages that a stream has now, and returns their number. */
-  async purgeStream(args: DestinationArgs): Promise<{ readonly messages: number }> {
-    const found = await this.#lookup.find("stream", args);
-    await this.#lookup.requireUpgrade(found.streams, "purging");
-    const { messages, next } = await this.#contentOf(found);
-    await this.#lookup.commit(found.streams, { kind: "trim", id: found.id, offset: next }, { freesSpace: true });
-    return { messages };
+  purgeStream(args: PurgeStreamArgs): Promise<PurgedStream> {
+    return purgeStream(this.#lookup, args);
   }
 
   /** Returns what other limits would delete from a stream now. */
   async excess(args: StreamExcessArgs): Promise<{ readonly messages: number; readonly bytes: number }> {
     check({ name: args.name, settings: { ...args.limits, filter: "#" } }, streamKeys);
     const found = await this.#lookup.find("stream", args);
-    const { max_messages = null, max_bytes = null, max_age_seconds = null } = args.limits;
-    const limits = { messagesMax: max_messages, bytesMax: max_bytes, ageSecondsMax: max_age_seconds };
+    const limits = streamDefinition({ name: args.name }, { ...args.limits, filter: "#" });
     const excess = await this.#lookup.read(found, found.streams.access.read({ kind: "excess", id: found.id, limits }));
     if (excess !== undefined) return excess;
     throw new OperationFailure("unavailable", "the storage node has not been upgraded yet");
@@ -152,8 +147,7 @@ export class DestinationChanges {
     if (before === null && streams.destinations.all.size >= destinationsMax) {
       throw new OperationFailure("limit", `a broker can have at most ${destinationsMax} streams and queues`);
     }
-    if ("extraFilters" in definition) await lookup.requireUpgrade(streams, "extra_filters");
-    if ("orderBy" in definition) await lookup.requireUpgrade(streams, "order_by");
+    for (const key of gatedKeysOf(definition)) await lookup.requireUpgrade(streams, key);
     const condition = checkQuota(streams, definition, args.settings);
     // Lower limits are the way to free space in a store that is full.
     const command = { kind: "define", definition, ...condition, now: streams.access.now() } as const;
@@ -174,7 +168,7 @@ export class DestinationChanges {
     const { next, queue } = found.known.status;
     if (queue !== null) return { messages: queue.messages + queue.deadLetters, next };
     const extent = await this.#lookup.read(found, found.streams.access.read({ kind: "extent", id: found.id }));
-    return { messages: extent.next - extent.first, next: extent.next };
+    return { messages: extent.next - extent.first - (extent.erased ?? 0), next: extent.next };
   }
 }
 

@@ -1,7 +1,7 @@
 import { nextTurn } from "../../base/mod.ts";
 import { type TopicFilter, topicMatches } from "../../protocol/mod.ts";
 import type { Publication, StreamPosition } from "../../store/mod.ts";
-import { parsePosition, SharedPage, type StreamAccess } from "../../streams/mod.ts";
+import { LastPerTopic, parsePosition, SharedPage, type StreamAccess } from "../../streams/mod.ts";
 import { messageReport, payloadBytesMax } from "../retained.ts";
 import {
   checkedFilter,
@@ -35,6 +35,8 @@ const offsetsMax = 1000;
 interface Range {
   readonly from: number;
   readonly end: number;
+  /** True if only the last message of each topic in the range is wanted. */
+  readonly isLastPerTopic?: boolean;
 }
 
 /** Reads the messages of streams and queues without consuming them, and retries or deletes dead letters. */
@@ -49,18 +51,23 @@ export class DestinationMessages {
     const [limit, filter] = [checkedLimit(args.limit), checkedFilter(args, args.filter)];
     const found = await this.#lookup.find("stream", args);
     const { access } = found.streams;
-    const { from, end } = readCursor(found, args.after) ?? (await this.#rangeOf(found, args, filter));
+    const range = readCursor(found, args.after) ?? (await this.#rangeOf(found, args, filter));
+    const { from, end } = range;
+    const latest = new LastPerTopic(found.id, filter, range.isLastPerTopic === true ? end : 0);
+    if (latest.lacks(from)) await this.#lookup.within(latest.load(access, from));
     const filterBytes = filter === null ? null : Buffer.from(filter);
     const items: StoredMessageReport[] = [];
-    let [offset, skipped, bytes] = [from, 0, 0];
-    const hasRoom = (): boolean => offset < end && items.length < limit && bytes < payloadBytesMax;
+    let [offset, skipped, bytes] = [latest.skip(from), 0, 0];
+    const hasRoom = (): boolean =>
+      offset < end && !latest.lacks(offset) && items.length < limit && bytes < payloadBytesMax;
     for (let reads = 0; reads < readsMax && hasRoom(); reads++) {
       const stored = await this.#lookup.read(found, access.read({ kind: "read", id: found.id, from: offset, filter }));
       const page = new SharedPage(found.id, stored, "single", access);
       // A stateless node may read from a replica that lags.
       if (page.end <= offset) break;
       skipped += Math.min(page.lost, end - offset);
-      for (offset = Math.min(page.start, end); offset < page.end && hasRoom(); offset++) {
+      const wanted = (at: number): number => Math.min(latest.skip(page.offsetFrom(at)), end);
+      for (offset = wanted(page.start); offset < page.end && hasRoom(); offset = wanted(offset + 1)) {
         const message = page.message(offset, filterBytes);
         if (message === null || isExpired(access, message.publication)) continue;
         const report = storedReport(access, message, args.payloads);
@@ -69,7 +76,7 @@ export class DestinationMessages {
       }
       await nextTurn();
     }
-    return { items, next: cursorOf({ from: offset, end }), nextOffset: offset, skipped };
+    return { items, next: cursorOf({ ...range, from: offset }), nextOffset: offset, skipped };
   }
 
   async ofQueue(args: QueueMessagesArgs): Promise<MessagePage<QueuedMessageReport>> {
@@ -177,12 +184,12 @@ export class DestinationMessages {
     if (position === null) {
       throw invalid(
         "from",
-        "earliest, latest, offset:N, last:N, since:TIME such as 2026-01-01T00:00:00Z, or since:15m",
+        "earliest, latest, last-per-topic, offset:N, last:N, since:TIME such as 2026-01-01T00:00:00Z, or since:15m",
       );
     }
     const { offset, next } = await this.#lookup.read(found, found.streams.seek(found.id, position, filter));
     if (offset > next) throw invalid("from", `at most the stream's next offset, ${next}`);
-    return { from: offset, end: next };
+    return { from: offset, end: next, isLastPerTopic: position.kind === "last-per-topic" };
   }
 
   async #rangeOf(found: Found, args: StreamMessagesArgs, filter: TopicFilter | null): Promise<Range> {
@@ -193,7 +200,7 @@ export class DestinationMessages {
     if (position === null)
       throw invalid("until", "offset:N, a time such as 2026-01-01T00:00:00Z, or an age such as 15m");
     const { offset } = await this.#lookup.read(found, found.streams.seek(found.id, position, null));
-    return { from: range.from, end: Math.min(range.end, offset) };
+    return { ...range, end: Math.min(range.end, offset) };
   }
 
   #parse(text: string): StreamPosition | null {
@@ -233,18 +240,18 @@ export function sizeOf({ propertiesStart, propertiesEnd }: Publication, report: 
   return report.topic.length + propertiesEnd - propertiesStart + (report.payload?.length ?? 0);
 }
 
-function cursorOf({ from, end }: Range): string | null {
-  return from < end ? `${from}-${end}` : null;
+function cursorOf({ from, end, isLastPerTopic }: Range): string | null {
+  return from < end ? `${from}-${end}${isLastPerTopic === true ? "-last" : ""}` : null;
 }
 
 function readCursor({ known }: Found, cursor: string | null = null): Range | null {
   if (cursor === null) return null;
-  const [, from, end] = /^(\d{1,14})-(\d{1,14})$/.exec(cursor) ?? [];
+  const [, from, end, last] = /^(\d{1,14})-(\d{1,14})(-last)?$/.exec(cursor) ?? [];
   // A cursor beyond the end, as after the stream was deleted and created again, would never advance.
   if (from === undefined || Number(end) > known.status.next) {
     throw invalid("after", "the `next` cursor of the previous page");
   }
-  return { from: Number(from), end: Number(end) };
+  return { from: Number(from), end: Number(end), isLastPerTopic: last !== undefined };
 }
 
 /** Returns the offsets in ascending order; null for all. */

@@ -1,15 +1,17 @@
-import { queueKeys } from "../../config/mod.ts";
-import { localName, tenantField } from "../../protocol/mod.ts";
+import { queueKeys, streamKeys } from "../../config/mod.ts";
+import { localName, parseAddress, qualified, tenantField, tenantOf } from "../../protocol/mod.ts";
 import type { Destination, StreamCursor, StreamExtent } from "../../store/mod.ts";
-import { driftingNodes, type KnownDestination, type Streams } from "../../streams/mod.ts";
+import { driftingNodes, isNarrowed, type KnownDestination, type Streams } from "../../streams/mod.ts";
 import { pageItemsMax } from "../pages.ts";
 import { checkedTenant, isSelected, type TenantArgs } from "../tenants.ts";
 import { checkedLimit, type DestinationLookup, notFound } from "./destination-lookup.ts";
+import { groupReports } from "./group-operations.ts";
 import type {
   ConsumersArgs,
   DestinationArgs,
   DestinationStats,
   DestinationUsage,
+  GroupReport,
   ReaderReport,
   ShardConsumers,
   ShardConsumersArgs,
@@ -35,6 +37,7 @@ export class DestinationReports {
   readonly #lookup: DestinationLookup;
   /** The extents for statistics. Only one read runs at a time, so that reads do not pile up at a failing store. */
   #extents: ReadonlyMap<number, StreamExtent | null> = new Map();
+  #groups: readonly GroupReport[] = [];
   #readingExtents: Promise<void> | null = null;
 
   constructor(lookup: DestinationLookup) {
@@ -71,6 +74,7 @@ export class DestinationReports {
     if (streams === null) return { streams: [], queues: [] };
     this.#readingExtents ??= extentsOf(streams, [...streams.destinations.all.values()])
       .then((extents) => void (this.#extents = extents))
+      .then(async () => void (this.#groups = await groupReports(streams, streams.destinations.groups.values())))
       .finally(() => void (this.#readingExtents = null));
     await lookup.within(this.#readingExtents, statsMilliseconds).catch(() => {
       // The store reports its own failures.
@@ -79,6 +83,7 @@ export class DestinationReports {
     return {
       streams: all.flatMap(([id, known]) => streamReport(streams, known, this.#extents.get(id), usageOf(streams, id))),
       queues: all.flatMap(([id, known]) => queueReport(known, usageOf(streams, id))),
+      ...(this.#groups.length > 0 && { groups: this.#groups }),
     };
   }
 
@@ -96,19 +101,19 @@ export class DestinationReports {
     const stored = await lookup.within(streams.access.read({ kind: "cursorsOfStream", id, limit: pageItemsMax }));
     const cursors = stored.cursors.map(cursorKey);
     const { parts, incomplete } = await lookup.call("shardConsumers", { id, tenant: args.tenant, limit, cursors });
-    const { first, next } = await lookup.read(found, streams.access.read({ kind: "extent", id }));
+    const extent = await lookup.read(found, streams.access.read({ kind: "extent", id }));
     const online = new Set(parts.flatMap(({ onlineCursors }) => onlineCursors));
     const others = stored.cursors.filter((cursor) => !online.has(cursorKey(cursor)));
     const offline = others
       .filter(({ clientId }) => isVisible(args, clientId))
       .map(({ clientId, filter, offset }) => {
         const names = { clientId: localName(clientId), filter: localName(filter) };
-        return { ...names, online: false, offset, inflight: 0, skipped: Math.max(0, first - offset) };
+        return { ...names, online: false, offset, inflight: 0, skipped: Math.max(0, extent.first - offset) };
       });
     const items = [...parts.flatMap(({ readers }) => readers), ...offline]
       .toSorted((one, other) => one.offset - other.offset || compare(one.clientId, other.clientId))
       .slice(0, limit)
-      .map((reader) => ({ ...reader, lag: lagOf(reader.offset, first, next) }));
+      .map((reader) => ({ ...reader, ...lossOf(reader, found.known), lag: lagOf(reader.offset, extent) }));
     const unlisted = stored.count - parts.reduce((sum, part) => sum + part.stored, 0) - others.length;
     const total = parts.reduce((sum, part) => sum + part.total, offline.length + Math.max(0, unlisted));
     return { items, total, incomplete };
@@ -221,8 +226,20 @@ function busiestFirst(one: WorkerReport, other: WorkerReport): number {
   return other.inflight - one.inflight || compare(one.clientId, other.clientId);
 }
 
-function lagOf(position: number, first: number, next: number): number {
-  return Math.max(0, next - Math.max(position, first));
+/** The topics of deleted messages are unknown, so a narrowed reader may have missed none of them. */
+function lossOf(
+  { filter, skipped }: Pick<ReaderReport, "filter" | "skipped">,
+  { destination: { definition } }: KnownDestination,
+): Pick<ReaderReport, "skipped" | "possiblySkipped"> {
+  // A mount point narrows a reader too, and precedes the address.
+  const { filter: narrowing } = parseAddress(filter) ?? { filter };
+  const isUnsure =
+    skipped > 0 && narrowing !== null && isNarrowed(definition, qualified(tenantOf(definition.name), narrowing));
+  return isUnsure ? { skipped: 0, possiblySkipped: skipped } : { skipped };
+}
+
+function lagOf(position: number, { first, next, erased = 0 }: StreamExtent): number {
+  return Math.max(0, next - Math.max(position, first + erased));
 }
 
 function usageOf(streams: Streams, id: number): Usage {
@@ -272,15 +289,20 @@ function streamReport(
       max_age_seconds: definition.ageSecondsMax,
       max_bytes: definition.bytesMax,
       max_messages: definition.messagesMax,
+      max_messages_per_topic: definition.messagesPerTopicMax ?? null,
+      order_by: definition.orderBy ?? streamKeys.order_by.default,
+      ack_timeout_seconds: definition.ackTimeoutSeconds ?? streamKeys.ack_timeout_seconds.default,
     },
     firstOffset: first,
     nextOffset: next,
-    messages: next - first,
+    messages: next - first - (extent.erased ?? 0),
+    purged: extent.purged ?? 0,
+    erasing: extent.isErasing === true,
     bytes,
     oldestTime: oldest === null ? null : access.timestampOf(oldest, destination.id),
     newestTime: newest === null ? null : access.timestampOf(newest, destination.id),
     readers: usage.consumers,
-    lagMax: lagOf(usage.positionMin, first, next),
+    lagMax: lagOf(usage.positionMin, extent),
     skipped: usage.skipped,
     narrowedGaps: usage.narrowedGaps,
     corruptBlocks: extent.damagedBlocks,
@@ -319,6 +341,7 @@ function queueReport({ destination, status: { next, queue } }: KnownDestination,
     acknowledged,
     redelivered,
     expired,
+    purged: queue.purged ?? 0,
     full:
       usage.isFull ||
       queue.messages + deadLetters >= (definition.messagesMax ?? Infinity) ||

@@ -12,7 +12,7 @@ import {
 } from "../../protocol/mod.ts";
 import type { Session } from "../../session/mod.ts";
 import type { Destination } from "../../store/mod.ts";
-import { parsePosition, type Streams } from "../../streams/mod.ts";
+import { groupProblem, parsePosition, splitMarker, type Streams } from "../../streams/mod.ts";
 import type { OperationShard } from "../operation.ts";
 
 /** A filter that names an existing stream or queue. */
@@ -22,6 +22,8 @@ export interface Addressed extends Address {
   readonly withoutPosition: TopicFilter;
   /** Why a subscription would be refused; null if the filter is valid. */
   readonly problem: string | null;
+  /** Returns why a shared subscription with this name would be refused, or null. */
+  readonly groupProblem: (name: string) => string | null;
 }
 
 /** Returns null unless a filter or topic names an existing stream or queue of the tenant. */
@@ -44,8 +46,8 @@ export async function consumersOf(
   const tenant = tenantOf(session.clientId);
   return [...session.subscriptions].flatMap(({ node, group }) => {
     const text = localName(node.filter);
-    const found = streams === null || group !== null ? null : resolve(streams, tenant, text);
-    if (found === null) return [];
+    const found = streams === null ? null : resolve(streams, tenant, text);
+    if (found === null || (group !== null && found.groupProblem(group.shareName) !== null)) return [];
     const { definition, declaredBy } = found.destination;
     const passes = found.filter === null || topicMatches(qualified(tenant, found.filter as TopicFilter), topic);
     const isStored = destinationFilters(definition).some((filter) => topicMatches(filter, topic));
@@ -58,13 +60,14 @@ function resolve(streams: Streams, tenant: string | null | undefined, text: stri
   const known = address === null ? null : streams.destinations.find(address.kind, qualified(tenant, address.name));
   if (address === null || known === null) return null;
   const { kind, name, position, filter } = address;
-  const parsed = parsePosition(position ?? "latest", streams.access.loop.wallTime());
+  const parsed = parsePosition(splitMarker(position).position ?? "latest", streams.access.loop.wallTime());
   const ofPosition =
     kind === "queue" && position !== null ? "a queue has no positions" : parsed.ok ? null : parsed.error;
   return {
     ...address,
     destination: known.destination,
     withoutPosition: `$${kind}/${name}${filter === null ? "" : `/${filter}`}` as TopicFilter,
+    groupProblem: (group) => groupProblem(group, address),
     problem: filter === "" ? "the filter after the name is empty" : ofPosition,
   };
 }

@@ -1,7 +1,7 @@
 // The stream readers and queue workers of the embedding application, which may run in another thread and pulls their
 // messages with operations.
 import { qualified, type TopicFilter, topicMatches } from "../../protocol/mod.ts";
-import type { QueueDelivery, QueueWorker, StreamReader } from "../../streams/mod.ts";
+import type { QueueDelivery, QueueWorker, ReaderOptions, StreamReader } from "../../streams/mod.ts";
 import { checkedTenant } from "../tenants.ts";
 import {
   checkedFilter,
@@ -61,7 +61,12 @@ class LocalReader extends LocalConsumer {
   /** The messages of the last pull, which the next pull acknowledges. */
   #pulled: readonly PulledMessage[] = [];
 
-  constructor(found: Found, args: OpenConsumerArgs, filter: TopicFilter | null, from: number) {
+  constructor(
+    found: Found,
+    args: OpenConsumerArgs,
+    filter: TopicFilter | null,
+    start: Pick<ReaderOptions, "from" | "latestBefore">,
+  ) {
     super(found);
     const { access, readers } = found.streams;
     this.#reader = readers.open({
@@ -70,7 +75,7 @@ class LocalReader extends LocalConsumer {
       filter,
       subscription: `$stream/${args.name}${args.filter === null ? "" : `/${args.filter}`}`,
       session: () => null,
-      from,
+      ...start,
       output: {
         isReady: () => this.#buffered.length < bufferedMessagesMax && this.#bufferedBytes < bufferedBytesMax,
         offer: (message) => {
@@ -166,14 +171,16 @@ export class LocalConsumers {
     const found = await this.#lookup.find(kind, args);
     const { streams, id } = found;
     if (id !== (args.id ?? id)) throw notFound(kind, args.name);
-    const offset = kind === "stream" ? (await this.#messages.seek(found, args.from, filter)).from : 0;
+    const range = kind === "stream" ? await this.#messages.seek(found, args.from, filter) : null;
+    const offset = range?.from ?? 0;
+    const start = { from: offset, latestBefore: range?.isLastPerTopic === true ? range.end : undefined };
     if (this.#isStopped || streams.access.isStopped)
       throw new OperationFailure("unavailable", "the broker is stopping");
     if (!streams.destinations.all.has(id)) throw notFound(kind, args.name);
     if (!this.#observesDeletions) streams.observe(() => this.#closeAll((each) => !streams.destinations.all.has(each)));
     this.#observesDeletions = true;
     const consumer =
-      kind === "stream" ? new LocalReader(found, args, filter, offset) : new LocalWorker(found, args, filter);
+      kind === "stream" ? new LocalReader(found, args, filter, start) : new LocalWorker(found, args, filter);
     this.#all.set(args.consumer, consumer);
     return { id, offset };
   }

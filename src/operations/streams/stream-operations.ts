@@ -2,6 +2,7 @@ import { DestinationChanges } from "./destination-changes.ts";
 import { DestinationLookup, type LookupDependencies, toResult } from "./destination-lookup.ts";
 import { DestinationMessages } from "./destination-messages.ts";
 import { DestinationReports } from "./destination-reports.ts";
+import { GroupOperations } from "./group-operations.ts";
 import { LocalConsumers } from "./local-consumers.ts";
 
 /** The operations on streams and queues of one shard. Loaded on demand. */
@@ -9,6 +10,7 @@ export class StreamOperations {
   readonly reports: DestinationReports;
   readonly changes: DestinationChanges;
   readonly messages: DestinationMessages;
+  readonly groups: GroupOperations;
   readonly consumers: LocalConsumers;
   readonly toResult: typeof toResult = toResult;
 
@@ -17,6 +19,7 @@ export class StreamOperations {
     this.reports = new DestinationReports(lookup);
     this.changes = new DestinationChanges(lookup);
     this.messages = new DestinationMessages(lookup);
+    this.groups = new GroupOperations(lookup);
     this.consumers = new LocalConsumers(lookup, this.messages);
   }
 }

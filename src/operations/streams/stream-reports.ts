@@ -11,11 +11,14 @@ export interface StreamFailure {
   /**
    * * `no_store`: the broker keeps nothing on disk.
    * * `configured`: the configuration declares the stream or queue, so only the configuration can change it.
+   * * `in_use`: a consumer group has connected members.
    * * `not_empty`: deleting messages needs `confirm`.
    * * `unavailable`: the store is failing, the cluster has no quorum, or the broker has stopped.
    */
   readonly cause:
     | "not_found"
+    | "group_not_found"
+    | "in_use"
     | "invalid"
     | "exists"
     | "no_store"
@@ -59,6 +62,8 @@ interface DestinationReport {
   /** The offset of the next message, which is also the number of messages ever appended. */
   readonly nextOffset: number;
   readonly bytes: number;
+  /** Messages that purges have deleted. */
+  readonly purged: number;
 }
 
 /** The state of a stream. */
@@ -81,6 +86,54 @@ export interface StreamReport extends DestinationReport {
   readonly corruptBlocks: number;
   /** Cluster nodes whose configurations have lower limits, which do not apply. */
   readonly driftingNodes: readonly string[];
+  /** True while this node's files may still have purged messages. */
+  readonly erasing: boolean;
+}
+
+/** The state of a consumer group. The totals count since its creation. */
+export interface GroupReport {
+  readonly stream: string;
+  /** Absent if there is none. */
+  readonly tenant?: string;
+  readonly name: string;
+  /** Narrows the stream; null for all messages. */
+  readonly filter: string | null;
+  /** Connected members on all shards and nodes. */
+  readonly members: number;
+  /** The group has finished all earlier messages. */
+  readonly offset: number;
+  /** Retained messages that the group has not finished. Beyond its window, other topics count too. */
+  readonly lag: number;
+  readonly inflight: number;
+  readonly acknowledged: number;
+  readonly redelivered: number;
+  /** Messages that retention deleted before the group finished them. */
+  readonly skipped: number;
+}
+
+/** Identifies a consumer group of a stream. */
+export interface GroupArgs extends DestinationArgs {
+  readonly group: string;
+  /** The filter after the stream's name, if the members subscribe with a filter. */
+  readonly filter?: string;
+}
+
+/** Moves a consumer group. */
+export interface ResetGroupArgs extends GroupArgs {
+  /** `earliest`, `latest`, `offset:N`, `last:N`, `since:TIME` or `since:AGE`. */
+  readonly to: string;
+}
+
+/** Deletes the messages of a stream that match a filter. Default: all messages. */
+export interface PurgeStreamArgs extends DestinationArgs {
+  readonly filter?: string;
+}
+
+/** The result of a purge. */
+export interface PurgedStream {
+  readonly messages: number;
+  /** True if the stream was too large to count all purged messages. */
+  readonly countIncomplete?: true;
 }
 
 /** The state of a queue. The totals count since its creation. */
@@ -104,6 +157,8 @@ export type StreamList<Item> = StreamResult<{ readonly items: readonly Item[]; r
 export interface DestinationStats {
   readonly streams: readonly StreamReport[];
   readonly queues: readonly WorkQueueReport[];
+  /** Absent if there are none. */
+  readonly groups?: readonly GroupReport[];
 }
 
 /** The readers or workers that one shard has for a stream or queue. */
@@ -133,8 +188,10 @@ export interface ReaderReport {
   /** Retained messages from `offset` on, whether or not they match the filter. */
   readonly lag: number;
   readonly inflight: number;
-  /** Messages that retention deleted before the reader got them. */
+  /** Messages that retention deleted before the reader got them. Always 0 for a narrowed reader. */
   readonly skipped: number;
+  /** Only for a narrowed reader that retention has overtaken: the deleted messages, whose topics are unknown. */
+  readonly possiblySkipped?: number;
 }
 
 /** A worker of a queue. */
@@ -176,7 +233,7 @@ export interface QueueMessagesArgs extends DestinationArgs, PageArgs {
 
 /** Selects a page of a stream. `after` replaces `from` and `until`. */
 export interface StreamMessagesArgs extends QueueMessagesArgs {
-  /** `earliest` (the default), `latest`, `offset:N`, `last:N`, `since:TIME` or `since:AGE`. */
+  /** `earliest` (the default), `latest`, `last-per-topic`, `offset:N`, `last:N`, `since:TIME` or `since:AGE`. */
   readonly from?: string;
   /** The end, which is not included: `offset:N`, a time or an age. Default: the end of the stream. */
   readonly until?: string;

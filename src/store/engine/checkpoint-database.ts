@@ -28,7 +28,8 @@ const schema =
 /** Each commit is fsynced, on macOS with F_FULLFSYNC. The write-ahead log is emptied after each commit. */
 const settings =
   "PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON; PRAGMA wal_autocheckpoint = 0;" +
-  "PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY;";
+  // Zeroing deleted rows in pages that are written anyway lets a purge leave nothing behind.
+  "PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;";
 
 /** A call of a {@link CheckpointDatabase}. `snapshot` identifies an open snapshot, or is 0 for the current state. */
 export type CheckpointCall =
@@ -39,6 +40,7 @@ export type CheckpointCall =
   | { readonly kind: "apply"; readonly changes: Uint8Array }
   | { readonly kind: "finish"; readonly firstLog: number }
   | { readonly kind: "shrink"; readonly bytes: number }
+  | { readonly kind: "closeSegment"; readonly stream: number }
   | { readonly kind: "close" };
 
 /** The result of each kind of call. */
@@ -51,6 +53,7 @@ export interface CheckpointResults {
   readonly apply: null;
   readonly finish: CheckpointStatus;
   readonly shrink: CheckpointStatus;
+  readonly closeSegment: null;
   readonly close: null;
 }
 
@@ -165,6 +168,8 @@ export class CheckpointDatabase {
         return this.#finish(call.firstLog);
       case "shrink":
         return this.#shrink(call.bytes);
+      case "closeSegment":
+        return this.#segments.close(call.stream);
       case "close":
         this.#rollBack();
         for (const snapshot of this.#snapshots.values()) snapshot.close();

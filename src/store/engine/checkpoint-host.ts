@@ -128,6 +128,10 @@ export class CheckpointHost implements Checkpoint {
     this.status = await this.#call({ kind: "shrink", bytes });
   }
 
+  async closeSegment(stream: number): Promise<void> {
+    await this.#call({ kind: "closeSegment", stream });
+  }
+
   async snapshot(): Promise<CheckpointSnapshot> {
     // Starting the thread would take longer than copying a small checkpoint.
     if (this.#location.kind === "inline" && this.status.bytes <= cachedBytesMax) {

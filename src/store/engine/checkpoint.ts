@@ -40,6 +40,8 @@ export interface Checkpoint extends CheckpointReader {
   finish(firstLog: number): Promise<void>;
   /** Returns up to this much unused space to the file system. */
   shrink(bytes: number): Promise<void>;
+  /** Makes the next block of a stream begin a new segment. */
+  closeSegment(stream: number): Promise<void>;
   snapshot(): Promise<CheckpointSnapshot>;
   /** Moves all later calls to another thread, if threads are available. Until then, calls block. Never rejects. */
   startThread(): Promise<void>;

@@ -70,6 +70,8 @@ export interface Database extends DatabaseReader {
   limitTo(bytesMax: number): void;
   /** Call once a second. Starts the background work that is due. Never rejects. */
   maintain(): Promise<void>;
+  /** Removes deleted and replaced values from the files now. Later blocks of the stream go to a new segment. */
+  scrub(stream: number): Promise<void>;
   close(): Promise<void>;
 }
 

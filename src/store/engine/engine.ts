@@ -194,6 +194,24 @@ export class Engine implements Database {
     }
   }
 
+  async scrub(stream: number): Promise<void> {
+    let before: number | null = null;
+    const begin = async (): Promise<number | null> => {
+      if (this.#closing !== null) throw new Error("the store is closed");
+      if (this.#background.phase !== "idle") return null;
+      const { generation } = this.#layers;
+      await this.#startCheckpoint("shrink");
+      return generation;
+    };
+    do {
+      before = await this.#writes.run(begin);
+      if (this.#background.phase !== "idle") await this.#background.done;
+    } while (before === null);
+    if (this.#layers.generation === before) throw this.#failure?.error ?? new Error("the disk is full");
+    if (this.#background.phase === "shrinking") await this.#background.done;
+    await this.#checkpoint.closeSegment(stream);
+  }
+
   /** Resolves when the work in the background has ended. */
   async settled(): Promise<void> {
     while (this.#background.phase !== "idle") await this.#background.done;

@@ -39,7 +39,7 @@ export interface SegmentTotals {
 /** A segment that is being appended to. */
 interface OpenSegment {
   readonly id: number;
-  readonly bytesMax: number;
+  bytesMax: number;
   bytes: number;
   committedBytes: number;
 }
@@ -105,6 +105,12 @@ export class SegmentWriter {
     totals.segmentBytes += block.length;
     this.#sql.grow.run(segment.bytes, segment.id);
     return sealValue(key, pointer);
+  }
+
+  /** Makes the next block of a stream begin a new segment. */
+  close(stream: number): void {
+    const segment = this.#open.get(stream);
+    if (segment !== undefined) segment.bytesMax = 0;
   }
 
   /** Notes that a stored pointer is being deleted. */

@@ -24,6 +24,7 @@ import { numberBytes } from "./event-type.ts";
  *     delivery | queueMessage     identifier, offset
  *     delivery, of a stream       identifier, 0; holds the offset before which blocks were deleted
  *     delivery, of a stream       identifier, 1; holds a copy of the definition
+ *     delivery, of a stream       identifier, 1 + number of an erasure rule
  *     piece, of a queue           identifier, 0; holds a copy of the definition
  *     deadLetter                  identifier, offset
  *     piece                       identifier, first offset

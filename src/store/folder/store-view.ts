@@ -249,6 +249,7 @@ function databaseOf({ transaction: { reader }, table, bytes }: Contents): Databa
     snapshot: () => ({ ...readerOf(table.clone()), [Symbol.asyncDispose]: done }),
     limitTo: () => {},
     maintain: done,
+    scrub: done,
     close: done,
   };
 }

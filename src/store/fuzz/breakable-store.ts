@@ -35,6 +35,7 @@ export class BreakableStore implements JournalDatabase {
       snapshot: () => database.snapshot(),
       limitTo: (bytesMax) => database.limitTo(bytesMax),
       maintain: () => database.maintain(),
+      scrub: (stream) => database.scrub(stream),
       close: () => database.close(),
     };
   }

@@ -178,6 +178,7 @@ export class FaultyDisk {
         return { ...readerOf(() => entries), close: done };
       },
       shrink: done,
+      closeSegment: done,
       startThread: done,
       close: done,
     };

@@ -53,6 +53,7 @@ export class SimulatedDisk {
       },
       limitTo: () => {},
       maintain: done,
+      scrub: done,
       close: done,
     };
     return { path: "simulated", database, close: done };

@@ -1,9 +1,11 @@
-import { tenantOf } from "../../protocol/mod.ts";
+import { groupLimits, tenantOf } from "../../protocol/mod.ts";
 import { readEntries } from "../engine/database.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
+import { groupOf, windowDefinition } from "./consumer-group.ts";
 import type { Destination, DestinationDefinition, DestinationStatus } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters, StoredWorkQueue } from "./stored-queue.ts";
 import { StoredStream } from "./stored-stream.ts";
+import type { StreamCommand } from "./stream-command.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import type { StreamChanges } from "./stream-request.ts";
 import type { StreamCounters } from "./stream-tail.ts";
@@ -26,7 +28,7 @@ export type CatalogValue =
   | { readonly isDeleted: true };
 
 /** A second copy of a definition, from which a repair rebuilds a lost {@link CatalogValue}. */
-export type DefinitionCopy = Destination & Pick<StreamCounters, "removedTo">;
+export type DefinitionCopy = Destination & Pick<StreamCounters, "removedTo" | "erasure">;
 
 /** A destination and its messages. */
 export interface CatalogEntry {
@@ -117,6 +119,7 @@ export class Catalog {
     for (const { destination, data } of this.#entries.values()) {
       const other = destination.definition;
       if (isSame(other, definition) || tenantOf(other.name) !== tenantOf(definition.name)) continue;
+      if (groupOf(destination) !== undefined) continue;
       // A queue keeps its messages when its limit is lowered.
       const held = data instanceof StoredWorkQueue ? data.counters.bytes + data.counters.deadLetterBytes : 0;
       bytes += Math.max(other.bytesMax ?? Infinity, held);
@@ -151,10 +154,42 @@ export class Catalog {
     const data = known?.data ?? this.#dataOf(id, counters);
     this.#entries.set(id, { destination, data, changedAt: 0 });
     if (known?.data instanceof StoredStream) known.data.keepRemoved(now);
+    if (data instanceof StoredStream && definition.kind === "stream")
+      data.limitPerTopic(definition.messagesPerTopicMax);
     this.#uncopied.add(id);
     configure(data, destination);
     this.change(id);
     this.#head.definedAt = this.#head.version;
+    if (definition.kind !== "stream") return;
+    for (const window of this.#windowsOf(id)) {
+      const group = groupOf(window.destination);
+      if (group !== undefined) this.define(windowDefinition(definition, group), () => null, now);
+    }
+  }
+
+  /** Creates a consumer group. A reset gives it a new identifier, so that late acknowledgements have no effect. */
+  defineGroup({ group, offset, isReset = false }: StreamCommand & { kind: "group" }, changes: KeyChanges): void {
+    const stream = this.#entries.get(group.stream)?.destination.definition;
+    if (stream?.kind !== "stream") return;
+    const definition = windowDefinition(stream, group);
+    const siblings = this.#windowsOf(group.stream);
+    const known = siblings.find(({ destination }) => isSame(destination.definition, definition))?.data;
+    if (known === undefined) {
+      const tenant = tenantOf(stream.name);
+      const all = [...this.entries].filter(({ destination }) => groupOf(destination) !== undefined);
+      const owned =
+        tenant === undefined ? siblings : all.filter((each) => tenantOf(each.destination.definition.name) === tenant);
+      if (all.length >= groupLimits.total || owned.length >= groupLimits.perOwner) return;
+    } else if (isReset) this.delete(known.id, changes);
+    else return;
+    this.define(definition, () => null, 0);
+    const window = this.change(this.#head.lastId) as StoredWorkQueue;
+    window.advance(Math.min(offset, this.nextOf(group.stream) ?? 0));
+    if (known instanceof StoredWorkQueue) window.setTotals(known.counters);
+  }
+
+  #windowsOf(stream: number): CatalogEntry[] {
+    return [...this.entries].filter(({ destination }) => groupOf(destination)?.stream === stream);
   }
 
   /** Replaces the destinations that a node declares. A standalone broker and a cluster supersede each other. */
@@ -170,17 +205,18 @@ export class Catalog {
       this.define(definition, (before) => [...others(before), node].toSorted(), now);
   }
 
-  /** Removes the messages of a stream before an offset. */
-  trim(id: number, offset: number, changes: KeyChanges): void {
+  /** Returns a stream in order to remove messages, which the copy of its definition records too. */
+  changeHistory(id: number): StoredStream | null {
     const data = this.change(id);
-    if (!(data instanceof StoredStream)) return;
-    data.tail.trim(offset, changes);
+    if (!(data instanceof StoredStream)) return null;
     this.#uncopied.add(id);
+    return data;
   }
 
   delete(id: number, changes: KeyChanges): void {
     const data = this.change(id);
     if (data === null) return;
+    for (const window of this.#windowsOf(id)) this.delete(window.data.id, changes);
     changes.push([definitionCopyKey(data instanceof StoredStream ? "stream" : "queue", id), null]);
     this.#entries.delete(id);
     this.#head.definedAt = this.#head.version;
@@ -191,7 +227,7 @@ export class Catalog {
     if (this.#changed.size > 0) changes.push([idKey(KeySpace.destination, 0), jsonValue(this.#head)]);
     for (const id of this.#changed) {
       const entry = this.#entries.get(id);
-      if (entry?.data instanceof StoredStream) entry.data.tail.flush(changes);
+      if (entry?.data instanceof StoredStream) entry.data.flush(changes);
       changes.push([idKey(KeySpace.destination, id), jsonValue(valueOf(entry))]);
       if (!this.#uncopied.delete(id) || entry === undefined) continue;
       changes.push([definitionCopyKey(entry.destination.definition.kind, id), jsonValue(copyOf(entry))]);
@@ -205,6 +241,8 @@ export class Catalog {
     for (const id of this.#changed) {
       const entry = this.#entries.get(id);
       if (entry === undefined) {
+        const gone = this.#committed.get(id)?.data;
+        if (gone instanceof StoredStream) gone.close();
         this.#committed.delete(id);
         this.deleted.add(id);
         continue;
@@ -255,8 +293,9 @@ function valueOf(entry: CatalogEntry | undefined): CatalogValue {
 }
 
 function copyOf({ destination, data }: CatalogEntry): DefinitionCopy {
-  const removedTo = data instanceof StoredStream ? data.tail.counters.removedTo : undefined;
-  return removedTo === undefined ? destination : { ...destination, removedTo };
+  if (!(data instanceof StoredStream)) return destination;
+  const { removedTo, erasure } = data.tail.counters;
+  return { ...destination, ...(removedTo && { removedTo }), ...(erasure && { erasure }) };
 }
 
 function statusOf({ data, changedAt }: CatalogEntry, noticesAfter: number): DestinationStatus {

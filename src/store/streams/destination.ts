@@ -18,12 +18,17 @@ export interface StreamDefinition extends CommonDefinition {
   readonly kind: "stream";
   /** Null: no limit. */
   readonly ageSecondsMax: number | null;
+  /** Only this many of each topic's newest messages are kept. Absent if there is no limit. */
+  readonly messagesPerTopicMax?: number;
+  /** For the consumer groups; see {@link QueueDefinition}. Absent for the defaults. */
+  readonly orderBy?: string;
+  readonly ackTimeoutSeconds?: number;
   /** The limits in each node's configuration. Absent while they are equal, and after a reload. */
   readonly wantedLimits?: Readonly<Record<string, StreamLimits>>;
 }
 
 /** The limits of a stream. */
-export type StreamLimits = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax">;
+export type StreamLimits = Pick<StreamDefinition, "messagesMax" | "bytesMax" | "ageSecondsMax" | "messagesPerTopicMax">;
 
 /** The settings of a queue. Its limits include its dead letters. Optional settings omit their defaults. */
 export interface QueueDefinition extends CommonDefinition {
@@ -37,6 +42,17 @@ export interface QueueDefinition extends CommonDefinition {
   readonly orderBy?: string;
   readonly workerQosMin?: number;
   readonly deadLetterAgeSecondsMax?: number;
+  /** Present if the queue is the window of a consumer group. See consumer-group.ts. */
+  readonly group?: GroupIdentity;
+}
+
+/** Like a shared subscription, a consumer group is identified by its name together with its filter. */
+export interface GroupIdentity {
+  /** The identifier of the stream. */
+  readonly stream: number;
+  readonly name: string;
+  /** Narrows the stream; qualified if the stream belongs to a tenant. */
+  readonly filter: TopicFilter | null;
 }
 
 /** The settings of a stream or queue. */
@@ -65,6 +81,8 @@ export interface QueueCounters {
   acknowledged: number;
   redelivered: number;
   expired: number;
+  /** Absent until the first purge. */
+  purged?: number;
   /** True if a message with an expiry interval was appended since the queue was last empty. */
   mayExpire: boolean;
   /** Incremented when a message in flight becomes available again. */
@@ -128,4 +146,6 @@ export interface StreamCursor {
   readonly clientId: string;
   /** The client has acknowledged all messages before this offset. */
   readonly offset: number;
+  /** Before this offset, the client gets only the latest message of each topic. */
+  readonly latestBefore?: number;
 }

@@ -92,7 +92,9 @@ function keysOf(command: StreamCommand): Buffer[] {
       return command.offsets.map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
     case "settle": {
       const offsets = [...command.acknowledged, ...command.expired, ...command.released.map(({ offset }) => offset)];
-      return offsets.map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
+      return offsets
+        .concat(command.obsolete ?? [])
+        .map((offset) => offsetKey(KeySpace.queueMessage, command.id, offset));
     }
     case "purge":
       return [KeySpace.queueMessage, KeySpace.deadLetter].flatMap((space) =>

@@ -1,15 +1,17 @@
 // Makes the catalog of a repaired store match the messages that were saved.
 import type { TopicFilter } from "../../protocol/mod.ts";
 import { type Database, entriesOf, firstKey, getValue, pagesOf, readEntries } from "../engine/database.ts";
+import { deleteRange } from "../engine/delete-range.ts";
 import { EntryList } from "../engine/entries.ts";
 import { KeySpace, spaceRange } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
 import type { CatalogHead, CatalogValue, DefinitionCopy } from "./catalog.ts";
+import { groupOf } from "./consumer-group.ts";
 import { countQueue } from "./count-queue.ts";
 import type { DestinationDefinition, StreamCursor } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters } from "./stored-queue.ts";
 import type { RetentionRecord } from "./stored-stream.ts";
-import { positionRange, readSummary, recordEnd, timestampOf } from "./stream-block.ts";
+import { countOf, isGap, positionRange, readSummary, recordEnd, timestampOf } from "./stream-block.ts";
 import type { StreamCounters } from "./stream-tail.ts";
 import {
   contentOf,
@@ -49,16 +51,21 @@ export async function repairCatalog(database: Database): Promise<readonly Destin
     const value = values.get(id);
     if (value !== undefined) {
       if ("isDeleted" in value || "tailStart" in value.counters) continue;
-      put(id, { ...value, counters: await recounted(database, id, value.counters) });
+      const counters = await recounted(database, id, value.counters);
+      const hasLostReferences = groupOf(value) !== undefined && counters.messages < value.counters.messages;
+      put(id, { ...value, counters: hasLostReferences ? await rewound(database, id, counters) : counters });
       continue;
     }
     const copy = await readCopy(database, id);
-    const { removedTo, ...destination } = copy ?? (await madeUpDestination(database, id));
+    const { removedTo, erasure, ...destination } = copy ?? (await madeUpDestination(database, id));
     if (copy === null) madeUp.push(destination.definition);
     const counters =
       destination.definition.kind === "queue"
-        ? await recounted(database, id, { ...newQueueCounters(), mayExpire: true })
-        : await streamCounters(database, id, removedTo);
+        ? await (groupOf(destination) === undefined ? recounted : rewound)(database, id, {
+            ...newQueueCounters(),
+            mayExpire: true,
+          })
+        : { ...(await streamCounters(database, id, removedTo)), ...(erasure && { erasure }) };
     put(id, { ...destination, changedAt: version, counters });
   }
   // No identifier of stored data may be used again.
@@ -82,7 +89,28 @@ export async function repairCursors(database: Database): Promise<void> {
       batch.put(key, sealValue(key, jsonValue({ ...cursor, offset: stream.counters.next })));
     }
   }
+  await repairGroups(database, batch);
   await database.write(batch, "later");
+}
+
+/** Does for consumer groups what {@link repairCursors} does for cursors. */
+async function repairGroups(database: Database, batch: EntryList): Promise<void> {
+  const range = { ...spaceRange(KeySpace.destination), gte: idKey(KeySpace.destination, 1) };
+  for (const [key, stored] of await readEntries(database, range)) {
+    const value = readJson(key, stored) as CatalogValue;
+    if ("isDeleted" in value || "tailStart" in value.counters) continue;
+    const group = groupOf(value);
+    if (group === undefined) continue;
+    const stream = (await readIntact(database, idKey(KeySpace.destination, group.stream))) as CatalogValue | null;
+    if (stream === null || "isDeleted" in stream) {
+      batch.put(key, sealValue(key, jsonValue({ isDeleted: true })));
+    } else if (value.counters.next > stream.counters.next) {
+      const { next } = stream.counters;
+      await deleteRange(database, rangeOf(KeySpace.queueMessage, value.id, next));
+      const counters = await recounted(database, value.id, { ...value.counters, next });
+      batch.put(key, sealValue(key, jsonValue({ ...value, counters })));
+    }
+  }
 }
 
 async function idsWithData(database: Database): Promise<number[]> {
@@ -133,6 +161,12 @@ async function recounted(database: Database, id: number, counters: StoredQueueCo
   return { ...counters, ...sizes, next: Math.max(counters.next, next) };
 }
 
+/** The stream still has the messages of lost references, so a consumer group starts over instead of missing them. */
+async function rewound(database: Database, id: number, counters: StoredQueueCounters): Promise<StoredQueueCounters> {
+  await deleteRange(database, rangeOf(KeySpace.queueMessage, id));
+  return recounted(database, id, { ...counters, next: 0 });
+}
+
 /** Derives the counters from the last intact index entry and the pieces of the open block. */
 async function streamCounters(
   database: Database,
@@ -140,11 +174,14 @@ async function streamCounters(
   removedTo: DefinitionCopy["removedTo"],
 ): Promise<StreamCounters> {
   const counters: StreamCounters = { next: 0, position: 0, lastTimestamp: 0, tailStart: 0 };
+  const noteGaps = (gapsEnd: number): void =>
+    void (counters.erasure = { rules: 0, purged: 0, gapsEnd, isCompacted: false });
   for await (const page of pagesOf(database, rangeOf(KeySpace.blockIndex, id))) {
     for (const [key, stored] of entriesOf(page).filter(hasOffset)) {
       counters.tailStart = offsetOf(key);
       const summary = readSummary(key, stored, counters.position + positionRange / 2);
       if (summary === null) continue;
+      if (summary.erased > 0) noteGaps(summary.end);
       counters.position = summary.position + summary.size;
       counters.lastTimestamp = summary.lastTimestamp;
     }
@@ -161,7 +198,8 @@ async function streamCounters(
     counters.next = offsetOf(key) + (records.length === 0 ? 1 : 0);
     counters.position += records.length;
     for (let at = 0; at < records.length; at = recordEnd(records, at)) {
-      counters.next++;
+      counters.next += countOf(records, at);
+      if (isGap(records, at)) noteGaps(counters.next);
       counters.lastTimestamp = timestampOf(records, at);
     }
   }

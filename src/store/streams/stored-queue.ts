@@ -3,6 +3,7 @@ import { ownCopy } from "../engine/entries.ts";
 import { MessageBit } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type Database, entriesOf, type Entry, pagesOf, readEntries } from "../engine/database.ts";
+import { referenceTo } from "./consumer-group.ts";
 import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals, SlotWorkers } from "./destination.ts";
 import type { QueueBatch } from "./queue-batch.ts";
 import { QueueFeed } from "./queue-feed.ts";
@@ -128,6 +129,17 @@ export class StoredWorkQueue {
     counters.appendedBy[slot] = [messages + 1, bytes + message.length];
   }
 
+  /** Adds references to the window of a consumer group. */
+  fill({ from, to, references, lost }: StreamCommand & { kind: "fill" }, batch: QueueBatch): void {
+    if (from !== this.counters.next) return;
+    for (const [offset, topic] of references) {
+      this.advance(offset);
+      this.append(referenceTo(topic), 0, batch);
+    }
+    this.advance(to);
+    this.counters.expired += lost;
+  }
+
   claim(command: StreamCommand & { kind: "claim" }, slot: number, batch: QueueBatch): void {
     const { claim, now, skew = 0, count, offsets } = command;
     const until = now + this.#settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds + skew;
@@ -160,6 +172,9 @@ export class StoredWorkQueue {
     for (const offset of command.expired) {
       if (!isHeld(this.#deliveries.get(offset), command.now) && this.#remove(offset, batch) !== null)
         counters.expired++;
+    }
+    for (const offset of command.obsolete ?? []) {
+      if (!isHeld(this.#deliveries.get(offset), command.now)) this.#remove(offset, batch);
     }
     for (const release of command.released) {
       const holder = this.#deliveries.get(release.offset)?.holder;
@@ -203,8 +218,11 @@ export class StoredWorkQueue {
   }
 
   purge(offsets: readonly number[], batch: QueueBatch): void {
+    const { counters } = this;
+    const before = counters.messages + counters.deadLetters;
     for (const offset of offsets) this.#remove(offset, batch);
     this.resolve({ kind: "discard", id: this.id, offsets }, batch);
+    counters.purged = (counters.purged ?? 0) + before - counters.messages - counters.deadLetters;
   }
 
   /** Corrects the counters by the difference between the stored messages and the counters of the same instant. */

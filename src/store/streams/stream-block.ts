@@ -5,7 +5,10 @@
 //
 // A record's position is the size of all records that were ever appended before it. The index has its low
 // 48 bits.
-import type { TopicFilter } from "../../protocol/mod.ts";
+//
+// A *gap* is a record that stands for erased records, so that offsets and positions never change. In the place of a
+// message, it has their count (6) and size (6). The index entry of a block with gaps ends with the sums of both (4, 4).
+import { topicBytesMatch, type TopicFilter } from "../../protocol/mod.ts";
 import { messageLayout } from "../events/event-type.ts";
 import { contentOf, offsetOf, taggedValue } from "./stream-values.ts";
 
@@ -15,8 +18,15 @@ export const recordHead = 10;
 /** The number of positions that an index entry can tell apart. */
 export const positionRange: number = 2 ** 48;
 
+/** The size of a gap. Every record with a message is larger. */
+const gapBytes = recordHead + 12;
+
+/** A block that covers this many offsets or bytes takes no more, so that its index entry can count them. */
+export const blockSpanMax: number = 2 ** 30;
+
 const bloomAt = 20;
 const bloomBytes = 256;
+const erasedAt = bloomAt + bloomBytes;
 const slash = 0x2f;
 const hashSeed = 0x811c9dc5 | 0;
 
@@ -44,6 +54,94 @@ export interface BlockSummary {
   readonly size: number;
   readonly lastTimestamp: number;
   readonly bloom: Buffer;
+  /** The offsets and the bytes that gaps stand for. */
+  readonly erased: number;
+  readonly erasedBytes: number;
+}
+
+/** The part of a stream that a block covers. */
+export type BlockSpan = Pick<BlockSummary, "start" | "end" | "position" | "size" | "lastTimestamp">;
+
+/** A record that has a message. */
+export interface StreamRecord extends RecordPlace {
+  /** The whole record. */
+  readonly bytes: Buffer;
+}
+
+/** Returns true if the record at `at` is a gap. */
+export function isGap(records: Buffer, at: number): boolean {
+  return records.readUInt32BE(at) === gapBytes - recordHead;
+}
+
+/** Returns the number of offsets that the record at `at` stands for. */
+export function countOf(records: Buffer, at: number): number {
+  return isGap(records, at) ? records.readUIntBE(at + recordHead, 6) : 1;
+}
+
+function sizeOf(records: Buffer, at: number): number {
+  return isGap(records, at) ? records.readUIntBE(at + recordHead + 6, 6) : recordEnd(records, at) - at;
+}
+
+/** Returns the number of offsets that some records stand for. */
+export function offsetsIn(records: Buffer): number {
+  let count = 0;
+  for (let at = 0; at < records.length; at = recordEnd(records, at)) count += countOf(records, at);
+  return count;
+}
+
+/** Encodes a gap. */
+export function gapRecord(count: number, timestamp: number, size: number = gapBytes): Buffer {
+  const gap = Buffer.alloc(gapBytes);
+  gap.writeUInt32BE(gapBytes - recordHead, 0);
+  gap.writeUIntBE(timestamp, 4, 6);
+  gap.writeUIntBE(count, recordHead, 6);
+  gap.writeUIntBE(size, recordHead + 6, 6);
+  return gap;
+}
+
+/** Returns the records of a block that have messages, from an offset to before another offset. */
+export function recordsOf(block: Block, from = 0, to: number = Infinity): StreamRecord[] {
+  const { records } = block;
+  const found: StreamRecord[] = [];
+  let { start: offset, position } = block;
+  for (let at = 0; at < records.length && offset < to; at = recordEnd(records, at)) {
+    if (offset >= from && !isGap(records, at)) {
+      found.push({
+        offset,
+        position,
+        timestamp: timestampOf(records, at),
+        bytes: records.subarray(at, recordEnd(records, at)),
+      });
+    }
+    offset += countOf(records, at);
+    position += sizeOf(records, at);
+  }
+  return found;
+}
+
+/** Returns the topic of a record in Latin-1, as a key for a map. */
+export function topicKeyOf({ bytes }: StreamRecord): string {
+  return bytes.toString("latin1", topicStartOf(0), topicEndOf(bytes, 0));
+}
+
+/** Returns true if a record's topic matches a UTF-8 filter. */
+export function recordMatches({ bytes }: StreamRecord, filter: Buffer): boolean {
+  return topicBytesMatch(filter, bytes, topicStartOf(0), topicEndOf(bytes, 0));
+}
+
+/** Returns a block that has these records, and gaps in the rest of its span. */
+export function blockWithGaps(span: BlockSpan, kept: readonly StreamRecord[]): Block {
+  const parts: Buffer[] = [];
+  let { start: offset, position } = span;
+  for (const record of kept) {
+    if (record.offset > offset)
+      parts.push(gapRecord(record.offset - offset, record.timestamp, record.position - position));
+    parts.push(record.bytes);
+    [offset, position] = [record.offset + 1, record.position + record.bytes.length];
+  }
+  if (span.end > offset)
+    parts.push(gapRecord(span.end - offset, span.lastTimestamp, span.position + span.size - position));
+  return { start: span.start, position: span.position, records: Buffer.concat(parts) };
 }
 
 /** Returns the end of the record at `at`. */
@@ -66,22 +164,43 @@ export function topicEndOf(records: Buffer, at: number): number {
   return topicStartOf(at) + records.readUInt16BE(at + recordHead + messageLayout.topicLength);
 }
 
-/** Returns the first record of a block that passes the test, or null. */
+/** Returns the first place in a block that passes the test, or null. The place may be in a gap. */
 export function findRecord(block: Block, test: (place: RecordPlace) => boolean): RecordPlace | null {
   const { records } = block;
-  for (let at = 0, offset = block.start; at < records.length; at = recordEnd(records, at), offset++) {
-    const place = { offset, timestamp: timestampOf(records, at), position: block.position + at };
-    if (test(place)) return place;
+  let { start: offset, position } = block;
+  for (let at = 0; at < records.length; at = recordEnd(records, at)) {
+    const count = countOf(records, at);
+    const size = sizeOf(records, at);
+    const timestamp = timestampOf(records, at);
+    let found: RecordPlace | null = null;
+    for (let low = 0, high = count; low < high;) {
+      const middle = Math.floor((low + high) / 2);
+      const place = { offset: offset + middle, timestamp, position: position + Math.floor((size * middle) / count) };
+      if (test(place)) [found, high] = [place, middle];
+      else low = middle + 1;
+    }
+    if (found !== null) return found;
+    offset += count;
+    position += size;
   }
   return null;
 }
 
 /** Returns the index entry of a block. */
 export function summarize({ position, records }: Block): Buffer {
-  const entry = Buffer.alloc(bloomAt + bloomBytes);
+  const entry = Buffer.alloc(erasedAt + 8);
+  let [size, erased, erasedBytes] = [0, 0, 0];
   let count = 0;
   let last = 0;
-  for (let at = 0; at < records.length; at = recordEnd(records, at), count++) {
+  for (let at = 0; at < records.length; at = recordEnd(records, at)) {
+    last = at;
+    count += countOf(records, at);
+    size += sizeOf(records, at);
+    if (isGap(records, at)) {
+      erased += countOf(records, at);
+      erasedBytes += sizeOf(records, at);
+      continue;
+    }
     const end = topicEndOf(records, at);
     let hash = hashSeed;
     for (let next = topicStartOf(at); next < end; next++) {
@@ -89,13 +208,14 @@ export function summarize({ position, records }: Block): Buffer {
       hash = mix(hash, records[next] as number);
     }
     setBits(entry, hash);
-    last = at;
   }
   entry.writeUInt32BE(count, 0);
   entry.writeUIntBE(position % positionRange, 4, 6);
-  entry.writeUInt32BE(records.length, 10);
+  entry.writeUInt32BE(size, 10);
   entry.writeUIntBE(timestampOf(records, last), 14, 6);
-  return taggedValue(entry);
+  entry.writeUInt32BE(erased, erasedAt);
+  entry.writeUInt32BE(erasedBytes, erasedAt + 4);
+  return taggedValue(erased === 0 ? entry.subarray(0, erasedAt) : entry);
 }
 
 /** Decodes an index entry. Returns null if it is corrupt. @param endPosition the position of the stream's end */
@@ -111,6 +231,8 @@ export function readSummary(key: Buffer, stored: Buffer, endPosition: number): B
     size: entry.readUInt32BE(10),
     lastTimestamp: entry.readUIntBE(14, 6),
     bloom: entry.subarray(bloomAt),
+    erased: entry.length > erasedAt ? entry.readUInt32BE(erasedAt) : 0,
+    erasedBytes: entry.length > erasedAt ? entry.readUInt32BE(erasedAt + 4) : 0,
   };
 }
 

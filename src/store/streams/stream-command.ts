@@ -1,5 +1,6 @@
+import type { TopicFilter, TopicName } from "../../protocol/mod.ts";
 import type { ClockSteps } from "../clock-steps.ts";
-import type { DestinationDefinition, QueueTotals, SlotWorkers, StreamCursor } from "./destination.ts";
+import type { DestinationDefinition, GroupIdentity, QueueTotals, SlotWorkers, StreamCursor } from "./destination.ts";
 
 /** Why the delivery of a queue message has failed. */
 export type DeliveryFailure = "rejected" | "timeout" | "disconnected";
@@ -62,6 +63,8 @@ export type StreamCommand =
       readonly acknowledged: readonly number[];
       readonly expired: readonly number[];
       readonly released: readonly Release[];
+      /** Only in a consumer group: references that are removed like `expired`, but are not counted. */
+      readonly obsolete?: readonly number[];
     }
   /** Replaces the workers of the recording slot. */
   | { readonly kind: "workers"; readonly id: number; readonly workers: SlotWorkers }
@@ -71,8 +74,28 @@ export type StreamCommand =
   | { readonly kind: "retry" | "discard" | "complete"; readonly id: number; readonly offsets: readonly number[] }
   /** Since log version 2: deletes messages and dead letters of a queue, even messages in flight. */
   | { readonly kind: "purge"; readonly id: number; readonly offsets: readonly number[] }
-  /** Since log version 2: removes the messages of a stream before an offset. */
-  | { readonly kind: "trim"; readonly id: number; readonly offset: number }
+  /** Since log version 2: erases the matching messages before an offset. `messages` is added to the purge total. */
+  | {
+      readonly kind: "erase";
+      readonly id: number;
+      readonly filter: TopicFilter | null;
+      readonly before: number;
+      readonly messages: number;
+    }
+  /** Since log version 2: creates a consumer group unless it exists or a limit is reached. A reset replaces it. */
+  | { readonly kind: "group"; readonly group: GroupIdentity; readonly offset: number; readonly isReset?: boolean }
+  /** Since log version 2: extends the window of a consumer group to `to`, if the window still ends at `from`. */
+  | {
+      readonly kind: "fill";
+      readonly id: number;
+      readonly from: number;
+      readonly to: number;
+      readonly references: readonly (readonly [offset: number, topic: TopicName])[];
+      /** Messages in the range that retention has deleted. */
+      readonly lost: number;
+    }
+  /** For an import: appends offsets whose messages were erased. */
+  | { readonly kind: "gap"; readonly id: number; readonly count: number }
   /** For an import: raises the offset of the next message, and in a stream the lower bound of its timestamp. */
   | { readonly kind: "advance"; readonly id: number; readonly offset: number; readonly timestamp: number }
   /** For an import: replaces the history of the clock. */

@@ -142,7 +142,7 @@ describe("retention", () => {
   it("keeps purged messages removed across a change of the limits and a restart", async () => {
     await using site = await Site.with(streamOf());
     await site.append(10, 10_000);
-    await site.run({ kind: "trim", id, offset: 9 });
+    await site.run({ kind: "erase", id, filter: null, before: 9, messages: 9 });
     await site.run({ kind: "define", definition: streamOf({ messagesMax: 100 }), now: site.now });
     await site.start();
     await site.append(2);
@@ -313,6 +313,24 @@ describe("lost entries", () => {
     assert.deepEqual(await positions(), [3, 5]);
     for (const space of [KeySpace.destination, ...dataSpaces]) await deleteRange(site.database, spaceRange(space));
     assert.deepEqual(await positions(), []);
+  });
+
+  it("make a consumer group start over if they are its references", async () => {
+    await using site = await Site.with(streamOf());
+    await site.append(5);
+    for (const [index, name] of ["intact", "damaged"].entries()) {
+      await site.run({ kind: "group", group: { stream: id, name, filter: null }, offset: 3 });
+      await site.run({ kind: "fill", id: 2 + index, from: 3, to: 5, references: [[3, topicName("t")]], lost: 0 });
+    }
+    await setValue(site.database, offsetKey(KeySpace.queueMessage, 3, 3), null);
+    await site.repair();
+    const groups = await Promise.all(
+      [2, 3].map((group) => site.journal.readStreams({ kind: "groupProgress", id: group })),
+    );
+    assert.deepEqual(
+      groups.map((group) => group?.offset),
+      [3, 0],
+    );
   });
 
   it("cost only the name and settings if they are both copies of a definition", async () => {

@@ -12,6 +12,8 @@ export interface StreamStoreDependencies {
   readonly onMaintenanceFailed: (error: unknown) => void;
   /** Limits the reads that may scan a whole stream, which would otherwise delay the reads that commits need. */
   readonly scans: Semaphore;
+  /** The estimated memory of all compaction indexes. */
+  readonly compactionMemory: { bytes: number };
   readonly time: StoreTime;
   readonly pace: Clock;
   readonly logger: Logger;
@@ -28,8 +30,8 @@ export class StreamHost {
   #isEmpty = false;
   #isRestored = false;
 
-  constructor(dependencies: Omit<StreamStoreDependencies, "scans">) {
-    this.#dependencies = { ...dependencies, scans: new Semaphore(2) };
+  constructor(dependencies: Omit<StreamStoreDependencies, "scans" | "compactionMemory">) {
+    this.#dependencies = { ...dependencies, scans: new Semaphore(2), compactionMemory: { bytes: 0 } };
   }
 
   /** Call at startup, once the store's time base is valid. @throws AkasaError `store_damaged` */

@@ -7,6 +7,7 @@ import type { Catalog } from "./catalog.ts";
 import type { QueueAudit } from "./queue-audit.ts";
 import { type RetentionRecord, StoredStream } from "./stored-stream.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
+import { StreamRewriter } from "./stream-rewriter.ts";
 import { dataSpaces, idKey, jsonValue, offsetKey, rangeOf, trimmedKey } from "./stream-values.ts";
 
 /** Milliseconds between passes: after a commit, and otherwise. */
@@ -34,9 +35,10 @@ interface Progress {
   oldestEnd: number;
   verifiedTo: number;
   verifyAt: number;
+  readonly rewriter: StreamRewriter;
 }
 
-/** Frees the disk space of expired blocks and deleted destinations, and verifies data in the background. */
+/** Frees the disk space of expired, erased and deleted data, and verifies data in the background. */
 export class StreamMaintenance {
   readonly #catalog: Catalog;
   readonly #dependencies: StreamStoreDependencies;
@@ -125,9 +127,10 @@ export class StreamMaintenance {
         data instanceof StoredStream ? [data] : [],
       );
       for (const stream of streams) await this.#trim(stream);
+      for (const stream of streams) if (await this.#progressOf(stream).rewriter.step()) this.#isBusy = true;
       await this.#verify(streams);
     } catch (error) {
-      this.#dependencies.onMaintenanceFailed(error);
+      if (this.#isStarted) this.#dependencies.onMaintenanceFailed(error);
     }
   }
 
@@ -192,7 +195,8 @@ export class StreamMaintenance {
     let progress = this.#progress.get(stream);
     if (progress === undefined) {
       const now = this.#dependencies.pace.now();
-      progress = { deletedTo: 0, recordedFirst: 0, oldestEnd: 1, verifiedTo: 0, verifyAt: now };
+      const rewriter = new StreamRewriter(stream, this.#dependencies.database);
+      progress = { deletedTo: 0, recordedFirst: 0, oldestEnd: 1, verifiedTo: 0, verifyAt: now, rewriter };
       this.#progress.set(stream, progress);
     }
     return progress;

@@ -5,7 +5,7 @@ import type { DeliveryFailure } from "./stream-command.ts";
 
 /** Where a reader starts. */
 export type StreamPosition =
-  | { readonly kind: "earliest" | "latest" }
+  | { readonly kind: "earliest" | "latest" | "last-per-topic" }
   | { readonly kind: "offset"; readonly offset: number }
   | { readonly kind: "last"; readonly count: number }
   /** `time` is store time in milliseconds. With `timestamp`, the messages' timestamps decide instead. */
@@ -30,6 +30,8 @@ export interface StreamPage {
   readonly bounds: Uint32Array;
   /** Store time in milliseconds; never decreases within a stream. */
   readonly timestamps: Float64Array;
+  /** Present if messages are erased: the offsets of the remaining messages, and the offset after the page. */
+  readonly sparse?: { readonly offsets: Float64Array; readonly end: number };
 }
 
 /** The messages that a stream retains. */
@@ -42,6 +44,14 @@ export interface StreamExtent {
   readonly newest: number | null;
   /** Corrupt blocks that this node has found since it started. */
   readonly damagedBlocks: number;
+  /** Offsets from `first` on whose messages are erased. A node of Akasa 0.2.0 lacks this and the next fields. */
+  readonly erased?: number;
+  /** The total of purged messages. */
+  readonly purged?: number;
+  /** True while this node's files may still have purged messages. */
+  readonly isErasing?: boolean;
+  /** True if the stream has ever had a limit per topic. */
+  readonly isCompacted?: boolean;
 }
 
 /** A message of a queue that no worker holds. */
@@ -49,6 +59,8 @@ export interface AvailableMessage {
   readonly offset: number;
   /** See `readMessage`. Null if the message is corrupt. */
   readonly message: Uint8Array | null;
+  /** Why a consumer group's stream lacks the message. `lost`: retention has deleted it, or it is corrupt. */
+  readonly absence?: "lost" | "erased";
   /** Can be true only with `includesClaimed`. */
   readonly isHeld: boolean;
   /** A delivery that is in flight does not count. */
@@ -104,6 +116,19 @@ interface Reads {
   seek: [
     { readonly id: number; readonly position: StreamPosition; readonly filter: TopicFilter | null },
     { readonly offset: number; readonly next: number } | null,
+  ];
+  /**
+   * Returns the ascending offsets from `from` to before `to` that have the last message of a topic before `before`.
+   * A node of Akasa 0.2.0 responds with undefined.
+   */
+  lastPerTopic: [
+    { readonly id: number; readonly from: number; readonly before: number; readonly filter: TopicFilter | null },
+    { readonly offsets: Float64Array; readonly to: number } | null | undefined,
+  ];
+  /** Returns a consumer group's oldest unacknowledged offset, its lag, and what retention has deleted unread. */
+  groupProgress: [
+    { readonly id: number },
+    { readonly offset: number; readonly lag: number; readonly skipped: number } | null,
   ];
   extent: [{ readonly id: number }, StreamExtent | null];
   /** Returns how much of a stream is beyond some limits. A node of Akasa 0.2.0 responds with undefined. */

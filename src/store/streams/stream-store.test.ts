@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import fc from "fast-check";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { ManualClock, silentLogger, systemClock } from "../../base/mod.ts";
+import { type Clock, ManualClock, nextTurn, SeededRandom, silentLogger, systemClock } from "../../base/mod.ts";
 import { topicMatches, type TopicFilter, topicName } from "../../protocol/mod.ts";
 import { readMessage } from "../events/message-bytes.ts";
 import { KeySpace } from "../events/store-keys.ts";
@@ -28,8 +28,8 @@ class Replica {
     this.#clock = clock;
   }
 
-  async open(): Promise<void> {
-    const services = { clock: this.#clock, pace: systemClock, logger: silentLogger };
+  async open(pace: Clock = systemClock): Promise<void> {
+    const services = { clock: this.#clock, pace, logger: silentLogger };
     this.#store = await DiskStore.open(this.#folder);
     this.journal = new LocalJournal(this.#store, { storeBytesMax: 1e12 }, services);
     const ignore = (): void => {};
@@ -67,15 +67,20 @@ class Replica {
     let lost = 0;
     for (let offset = from; offset < to;) {
       const page = await this.journal.readStreams({ kind: "read", id: streamId, from: offset, filter });
-      assert.ok(page !== null && page.start + page.timestamps.length > offset, "a read makes progress");
+      assert.ok(page !== null);
+      const end = page.sparse?.end ?? page.start + page.timestamps.length;
+      assert.ok(end > offset, "a read makes progress");
       for (const index of page.timestamps.keys()) {
-        const [start = 0, end = 0] = page.bounds.subarray(index * 2);
-        const message = readMessage(Buffer.from(page.bytes), start, end, { monotonicOf: (time) => time, topics: null });
+        const [start = 0, stop = 0] = page.bounds.subarray(index * 2);
+        const message = readMessage(Buffer.from(page.bytes), start, stop, {
+          monotonicOf: (time) => time,
+          topics: null,
+        });
         if (filter !== null && !topicMatches(filter, message.topic.name)) continue;
-        found.push(`${page.start + index} ${message.payload.toString().trim()}`);
+        found.push(`${page.sparse?.offsets[index] ?? page.start + index} ${message.payload.toString().trim()}`);
       }
       lost += page.lost;
-      offset = page.start + page.timestamps.length;
+      offset = end;
     }
     return { found, lost };
   }
@@ -286,3 +291,72 @@ it("a replica with a corrupt copy of a job keeps the same counters as the other 
     const isCorrupt = (await Promise.all(pages)).map((page) => page?.messages.map(({ message }) => message === null));
     assert.deepEqual(isCorrupt, [[true], [false]]);
   }));
+
+for (const [seed, messagesMax] of [null, 9, null].entries()) {
+  it(`purges and limits per topic leave the same messages before and after a rewrite (seed ${seed})`, () =>
+    withReplicas(async (_, replicas) => {
+      const random = new SeededRandom(seed);
+      const [hiding, rewriting] = replicas;
+      const pace = new ManualClock();
+      const reopen = async (): Promise<void> => {
+        for (const { journal } of replicas) await journal.close();
+        await Promise.all([hiding.open(), rewriting.open(pace)]);
+        // Only a store that is watched maintains its streams.
+        await rewriting.journal.readStreams({ kind: "watch", after: 0 });
+      };
+      let model: { offset: number; topic: string }[] = [];
+      let [next, perTopic] = [0, Infinity];
+      const define = (wanted: number): void => {
+        perTopic = wanted;
+        const limits = {
+          messagesMax,
+          bytesMax: null,
+          ageSecondsMax: null,
+          ...(wanted < Infinity && { messagesPerTopicMax: wanted }),
+        };
+        for (const replica of replicas)
+          replica.record({
+            kind: "define",
+            definition: { kind: "stream", name: "s", filter: "#" as TopicFilter, ...limits },
+          });
+      };
+      define(seed === 0 ? Infinity : 3);
+      await reopen();
+      for (let step = 0; step < 60; step++) {
+        const [choice, topic = ""] = [random.below(20), topics[random.below(topics.length)]];
+        if (choice < 14) {
+          for (let left = 1 + random.below(12); left > 0; left--, next++) {
+            const payload = `${next}`.padEnd(random.below(9000));
+            for (const replica of replicas) replica.append(streamId, topic, payload);
+            model.push({ offset: next, topic });
+          }
+        } else if (choice < 17) {
+          for (const replica of replicas)
+            replica.record({ kind: "erase", id: streamId, filter: topic as TopicFilter, before: next, messages: 0 });
+          model = model.filter((each) => each.topic !== topic);
+        } else if (seed === 2 && choice < 19) define([1, 4, Infinity][random.below(3)] ?? 1);
+        else if (choice === 19) await reopen();
+        model = model
+          .filter((each, at, all) => all.slice(at).filter((other) => other.topic === each.topic).length <= perTopic)
+          .slice(-(messagesMax ?? Infinity));
+        for (const replica of replicas) {
+          await replica.journal.settled();
+          pace.advance(100);
+          const from = random.below(2) * random.below(next + 1);
+          const { found, lost } = await replica.read(from, next, null);
+          assert.deepEqual(
+            found,
+            model.filter(({ offset }) => offset >= from).map(({ offset }) => `${offset} ${offset}`),
+            `step ${step}`,
+          );
+          if (messagesMax === null) assert.equal(lost, 0);
+        }
+      }
+      const extent = async () =>
+        (await rewriting.journal.readStreams({ kind: "extent", id: streamId })) ?? assert.fail();
+      for (; (await extent()).isErasing === true; await nextTurn()) pace.advance(1);
+      const { first, erased = 0, damagedBlocks } = await extent();
+      assert.deepEqual([next - first - erased, damagedBlocks], [model.length, 0]);
+      assert.deepEqual((await rewriting.read(0, next, null)).found, (await hiding.read(0, next, null)).found);
+    }));
+}

@@ -6,6 +6,8 @@ import { eventEnd } from "../events/stored-event.ts";
 import { sealValue } from "../events/value-checksum.ts";
 import type { TurnEvents } from "../writer/store-writer.ts";
 import { Catalog } from "./catalog.ts";
+import { groupOf, groupProgress, withMessages } from "./consumer-group.ts";
+import { lastPerTopic } from "./last-per-topic.ts";
 import { QueueAudit } from "./queue-audit.ts";
 import { QueueBatch } from "./queue-batch.ts";
 import type { QueueSource } from "./queue-indexer.ts";
@@ -169,7 +171,9 @@ export class StreamStore {
       const cursors = this.#cursors.ofStream(request.id).toSorted((one, other) => one.offset - other.offset);
       return { cursors: cursors.slice(0, request.limit), count: cursors.length };
     }
-    const data = this.#catalog.committed.get(request.id)?.data;
+    const { data, destination } = this.#catalog.committed.get(request.id) ?? {};
+    const group = destination && groupOf(destination);
+    const shared = group && this.#catalog.committed.get(group.stream)?.data;
     const [stream, queue] = [data instanceof StoredStream ? data : null, data instanceof StoredWorkQueue ? data : null];
     const { database, time } = this.#dependencies;
     const source: QueueSource = {
@@ -188,8 +192,15 @@ export class StreamStore {
         return stream && stream.extent();
       case "excess":
         return stream && stream.excess(request.limits);
-      case "available":
-        return queue && queue.available(source, request, time.now());
+      case "lastPerTopic":
+        return stream && this.#dependencies.scans.run(() => lastPerTopic(stream, request));
+      case "groupProgress":
+        if (queue === null || !(shared instanceof StoredStream)) return null;
+        return groupProgress(database, { ...queue.committed, id: queue.id }, shared);
+      case "available": {
+        const page = queue && (await queue.available(source, request, time.now()));
+        return page !== null && shared instanceof StoredStream ? withMessages(page, shared) : page;
+      }
       case "granted":
         return queue && queue.granted(source, request, time.now());
       case "deadLetters":
@@ -271,8 +282,14 @@ export class StreamStore {
       }
       case "purge":
         return this.#changeQueue(command.id)?.purge(command.offsets, batch);
-      case "trim":
-        return catalog.trim(command.id, command.offset, batch.changes);
+      case "erase":
+        return catalog.changeHistory(command.id)?.erase(command, batch.changes);
+      case "gap":
+        return catalog.changeHistory(command.id)?.tail.appendGap(command.count, batch.changes);
+      case "group":
+        return catalog.defineGroup(command, batch.changes);
+      case "fill":
+        return this.#changeQueue(command.id)?.fill(command, batch);
       case "totals":
         return this.#changeQueue(command.id)?.setTotals(command.totals);
       case "attempted":

@@ -1,7 +1,16 @@
 import { messageLayout } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type Database, readEntries } from "../engine/database.ts";
-import { type Block, positionRange, recordHead, type RecordPlace, summarize } from "./stream-block.ts";
+import {
+  type Block,
+  blockSpanMax,
+  gapRecord,
+  offsetsIn,
+  positionRange,
+  recordHead,
+  type RecordPlace,
+  summarize,
+} from "./stream-block.ts";
 import {
   contentOf,
   hasOffset,
@@ -26,6 +35,19 @@ export interface StreamCounters {
   tailStart: number;
   /** Earlier limits have removed the records before any part of this place. Absent until the limits change. */
   removedTo?: RecordPlace;
+  /** Absent until the first purge or limit per topic. */
+  erasure?: ErasureCounters;
+}
+
+/** What all replicas know about the erased messages of a stream. */
+export interface ErasureCounters {
+  /** The number of the last `ErasureRule`. */
+  readonly rules: number;
+  readonly purged: number;
+  /** Unless the stream is compacted, all gaps are before this offset. */
+  readonly gapsEnd: number;
+  /** True once the stream has had a limit per topic. Its other limits then count only the remaining messages. */
+  readonly isCompacted: boolean;
 }
 
 /** The committed end of a stream. */
@@ -69,9 +91,7 @@ export class StreamTail {
     const pieces = await readEntries(database, rangeOf(KeySpace.piece, this.#id, tailStart));
     this.#pieces = pieces.filter(hasOffset).map(([key]) => offsetOf(key));
     const value = taggedValue(...pieces.flatMap(([key, stored]) => contentOf(key, stored) ?? []));
-    let offset = tailStart;
-    for (let at = 1; at < value.length; at += recordHead + value.readUInt32BE(at)) offset++;
-    const isIntact = offset === next;
+    const isIntact = tailStart + offsetsIn(value.subarray(1)) === next;
     if (isIntact) this.#value = value;
     else this.counters.tailStart = next;
     this.#used = this.#value.length;
@@ -96,6 +116,30 @@ export class StreamTail {
     if (this.#used >= blockBytes) this.#closeBlock(changes);
   }
 
+  /** The counters of erasures, including uncommitted changes. */
+  get erasure(): ErasureCounters {
+    return this.counters.erasure ?? { rules: 0, purged: 0, gapsEnd: 0, isCompacted: false };
+  }
+
+  /** Appends offsets whose messages were erased. */
+  appendGap(count: number, changes: KeyChanges): void {
+    const { counters } = this;
+    for (let left = count; left > 0; left -= blockSpanMax) {
+      const gap = gapRecord(Math.min(left, blockSpanMax), counters.lastTimestamp);
+      if (this.#used + gap.length > this.#value.length) this.#grow(this.#used + gap.length);
+      this.#used += gap.copy(this.#value, this.#used);
+      counters.next += Math.min(left, blockSpanMax);
+      counters.position += gap.length;
+      if (this.#used >= blockBytes || counters.next - counters.tailStart >= blockSpanMax) this.#closeBlock(changes);
+    }
+    counters.erasure = { ...this.erasure, gapsEnd: counters.next };
+  }
+
+  /** Closes the open block if it has a record before an offset. Only closed blocks are deleted or rewritten. */
+  closeBefore(offset: number, changes: KeyChanges): void {
+    if (this.counters.tailStart < Math.min(offset, this.counters.next)) this.#closeBlock(changes);
+  }
+
   /** Raises the next offset and the lower bound of the next timestamp. Skipped offsets lie between two blocks. */
   advance(offset: number, timestamp: number, changes: KeyChanges): void {
     const { counters } = this;
@@ -107,12 +151,12 @@ export class StreamTail {
     this.#storedTo = offset;
   }
 
-  /** Removes the records before an offset. Retention deletes only closed blocks, so the open block is closed. */
+  /** Removes the records before an offset. */
   trim(offset: number, changes: KeyChanges): void {
-    const { next, tailStart, removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.counters;
+    const { next, removedTo = { offset: 0, position: 0, timestamp: 0 } } = this.counters;
     const end = Math.min(offset, next);
     this.counters.removedTo = { ...removedTo, offset: Math.max(removedTo.offset, end) };
-    if (tailStart < end) this.#closeBlock(changes);
+    this.closeBefore(end, changes);
   }
 
   /** Stores the records that the current commit has added to the open block. */
