@@ -157,6 +157,8 @@ const problems: Sentences = {
   "account-ambiguous": "该名称下有多个权限不同的密钥",
   "last-admin": "必须至少保留一个管理员",
   "stream-not-found": "没有此消息流",
+  "group-not-found": "没有此消费者组",
+  "group-in-use": "该消费者组仍有已连接的成员",
   "queue-not-found": "没有此队列",
   "already-exists": "该名称已存在",
   "not-empty": "其中仍有消息",

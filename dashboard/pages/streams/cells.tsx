@@ -20,6 +20,7 @@ export function limitsOf(item: Destination) {
     item.kind === "stream" && item.maxAgeSeconds !== null && duration(item.maxAgeSeconds),
     item.maxBytes !== null && bytes(item.maxBytes),
     item.maxMessages !== null && labels.messageCount(short(item.maxMessages), item.maxMessages),
+    item.kind === "stream" && item.maxMessagesPerTopic !== null && labels.perTopic(exact(item.maxMessagesPerTopic)),
   ].filter((limit) => limit !== false);
   return limits.length === 0 ? <Badge tone="warning">{labels.noLimit}</Badge> : limits.join(" · ");
 }

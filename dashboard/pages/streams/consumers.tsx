@@ -38,7 +38,13 @@ export function Readers({ stream }: { stream: Stream }) {
     { key: "offset", title: labels.offset, kind: "number", isSecondary: true, cell: (one) => one.offset },
     { key: "inflight", title: labels.inflight, kind: "number", isSecondary: true, cell: (one) => exact(one.inflight) },
     { key: "lag", title: labels.lag, kind: "number", cell: (one) => exact(one.lag) },
-    { key: "skipped", title: labels.skipped, kind: "number", cell: (one) => <Count value={one.skipped} /> },
+    {
+      key: "skipped",
+      title: labels.skipped,
+      kind: "number",
+      cell: (one) =>
+        one.possiblySkipped === undefined ? <Count value={one.skipped} /> : labels.upTo(exact(one.possiblySkipped)),
+    },
   ];
   return <Consumers item={stream} list="readers" columns={columns} />;
 }

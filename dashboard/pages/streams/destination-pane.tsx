@@ -13,7 +13,9 @@ import { perform } from "../../ui/toast.tsx";
 import { rateText } from "../rules/rule-list.ts";
 import { Count, limitsOf, SourceBadge } from "./cells.tsx";
 import { Readers, Workers } from "./consumers.tsx";
+import { Groups } from "./groups.tsx";
 import { type Destination, pathOf, type Queue, type Stream } from "./listing.ts";
+import { Purge } from "./purge.tsx";
 import { DeadLetters, QueueMessages } from "./queue-messages.tsx";
 import { SettingsDialog } from "./settings-dialog.tsx";
 import { StreamMessages } from "./stream-messages.tsx";
@@ -43,6 +45,7 @@ export function DestinationPane({ item, onChange, onClose }: PaneProps) {
     [labels.size, bytes(item.bytes)],
     [labels.rate, rateText(item.rate)],
     ...(item.kind === "stream" ? streamFacts(item) : queueFacts(item)),
+    [labels.purged, item.purged > 0 && exact(item.purged)],
   ];
   const description = (
     <>
@@ -56,6 +59,7 @@ export function DestinationPane({ item, onChange, onClose }: PaneProps) {
       {item.kind === "stream" && item.corruptBlocks > 0 && (
         <Notice tone="danger">{labels.corrupt(exact(item.corruptBlocks))}</Notice>
       )}
+      {item.kind === "stream" && item.erasing && <Notice tone="neutral">{labels.erasing}</Notice>}
       <KeyValues items={properties} />
       <div class="streams-figures">
         <KeyValues layout="grid" items={figures} />
@@ -63,13 +67,14 @@ export function DestinationPane({ item, onChange, onClose }: PaneProps) {
       {item.kind === "stream" ? (
         <>
           <Readers stream={item} />
-          <StreamMessages stream={item} />
+          <Groups stream={item} />
+          <StreamMessages key={item.purged} stream={item} />
         </>
       ) : (
         <>
           <Workers queue={item} />
           <DeadLetters queue={item} onChange={onChange} />
-          <QueueMessages queue={item} />
+          <QueueMessages queue={item} onChange={onChange} />
         </>
       )}
     </DetailPane>
@@ -79,7 +84,16 @@ export function DestinationPane({ item, onChange, onClose }: PaneProps) {
 function Actions({ item, onChange, onClose }: PaneProps) {
   const [labels, common] = [texts(), commonTexts()];
   const [isEditing, setEditing] = useState(false);
-  if (item.source === "configuration") return <p class="quiet">{labels.configuredHelp}</p>;
+  if (item.source === "configuration") {
+    return (
+      <>
+        <p class="quiet">{labels.configuredHelp}</p>
+        <div class="actions">
+          <Purge item={item} onChange={onChange} />
+        </div>
+      </>
+    );
+  }
   const remove = async (): Promise<void> => {
     const held = item.kind === "stream" ? item.messages : item.waiting + item.inflight + item.deadLetters;
     const message = held === 0 ? labels.holdsNothing : labels.holds(labels.messageCount(exact(held), held));
@@ -95,6 +109,7 @@ function Actions({ item, onChange, onClose }: PaneProps) {
       <Button icon={Pencil} onClick={() => setEditing(true)}>
         {common.edit}
       </Button>
+      <Purge item={item} onChange={onChange} />
       <Button variant="danger" icon={Trash2} onClick={() => void remove()}>
         {common.delete}
       </Button>

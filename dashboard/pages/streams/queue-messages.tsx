@@ -2,7 +2,7 @@
 import { ArrowLeft, ArrowRight, RefreshCw, RotateCw, Trash2 } from "lucide-preact";
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
-import { call, mayOperate, type Page } from "../../api/client.ts";
+import { call, mayAdminister, mayOperate, type Page } from "../../api/client.ts";
 import { usePoll } from "../../api/poll.ts";
 import { Button } from "../../ui/button.tsx";
 import { confirm } from "../../ui/dialog.tsx";
@@ -12,6 +12,7 @@ import { commonTexts } from "../../ui/texts.ts";
 import { perform } from "../../ui/toast.tsx";
 import { pathOf, type Queue } from "./listing.ts";
 import { MessageTable } from "./message-table.tsx";
+import { purge } from "./purge.tsx";
 import { Section } from "./section.tsx";
 import { texts } from "./texts.ts";
 
@@ -59,10 +60,26 @@ function usePages<List extends keyof Items>(queue: Queue, list: List, version: u
 }
 
 /** Lists the waiting messages and the messages in flight, without consuming them. */
-export function QueueMessages({ queue }: { queue: Queue }) {
-  const labels = texts();
+export function QueueMessages({ queue, onChange }: { queue: Queue; onChange: () => void }) {
+  const [labels, common] = [texts(), commonTexts()];
   const count = queue.waiting + queue.inflight;
   const pages = usePages(queue, "messages", `${queue.waiting} ${queue.inflight}`);
+  const remove = async (offset: number): Promise<void> => {
+    const title = labels.reallyDeleteJob(offset);
+    if (!(await confirm({ title, message: labels.irreversible, action: common.delete }))) return;
+    await perform(purge(queue, { offsets: String(offset) }), (text) => text);
+    pages.refresh();
+    onChange();
+  };
+  const button = ({ offset }: Items["messages"]) => (
+    <Button
+      size="small"
+      variant="danger"
+      icon={Trash2}
+      label={labels.deleteJob(offset)}
+      onClick={() => void remove(offset)}
+    />
+  );
   const actions = (
     <Button variant="ghost" size="small" icon={RefreshCw} label={labels.refresh} onClick={pages.refresh} />
   );
@@ -73,6 +90,7 @@ export function QueueMessages({ queue }: { queue: Queue }) {
           label={labels.messages}
           rows={pages.rows}
           empty={labels.noMessages}
+          columns={mayAdminister() ? [{ key: "actions", title: common.actions, kind: "actions", cell: button }] : []}
           note={({ state, time }) => `${state === "sent" ? labels.inflight : labels.waiting} · ${dateTime(time)}`}
         />
       )}

@@ -65,7 +65,7 @@ export function SettingsDialog({ kind, tenant, existing, onSaved, onClose }: Set
 
 /** Asks before lower limits delete messages. Returns false if the user declines. */
 async function confirmLimits(stream: Stream, settings: Values): Promise<boolean> {
-  const lowered = (["maxAgeSeconds", "maxBytes", "maxMessages"] as const)
+  const lowered = (["maxAgeSeconds", "maxBytes", "maxMessages", "maxMessagesPerTopic"] as const)
     .filter((key) => Number(settings[key]) > 0 && Number(settings[key]) < (stream[key] ?? Infinity))
     .map((key) => `${key}=${Number(settings[key])}`);
   if (lowered.length === 0) return true;
@@ -86,7 +86,17 @@ function settingFields(kind: Kind, values: Values): Record<string, RequestField>
   const filter = { title: labels.filter, placeholder: kind === "stream" ? "plant/#" : "jobs/#" };
   const extraFilters = { title: labels.settings.extraFilters };
   const limits = { ...number("maxBytes", bytes), ...number("maxMessages") };
-  if (kind === "stream") return { filter, extraFilters, ...number("maxAgeSeconds", duration), ...limits };
+  if (kind === "stream") {
+    return {
+      filter,
+      extraFilters,
+      ...number("maxAgeSeconds", duration),
+      ...limits,
+      ...number("maxMessagesPerTopic"),
+      orderBy: { title: labels.settings.orderBy, placeholder: "topic", description: labels.groupOrderHelp },
+      ackTimeoutSeconds: { title: labels.settings.ackTimeoutSeconds, placeholder: labels.default },
+    };
+  }
   const whenFull = { title: labels.settings.whenFull, enumTitles: labels.whenFull, isRequired: true };
   return {
     filter,

@@ -209,3 +209,33 @@ scenario("editing a queue keeps its other settings", async () => {
   await page.getByText("4,321").waitFor();
   assert.deepEqual(await api.json("/queues/q"), { ...before, maxAttempts: 4321 });
 });
+
+scenario("an administrator resets and deletes a consumer group, purges a topic, and deletes a job", async () => {
+  await using api = await startTestApi({
+    ...stored(),
+    streams: { s: { filter: "#" } },
+    queues: { q: { filter: "#" } },
+  });
+  for (const topic of ["a", "b", "a"]) await publish(api, topic, "x");
+  const member = await RawClient.connected(api.admin, 5);
+  await member.subscribe("$share/billing/$stream/s", { qos: 1 });
+  await member.disconnect();
+  await using dashboard = await openAs(api, "admin", "streams/s");
+  const { page } = dashboard;
+  await button(page, "Reset group billing").click();
+  await page.getByRole("dialog").getByLabel("Start at").fill("1");
+  await confirmDialog(page, "Reset");
+  await page.getByRole("row", { name: /^billing 0 (1 )?2 / }).waitFor();
+  await button(page, "Delete group billing").click();
+  await confirmDialog(page, "Delete");
+  await page.getByText("No consumer groups").waitFor();
+  await button(page, "Purge").click();
+  await page.getByRole("dialog").getByLabel("Topic filter").fill("a");
+  await confirmDialog(page, "Purge");
+  await page.getByText("Deleted 2 messages.").waitFor();
+  await page.getByRole("link", { name: "q", exact: true }).click();
+  await button(page, "Delete message 1").click();
+  await confirmDialog(page, "Delete");
+  await page.getByText("Deleted 1 message.").waitFor();
+  assert.deepEqual([(await api.json("/queues/q"))["purged"], dashboard.errors], [1, []]);
+});
