@@ -7,10 +7,11 @@ import { dirname, join } from "node:path";
 import { checkOut } from "../../scripts/compatibility/check-out.ts";
 import type { ConfigSettings } from "../../src/config/mod.ts";
 import { type ClusterVersions, encodings, supportedBy } from "../../src/cluster/mod.ts";
+import { makeApiKey } from "../../src/http/mod.ts";
 import { ClusterMachines, loopbackMachines, type MachineAddresses } from "../kit/cluster-machines.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { askEtcd, currentEtcd, needShippedEtcd } from "../kit/etcd.ts";
-import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { freePort, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";
 import { eventually } from "./cluster-processes.ts";
 import { FlowSink } from "./flow-sink.ts";
@@ -158,9 +159,21 @@ scenario(
     await bridged.client.subscribeAsync("events", { qos: 1 });
     const flowsOf = (node: number): string => join(folder, `flows-${node}`);
     for (const node of [0, 1, 2]) writeFlows(flowsOf(node), sink, remote.port);
+    const upgraded = new Set<number>();
+    const [apiKey, keys_file] = [makeApiKey("test", "admin"), join(folder, "keys")];
+    writeFileSync(keys_file, apiKey.line);
+    const apis = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+    const request = async (method: string, path: string): Promise<string> => {
+      const headers = { authorization: `Bearer ${apiKey.key}` };
+      return (await fetch(`http://${apis[0]}/api/v1/streams/${path}`, { method, headers })).text();
+    };
     const settingsOf = (node: number): ConfigSettings => ({
       flows_dir: flowsOf(node),
-      streams: { events: { filter: "events" } },
+      listeners: { mqtt: { addr: site.machines[node]?.mqtt ?? "" }, http: { addr: apis[node] ?? "", keys_file } },
+      streams: {
+        events: { filter: "events" },
+        gated: { filter: "gated", ...(upgraded.has(node) && { max_messages_per_topic: 1, order_by: "levels:0" }) },
+      },
       // The checkout has no native addon.
       transport: "node",
     });
@@ -197,6 +210,7 @@ scenario(
       await machines.end(node, "node", "SIGTERM");
       if (downtime === "long") await outlastLog(machines, traffic.node);
       const before = logOf(node).length;
+      if (as === "new") upgraded.add(node);
       machines.run(node, "node", as === "old" ? old : {});
       await machines.listens(node).catch((error: unknown) => {
         throw new Error(`${String(error)}\n${logOf(node).slice(before)}`, { cause: error });
@@ -205,9 +219,27 @@ scenario(
     };
     const copiedFrom = (node: number): string => `copying a snapshot from a peer other=${site.machines[node]?.node}`;
 
+    /** Tries a consumer group, a purge and the new keys of the configuration, which need log version 2. */
+    const checkStreamFeatures = (expected: "refused" | "available"): Promise<void> =>
+      eventually(async () => {
+        const isRefused = expected === "refused";
+        await using member = await MqttJs.connected(machines.endpointOf(0), 5, { keepalive: 0 });
+        const subscribing = member.client.subscribeAsync("$share/g/$stream/gated");
+        await (isRefused ? assert.rejects(subscribing) : subscribing);
+        assert.match(
+          await request("DELETE", "gated/messages?filter=gated"),
+          isRefused ? /needs all nodes to be upgraded/ : /"messages":0/,
+        );
+        assert.match(
+          await request("GET", "gated"),
+          isRefused ? /PerTopic":null,"orderBy":"topic"/ : /PerTopic":1,"orderBy":"levels:0"/,
+        );
+      });
+
     const versionsBefore = await versionsOf(machines);
     assert.match(await restart(0, "new", "long"), new RegExp(`store migration finished[^]*${copiedFrom(1)}`));
     await checkStore(0, "copied-by-new");
+    await checkStreamFeatures("refused");
     assert.match(await restart(1, "old", "long"), new RegExp(copiedFrom(0)));
     await checkStore(1, "copied-by-old");
     assert.match(await restart(1, "new", "short"), /store migration finished/);
@@ -221,6 +253,7 @@ scenario(
     assert.match(await restart(2, "new", "short"), /store migration finished[^]*etcd 3\.4 is outdated/);
     const { wire, log } = supportedBy(encodings);
     await eventually(async () => assert.deepEqual(await versionsOf(machines), [wire.max, log.max]));
+    await checkStreamFeatures("available");
     await checkEtcdVersion(machines, /^3\.4\./);
     assert.match(await akasa(machines, 0, ["cluster", "upgrade-etcd"]), /all members run etcd 3\.7/);
     await checkEtcdVersion(machines, /^3\.7\./);

@@ -11,6 +11,7 @@ import { askEtcd } from "../kit/etcd.ts";
 import { freePort, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { Changes } from "./cluster-history/changes.ts";
 import { checkLogs } from "./cluster-history/crashes.ts";
+import { keyedPurge, keyedSettings, KeyedWorkload } from "./cluster-history/keyed-workload.ts";
 import { type Consumer, QueueWorker, StreamReader } from "./cluster-history/stream-clients.ts";
 import { QueueJudge, StreamJudge } from "./cluster-history/stream-judge.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -47,7 +48,12 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     const keysFile = join(folder, "keys");
     writeFileSync(keysFile, apiKey.line);
     const site = await loopbackMachines(4);
-    const streams = { events: { filter: "events/#" }, large: { filter: "large" }, changed: { filter: "old" } };
+    const streams = {
+      ...keyedSettings.streams,
+      events: { filter: "events/#" },
+      large: { filter: "large" },
+      changed: { filter: "old" },
+    };
     const settingsOf = (machine: number): ConfigSettings => ({
       listeners: {
         mqtt: { addr: site.machines[machine]?.mqtt ?? "" },
@@ -55,7 +61,7 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
       },
       tenants: { acme: { max_queued_bytes: 1000 } },
       streams: machine === victim ? { ...streams, ...victimStreams } : streams,
-      queues: { jobs: { filter: "jobs", ack_timeout_seconds: 3600 } },
+      queues: { ...keyedSettings.queues, jobs: { filter: "jobs", ack_timeout_seconds: 3600 } },
     });
     const options = { folder, logs: join(folder, "logs"), leaseSeconds, stores: 3, startSeconds: 180, settingsOf };
     try {
@@ -199,6 +205,36 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     assert.equal(((await sameOnAllNodes("GET /streams?tenant=acme"))["items"] as unknown[]).length, 1);
   });
 
+  test("members on all nodes keep each key in order, and a purge through one node applies on all", async () => {
+    const keyed = new KeyedWorkload(4, onChange);
+    const awaitConnected = (all: readonly Consumer[], isDone: () => boolean): Promise<void> => {
+      clients.push(...all);
+      return eventually(() => {
+        for (const [index, client] of all.entries()) client.connect(machines.endpointOf(index % 4));
+        assert.ok(isDone(), keyed.progress);
+      });
+    };
+    const work = (): Promise<void> => {
+      keyed.drain();
+      return awaitConnected(keyed.clients, () => keyed.isDrained);
+    };
+    await work();
+    const purge = `DELETE /streams/${keyedPurge.name}/messages?filter=${keyedPurge.filter}`;
+    await eventually(async () => assert.ok((await request(stateless, purge)).ok));
+    keyed.purged();
+    await work();
+    const pairs = machines.numbers.map((node) => keyed.replays(`node-${node}`));
+    const replays = [...pairs.map(([whole]) => whole), ...pairs.map(([, compacted]) => compacted)];
+    await awaitConnected(replays, () => replays.every(({ history }) => history !== null));
+    assert.deepEqual(
+      pairs.flatMap((pair) => keyed.faultsOf(pair)),
+      [],
+    );
+    await eventually(async () =>
+      assert.match(JSON.stringify(await sameOnAllNodes("GET /streams/keyed/groups")), /"lag":0/),
+    );
+  });
+
   test("a message of 2 MB passes through the log and reaches a stateless node", async () => {
     await publish(await connect(stateless), "large", largePayload);
     await assertHasLargeMessage(stateless);
@@ -286,7 +322,7 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     await assertHasLargeMessage(victim);
   });
 
-  test("a node that returns with a lower limit reports drift, and deletes messages only after a reload", async () => {
+  test("a node that returns with a lower limit reports drift, and deletes messages only after an edit", async () => {
     assert.match(logOf(victim), /configuration drift: stream has lower limits.*events/);
     const state = async (): Promise<unknown[]> => {
       const body = (await (await request(1, "GET /streams/events")).json()) as Record<string, unknown>;
@@ -294,7 +330,11 @@ describe("streams and queues on three storage nodes and a stateless node", () =>
     };
     await eventually(async () => assert.deepEqual(await state(), [events, [machines.site.machines[victim]?.node]]));
     assert.ok((await request(victim, "POST /reload")).ok);
-    await eventually(async () => assert.deepEqual(await state(), [10, []]));
+    assert.deepEqual(await state(), [events, [machines.site.machines[victim]?.node]]);
+    const file = join(machines.logs, `node-${victim}.yaml`);
+    writeFileSync(file, readFileSync(file, "utf8").replace('"max_messages":10}', '"max_messages":11}'));
+    assert.ok((await request(victim, "POST /reload")).ok);
+    await eventually(async () => assert.deepEqual(await state(), [11, []]));
   });
 
   test("the settings of the node that started last apply on all nodes, also after its failover", async () => {

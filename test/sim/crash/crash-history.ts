@@ -3,7 +3,8 @@ import { EventEmitter, once } from "node:events";
 import { setImmediate as turn } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "../../../src/base/mod.ts";
-import { QueueWorker, StreamReader } from "../../system/cluster-history/stream-clients.ts";
+import { KeyedWorkload } from "../../system/cluster-history/keyed-workload.ts";
+import { type Consumer, QueueWorker, StreamReader } from "../../system/cluster-history/stream-clients.ts";
 import { QueueJudge, StreamJudge } from "../../system/cluster-history/stream-judge.ts";
 import { NotingSubscriber, NumberedPublisher } from "./crash-clients.ts";
 import { CrashingBroker } from "./crashing-broker.ts";
@@ -40,8 +41,9 @@ class History {
   readonly #workers: readonly QueueWorker[] = ["w1", "w2", "w3"].map(
     (name) => new QueueWorker(name, this.#queue, { queue: "jobs", onChange: () => this.#changes.emit("change") }),
   );
+  readonly #keyed = new KeyedWorkload(2, () => this.#changes.emit("change"));
   /** The clients of the stream and of the queue. */
-  readonly #consumers: (StreamReader | QueueWorker)[] = [this.#reader, ...this.#workers];
+  readonly #consumers: Consumer[] = [this.#reader, ...this.#workers, ...this.#keyed.clients];
 
   constructor(broker: CrashingBroker, { seed, shards = 1 }: CrashPlan) {
     this.#broker = broker;
@@ -79,6 +81,7 @@ class History {
     const clients = [...this.#publishers, ...this.#subscribers, ...this.#consumers];
     await this.#until(() => clients.every(({ connected }) => !connected), "");
     await this.#broker.start();
+    this.#keyed.purged();
   }
 
   #connectAll(away: number): void {
@@ -109,6 +112,7 @@ class History {
 
   /** Everything that was acknowledged has come, in its order, and at QoS 2 once. */
   async check(): Promise<void> {
+    this.#keyed.drain();
     for (const subscriber of this.#subscribers) subscriber.cut();
     await this.#connected(
       () => this.#publishers.every(({ open }) => open === 0),
@@ -120,6 +124,11 @@ class History {
     }
     await this.#checkStream();
     await this.#checkQueue();
+    await this.#connected(() => this.#keyed.isDrained, "keys are not finished");
+    const replays = this.#keyed.replays("replay");
+    this.#consumers.push(...replays);
+    await this.#connected(() => replays.every(({ history }) => history !== null), "a replay gets no marker");
+    assert.deepEqual(this.#keyed.faultsOf(replays), []);
   }
 
   /** A replay has every acknowledged message, at the offset at which the live reader got it before a crash. */

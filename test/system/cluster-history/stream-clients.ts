@@ -89,6 +89,10 @@ export abstract class Consumer implements PacketHandler {
     this.#wire?.send({ type: "puback", packetId, reasonCode: 0, properties: noProperties });
   }
 
+  protected send(packet: Packet): void {
+    this.#wire?.send(packet);
+  }
+
   protected abstract receive(message: StoredNumber, packetId: number): void;
   protected abstract lost(): void;
 

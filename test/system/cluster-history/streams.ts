@@ -4,6 +4,7 @@ import type { ConfigSettings } from "../../../src/config/mod.ts";
 import type { Changes } from "./changes.ts";
 import type { Endpoint, Publisher } from "./clients.ts";
 import { Judge } from "./judge.ts";
+import { keyedSettings, KeyedWorkload } from "./keyed-workload.ts";
 import { type Consumer, QueueWorker, StreamReader } from "./stream-clients.ts";
 import { QueueJudge, StreamJudge } from "./stream-judge.ts";
 
@@ -11,8 +12,11 @@ const jobTopic = "history/a";
 
 /** No job times out during a history, so the cluster itself must release the jobs of a failed node. */
 export const streamSettings: ConfigSettings = {
-  streams: { history: { filter: "history/#" } },
-  queues: { jobs: { filter: jobTopic, max_attempts: 1_000_000, ack_timeout_seconds: 86_400, retry_delay_seconds: 0 } },
+  streams: { ...keyedSettings.streams, history: { filter: "history/#" } },
+  queues: {
+    ...keyedSettings.queues,
+    jobs: { filter: jobTopic, max_attempts: 1_000_000, ack_timeout_seconds: 86_400, retry_delay_seconds: 0 },
+  },
 };
 
 /** Interval at which clients reconnect or ping. */
@@ -30,6 +34,7 @@ export class StreamCheck {
   readonly #workers: readonly QueueWorker[];
   /** The clients that stay on one node, with their nodes. */
   readonly #stationary = new Map<Consumer, Endpoint>();
+  readonly #keyed: KeyedWorkload;
   #moves = 0;
   /** The offset up to which {@link #contents} has the messages, and up to which all nodes have been compared. */
   #judgedTo = 0;
@@ -48,6 +53,9 @@ export class StreamCheck {
       this.#stationary.set(worker, endpoint);
       return worker;
     });
+    this.#keyed = new KeyedWorkload(endpoints.length, onChange);
+    for (const [index, client] of this.#keyed.clients.entries())
+      this.#stationary.set(client, endpoints[index % endpoints.length] as Endpoint);
     this.#tick();
   }
 
@@ -59,10 +67,11 @@ export class StreamCheck {
   /** Call while nothing is published, and all nodes are running. */
   async check(publishers: readonly Publisher[]): Promise<void> {
     const published = new Map(publishers.map(({ topic, acknowledged }) => [topic, acknowledged]));
+    this.#keyed.drain();
     await this.#checkContents(published);
     await this.#compareNodes();
     await this.#checkJobs(published.get(jobTopic) ?? 0);
-    const faults = [...this.#stream.faults, ...this.#contents.faults];
+    const faults = [...this.#stream.faults, ...this.#contents.faults, ...(await this.#checkKeys())];
     if (faults.length > 0) throw new Error(faults.slice(0, 10).join("\n"));
   }
 
@@ -106,6 +115,30 @@ export class StreamCheck {
       this.#stationary.delete(reader);
       reader.cut();
     }
+  }
+
+  async #checkKeys(): Promise<string[]> {
+    const keyed = this.#keyed;
+    await this.#changes.until(
+      () => keyed.isDrained,
+      () => `each key is finished (${keyed.progress})`,
+    );
+    const pairs = this.#endpoints.map((endpoint, node) => {
+      const pair = keyed.replays(`replay-${this.#comparedTo}-${node}`);
+      for (const replay of pair) this.#stationary.set(replay, endpoint);
+      return pair;
+    });
+    await this.#changes.until(
+      () => pairs.flat().every(({ history }) => history !== null),
+      () => "each node replays the keyed streams",
+    );
+    for (const replay of pairs.flat()) {
+      this.#stationary.delete(replay);
+      replay.cut();
+    }
+    const faults = pairs.flatMap((pair) => keyed.faultsOf(pair));
+    keyed.resume();
+    return faults;
   }
 
   async #checkJobs(jobs: number): Promise<void> {
