@@ -250,7 +250,7 @@ scenario("a purge deletes the selected jobs and dead letters of one queue", asyn
 scenario("a purged stream continues with its next offset", async () => {
   await using api = await startTestApi({ ...stored(), streams: { s: { filter: "#" }, t: { filter: "#" } } });
   await publishAll(api, "a", "b");
-  assert.equal(await statusOf(api, "DELETE /streams/s/messages?filter=a"), 400);
+  assert.equal(await statusOf(api, "DELETE /streams/s/messages?filter="), 400);
   assert.deepEqual(await api.json("/streams/s/messages", { method: "DELETE" }), { messages: 2 });
   await publishAll(api, "c");
   assert.deepEqual(await fieldsOf(api, "/streams/s/messages", "offset", "topic"), ["2 c"]);

@@ -28,7 +28,7 @@ const schema =
 /** Each commit is fsynced, on macOS with F_FULLFSYNC. The write-ahead log is emptied after each commit. */
 const settings =
   "PRAGMA synchronous = FULL; PRAGMA fullfsync = ON; PRAGMA checkpoint_fullfsync = ON; PRAGMA wal_autocheckpoint = 0;" +
-  // Zeroing deleted rows in pages that are written anyway lets a purge leave nothing behind.
+  // For purges, deleted rows are zeroed in the pages that are written anyway.
   "PRAGMA cell_size_check = ON; PRAGMA temp_store = MEMORY; PRAGMA secure_delete = FAST;";
 
 /** A call of a {@link CheckpointDatabase}. `snapshot` identifies an open snapshot, or is 0 for the current state. */

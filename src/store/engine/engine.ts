@@ -207,8 +207,9 @@ export class Engine implements Database {
       before = await this.#writes.run(begin);
       if (this.#background.phase !== "idle") await this.#background.done;
     } while (before === null);
-    if (this.#layers.generation === before) throw this.#failure?.error ?? new Error("the disk is full");
+    if (this.#layers.generation === before) throw new Error("the checkpoint has failed, or the disk is full");
     if (this.#background.phase === "shrinking") await this.#background.done;
+    if (this.#closing !== null) throw new Error("the store is closed");
     await this.#checkpoint.closeSegment(stream);
   }
 

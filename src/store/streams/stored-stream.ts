@@ -568,7 +568,7 @@ export class StoredStream {
     let [to, missing, bytes] = [start, 0, 0];
     for (const summary of summaries) {
       const follows = summary.start <= to;
-      if (blocks.length > 0 && (!follows || !mayMatch(summary) || bytes >= pageBytes)) break;
+      if (blocks.length > 0 && (summary.start !== to || !mayMatch(summary) || bytes >= pageBytes)) break;
       if (!follows) {
         missing += summary.start - to;
         this.#reportDamage(to, summary.start);

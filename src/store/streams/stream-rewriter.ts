@@ -101,7 +101,7 @@ export class StreamRewriter {
       keptBytes = records.reduce((sum, { bytes }) => sum + bytes.length, keptBytes);
       read += block.records.length;
     }
-    if (keptBytes > this.#database.roomBytes) return null;
+    if (keptBytes > (this.#database.roomBytes ?? Infinity)) return null;
     await this.#replace(merged, kept);
     pass.offset = to;
     return read;
