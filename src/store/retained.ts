@@ -106,7 +106,7 @@ export const packedFromCount = 4096;
 /** Up to this size, a message takes less of the V8 heap as a string than its buffer objects would take. */
 const packedBytesMax = 340;
 
-/** An unpacked message can keep its slab alive, so a slab is about as small as the overhead that limits count for it. */
+/** An unpacked message can keep its slab alive, so a slab is about as small as the overhead that limits count. */
 const slabBytes = 1024;
 
 /**
