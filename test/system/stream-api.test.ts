@@ -247,6 +247,27 @@ scenario("a purge deletes the selected jobs and dead letters of one queue", asyn
   assert.deepEqual(await fieldsOf(api, "/queues", "waiting", "deadLetters", "acknowledged"), ["603 0 0", "1 0 0"]);
 });
 
+scenario("a purge with its filter in the body is refused, and deletes nothing", async () => {
+  await using api = await startTestApi({
+    ...stored(),
+    streams: { s: { filter: "#" } },
+    queues: { q: { filter: "#" } },
+  });
+  await publishAll(api, "a", "b");
+  const request = { method: "DELETE", body: { filter: "a" } } as const;
+  assert.equal((await api.request("/streams/s/groups/g", request)).status, 400);
+  for (const path of ["/streams/s/messages", "/queues/q/messages"]) {
+    assert.equal((await api.request(path, request)).status, 400);
+    assert.equal((await api.json(`${path}?filter=a`, { method: "DELETE" }))["messages"], 1);
+    assert.deepEqual(await fieldsOf(api, path, "topic"), ["b"]);
+  }
+});
+
+scenario("the purge command refuses a second filter", async () => {
+  const { errors } = await akasa("streams", "purge", "s", "--filter", "a", "--filter", "b").finished;
+  assert.match(errors, /'--filter <filter>'.* cannot be repeated/);
+});
+
 scenario("a purged stream continues with its next offset", async () => {
   await using api = await startTestApi({ ...stored(), streams: { s: { filter: "#" }, t: { filter: "#" } } });
   await publishAll(api, "a", "b");

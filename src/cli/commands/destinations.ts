@@ -150,12 +150,20 @@ export function addDestinationCommands<Item extends Destination>(
   );
 }
 
+/** Commander keeps only the last value of a repeated option, so a purge would silently leave messages behind. */
+function once<Value>(parse: (text: string) => Value): (text: string, previous: Value | undefined) => Value {
+  return (text, previous) => {
+    if (previous === undefined) return parse(text);
+    throw new InvalidArgumentError("This option cannot be repeated. Run the command once for each value.");
+  };
+}
+
 function addPurge(parent: Command, kind: Kind): void {
   const content = kind === "queue" ? "messages and dead letters" : "messages";
   const command = namedCommand(parent, "purge", `Delete the ${content} of a ${kind}.`);
-  command.option("--filter <filter>", "only the topics that match this filter");
+  command.option("--filter <filter>", "only the topics that match this filter", once(String));
   if (kind === "queue") {
-    command.option("--offsets <list>", "only these offsets, separated by commas", parseOffsets);
+    command.option("--offsets <list>", "only these offsets, separated by commas", once(parseOffsets));
   }
   command.option("--yes", "delete without asking");
   addDestinationOptions(command).action(async (name: string, options: PurgeOptions) => {

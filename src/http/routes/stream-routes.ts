@@ -263,6 +263,7 @@ function addGroupRoutes(api: FastifyInstance, broker: Broker): void {
     "/streams/:name/groups/:group",
     {
       config,
+      preValidation: refuseBody,
       schema: {
         summary: "Delete a consumer group that has no connected members",
         ...address,
@@ -344,6 +345,7 @@ function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
     "/queues/:name/messages",
     {
       config,
+      preValidation: refuseBody,
       schema: {
         summary: "Purge the messages and dead letters of a queue",
         description: "One request checks about 10,000 messages. Unless `next` is null, repeat it with `after`.",
@@ -362,6 +364,7 @@ function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
     "/streams/:name/messages",
     {
       config,
+      preValidation: refuseBody,
       schema: {
         summary: "Purge the messages of a stream",
         description: "The messages are hidden immediately, and erased from the files in the background.",
@@ -399,6 +402,12 @@ function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
       return accepted("stream", await inTenant(broker, incoming).call("streamExcess", args));
     },
   );
+}
+
+/** A filter in the body would be ignored, so the request would delete something other than what it names. */
+function refuseBody({ body }: { readonly body: unknown }, _reply: unknown, done: (problem?: Problem) => void): void {
+  const isEmpty = Object.keys(body ?? {}).length === 0;
+  done(isEmpty ? undefined : wrongField("body", "no body; pass the parameters in the query string"));
 }
 
 /** The validator would turn `true` into a limit of 1, which deletes messages, and an empty string into no limit. */
