@@ -19,7 +19,7 @@ export async function purgeStream(lookup: DestinationLookup, args: PurgeStreamAr
   // Even without a match, the files may have messages that retention has removed.
   await lookup.commit(
     streams,
-    { kind: "erase", id, filter, before: next, messages: purged.messages },
+    { kind: "erase", id, filter, first, before: next, messages: purged.messages },
     { freesSpace: true },
   );
   const sweeps = streams.destinations.groupsOf(id).map((group) => streams.groups.windowOf(group).sweep("all"));

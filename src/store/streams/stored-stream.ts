@@ -113,8 +113,10 @@ export class StoredStream {
     return this.rules.all.filter(({ number }) => number <= (this.tail.committed.erasure?.rules ?? 0));
   }
 
-  erase({ filter, before, messages }: StreamCommand & { kind: "erase" }, changes: KeyChanges): void {
+  erase({ filter, first = 0, before, messages }: StreamCommand & { kind: "erase" }, changes: KeyChanges): void {
     const { tail } = this;
+    const { removedTo = { offset: 0, position: 0, timestamp: 0 } } = tail.counters;
+    tail.counters.removedTo = { ...removedTo, offset: Math.max(removedTo.offset, first) };
     if (filter === null) tail.trim(before, changes);
     else tail.closeBefore(before, changes);
     this.#addRule({ kind: "purge", filter, before: Math.min(before, tail.counters.next) });

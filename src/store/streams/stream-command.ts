@@ -77,6 +77,8 @@ export type StreamCommand =
   /** Since log version 2: erases the matching messages before an offset. `messages` is added to the purge total. */
   | {
       readonly kind: "erase";
+      /** The first retained offset. Older messages must not return into the space that the purge frees. */
+      readonly first?: number;
       readonly id: number;
       readonly filter: TopicFilter | null;
       readonly before: number;

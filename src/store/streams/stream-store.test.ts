@@ -360,3 +360,16 @@ for (const [seed, messagesMax] of [null, 9, null].entries()) {
       assert.deepEqual((await rewriting.read(0, next, null)).found, (await hiding.read(0, next, null)).found);
     }));
 }
+
+it("a purge of a compacted stream does not bring back the messages that its size limit has removed", async () => {
+  const replica = new Replica(new ManualClock(1_700_000_000_000));
+  await replica.open(new ManualClock(0));
+  const limits = { messagesMax: 2, bytesMax: null, ageSecondsMax: null, messagesPerTopicMax: 1 };
+  replica.record({ kind: "define", definition: { kind: "stream", name: "s", filter: "#" as TopicFilter, ...limits } });
+  for (const topic of ["a", "b", "c", "d"]) replica.append(streamId, topic, topic);
+  replica.record({ kind: "erase", id: streamId, filter: "d" as TopicFilter, first: 2, before: 4, messages: 1 });
+  await replica.journal.settled();
+  const { found } = await replica.read(0, 4, null);
+  await replica.journal.close();
+  assert.deepEqual(found, ["2 c"]);
+});
