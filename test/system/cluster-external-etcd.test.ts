@@ -172,6 +172,28 @@ scenario(
 );
 
 scenario(
+  "a new cluster starts on an etcd that has compacted its earlier history",
+  async () => {
+    const site = await oneMachine(2);
+    await using cluster = await TestCluster.start(site, 10);
+    using etcd = new TestClient(site, null);
+    await cluster.inTime(async () => {
+      await Promise.all(cluster.nodes.map(({ process }) => process.stop()));
+      await etcd.send("kv/deleterange", { key: btoa("akasa/"), range_end: btoa("akasa0") });
+      await etcd.compact();
+      for (const node of [0, 1]) cluster.deleteData(node);
+      await Promise.all([cluster.startNode(0), cluster.startNode(1)]);
+      await using writer = await cluster.client(0);
+      await writer.client.publishAsync("new", "value", { qos: 1, retain: true });
+      await using reader = await cluster.client(1);
+      await reader.client.subscribeAsync("new", { qos: 1 });
+      assert.equal((await reader.next()).text, "value");
+    });
+  },
+  slow,
+);
+
+scenario(
   "a stopped cluster restarts on an etcd that requires a password and has compacted its history",
   async () => {
     const site = await oneMachine(2);

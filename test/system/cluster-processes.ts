@@ -218,10 +218,15 @@ export class TestCluster implements AsyncDisposable {
 
   /** Takes away what a killed node had on its disk, and from the log what the others have on theirs. */
   async loseData(index: number): Promise<void> {
-    const { folder, site } = this.#parts;
-    rmSync(join(folder, `data-${index}`), { recursive: true });
+    const { site } = this.#parts;
+    this.deleteData(index);
     const { header } = (await askEtcd(site, "kv/range", { key: "YQ==" })) as { readonly header: { revision: string } };
     await askEtcd(site, "kv/compaction", { revision: header.revision });
+  }
+
+  /** Deletes the data directory of a stopped node. */
+  deleteData(index: number): void {
+    rmSync(join(this.#parts.folder, `data-${index}`), { recursive: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

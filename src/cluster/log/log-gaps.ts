@@ -1,5 +1,7 @@
 import { compactedCode, EtcdError } from "../etcd/etcd-client.ts";
+import { listKey } from "../etcd/etcd-keys.ts";
 import type { Pieces } from "../etcd/protocol-buffers.ts";
+import type { NodeList } from "../node/node-list.ts";
 import { previousWriteOf } from "./chained-record.ts";
 import { latestRecordIn } from "./fence.ts";
 import { type KeyRange, type LogEntries, modified, readRange } from "./log-messages.ts";
@@ -33,7 +35,7 @@ export class LogGaps {
    */
   async acrossCompaction(position: number): Promise<LogEntries | null> {
     // After a restore or a recovery, an empty replica lacks data that has never been in the log.
-    if (position === 0) return null;
+    if (position === 0 && !(await this.#beganEmpty())) return null;
     let oldest = await this.#read(position, 0, "quorum");
     if (oldest === null || oldest.revision < position) return null;
     // A binary search, because the error does not name the revision of the compaction.
@@ -44,6 +46,12 @@ export class LogGaps {
       else oldest = { entries: found.entries, revision };
     }
     return lacksRecord(oldest, position) ? null : oldest;
+  }
+
+  async #beganEmpty(): Promise<boolean> {
+    const { entries } = readRange(await this.#range(modified({ from: listKey, to: `${listKey}\0` }, 0, 0, "quorum")));
+    const list = entries.find(({ key }) => key === listKey);
+    return list !== undefined && (JSON.parse(list.value.toString()) as NodeList).beganEmpty === true;
   }
 
   /** Returns null if the revision is not available. */

@@ -31,6 +31,8 @@ export interface NodeList {
   readonly nodes: readonly ListedNode[];
   /** The home node of each slot; see `SlotHomes`. Default: each slot is the index of its node. */
   readonly homes?: readonly (number | null)[];
+  /** True if all of the cluster's data has passed through its log. Absent after a restore or a recovery. */
+  readonly beganEmpty?: boolean;
 }
 
 /** Maximum length of the node list, including removed nodes whose indexes have not been reused. */
@@ -48,7 +50,7 @@ interface Change {
  * @throws EtcdUnavailable, EtcdError
  */
 export function ensureNodeList(client: EtcdClient, names: readonly string[], stores: number): Promise<NodeList> {
-  const list = initialNodeList(names, stores);
+  const list = { ...initialNodeList(names, stores), beganEmpty: true };
   return changeNodeList(client, (before) => (before === null ? { list } : null));
 }
 
