@@ -1,7 +1,5 @@
 import { compactedCode, EtcdError } from "../etcd/etcd-client.ts";
-import { listKey } from "../etcd/etcd-keys.ts";
 import type { Pieces } from "../etcd/protocol-buffers.ts";
-import type { NodeList } from "../node/node-list.ts";
 import { previousWriteOf } from "./chained-record.ts";
 import { latestRecordIn } from "./fence.ts";
 import { type KeyRange, type LogEntries, modified, readRange } from "./log-messages.ts";
@@ -13,11 +11,16 @@ import { type KeyRange, type LogEntries, modified, readRange } from "./log-messa
 export class LogGaps {
   readonly #keys: KeyRange;
   readonly #range: (request: Pieces) => Promise<Buffer>;
+  readonly #beganEmpty: () => Promise<boolean>;
 
-  /** @param range sends a range request, and retries until etcd responds */
-  constructor(keys: KeyRange, range: (request: Pieces) => Promise<Buffer>) {
+  /**
+   * @param range sends a range request, and retries until etcd responds
+   * @param beganEmpty reads `NodeList.beganEmpty`
+   */
+  constructor(keys: KeyRange, range: (request: Pieces) => Promise<Buffer>, beganEmpty: () => Promise<boolean>) {
     this.#keys = keys;
     this.#range = range;
+    this.#beganEmpty = beganEmpty;
   }
 
   /**
@@ -46,12 +49,6 @@ export class LogGaps {
       else oldest = { entries: found.entries, revision };
     }
     return lacksRecord(oldest, position) ? null : oldest;
-  }
-
-  async #beganEmpty(): Promise<boolean> {
-    const { entries } = readRange(await this.#range(modified({ from: listKey, to: `${listKey}\0` }, 0, 0, "quorum")));
-    const list = entries.find(({ key }) => key === listKey);
-    return list !== undefined && (JSON.parse(list.value.toString()) as NodeList).beganEmpty === true;
   }
 
   /** Returns null if the revision is not available. */

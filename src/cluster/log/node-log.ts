@@ -1,6 +1,7 @@
 import { type Clock, pause } from "../../base/mod.ts";
 import { compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
-import { encoded, Prefix, prefixEnd } from "../etcd/etcd-keys.ts";
+import { encoded, type EtcdRange, listKey, Prefix, prefixEnd, valueOf } from "../etcd/etcd-keys.ts";
+import type { NodeList } from "../node/node-list.ts";
 import { LeaderWatch } from "../etcd/leader-watch.ts";
 import type { Protocol } from "../lifecycle/protocol.ts";
 import { chained, chainedHeadBytes, chainedKind, chainedLogVersion } from "./chained-record.ts";
@@ -94,7 +95,11 @@ export class NodeLog {
   readonly #key: string;
   readonly #leader: LeaderWatch;
   readonly #padding: RaftPadding;
-  readonly #gaps = new LogGaps(logKeys, (request) => this.#range(request));
+  readonly #gaps = new LogGaps(
+    logKeys,
+    (request) => this.#range(request),
+    () => this.#beganEmpty(),
+  );
   /** Bytes that may be appended before the next {@link setRoom}. */
   #roomBytes = Infinity;
   /** Revision of this node's latest record, initially set by {@link begin}. */
@@ -180,6 +185,15 @@ export class NodeLog {
       if (answer !== null) return answer;
     }
     throw new Error("the log is closed");
+  }
+
+  async #beganEmpty(): Promise<boolean> {
+    const ask = (): Promise<unknown> => this.#options.client.call("/v3/kv/range", { key: encoded(listKey) });
+    while (!this.#closed) {
+      const answer = (await this.#attempt(ask, () => {})) as EtcdRange | null;
+      if (answer !== null) return (answer.kvs ?? []).some((entry) => (valueOf(entry) as NodeList).beganEmpty === true);
+    }
+    return false;
   }
 
   /** True if all records after `position` are still available, that is, not compacted. */
