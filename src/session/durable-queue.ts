@@ -85,7 +85,7 @@ export class DurableQueue implements Reader {
     this.expirySeconds = expirySeconds;
   }
 
-  /** Takes over a queue from another shard. All of its records are already committed. */
+  /** Takes over a queue from another shard, or takes it back after a cancelled handoff. */
   static from(part: StoredPart, journal: Journal, log: EventLog): DurableQueue {
     const queue = new DurableQueue(part.session, journal, log, part.expirySeconds);
     queue.lastSequence = part.lastSequence;
@@ -96,6 +96,7 @@ export class DurableQueue implements Reader {
     queue.messages = part.messages;
     queue.bytes = part.bytes;
     queue.hasWill = part.hasWill;
+    queue.#unsettled = part.isUnsettled === true;
     return queue;
   }
 
@@ -104,7 +105,7 @@ export class DurableQueue implements Reader {
     const { session, lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes } = this;
     const { expirySeconds, hasWill } = this;
     const sums = { lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes };
-    return { session, ...sums, expirySeconds, hasWill };
+    return { session, ...sums, expirySeconds, hasWill, isUnsettled: this.#unsettled };
   }
 
   /** A count that grows whenever a message leaves the store-only part of the queue. */

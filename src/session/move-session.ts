@@ -51,6 +51,7 @@ export function saveSession(session: Session, now: number): SessionState {
       sequence: outbox.sequence(position),
       body: outbox.body(position),
       isStored: outbox.handle(position) !== 0,
+      handle: outbox.handle(position),
     });
   });
   return {
@@ -91,7 +92,7 @@ export function restoreSession(session: Session, state: SessionState, router: Ro
   const outbox = new Outbox(state.stored !== null);
   for (const message of state.messages) {
     outbox.name.sequence = message.sequence;
-    outbox.name.handle = message.isStored ? durableHandle : 0;
+    outbox.name.handle = message.handle ?? (message.isStored ? durableHandle : 0);
     outbox.name.body = message.body;
     outbox.restore(message, options[message.options] as DeliveryOptions);
   }

@@ -36,6 +36,8 @@ export interface SavedMessage {
   readonly body: number;
   /** True if the message is stored. */
   readonly isStored: boolean;
+  /** Present only on the saving shard. After a cancelled handoff, the message may still have to wait for its commit. */
+  readonly handle?: number;
 }
 
 /** The stored part of a session; see `DurableQueue`. */
@@ -51,6 +53,8 @@ export interface StoredPart {
   readonly bytes: number;
   readonly expirySeconds: number;
   readonly hasWill: boolean;
+  /** Present only on the saving shard: true if deletions from the queue may be uncommitted. */
+  readonly isUnsettled?: boolean;
 }
 
 /** The complete state of a session as plain data, sent between shards in a handoff. */

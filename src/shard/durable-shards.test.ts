@@ -297,3 +297,26 @@ it("the state records of a flow move with its session, and are no subscriptions 
     ["t"],
   );
 });
+
+it("a QoS 2 message still waits for its commit after a cancelled handoff", async () => {
+  using folder = testFolder();
+  await using cluster = await DurableCluster.start({ folder: folder.path, shards: 2, seed });
+  await away(cluster, 0, "c", "t");
+  const from = await publisher(cluster, 0);
+  const { sessions, journal } = cluster.shards[0] ?? assert.fail();
+  const answers = cluster.answers[0] ?? assert.fail();
+  const { onSent } = answers;
+  answers.onSent = () => {};
+  from.publish("t", "uncommitted", { qos: 2 });
+  while (sessions.get("c")?.queued === 0) await cluster.pass();
+  cluster.stream(1).connect("c", { cleanStart: false, properties: { sessionExpiryInterval: 1000 } });
+  while (sessions.get("c") !== null) await cluster.pass();
+  cluster.crash(1);
+  while (sessions.get("c") === null) await cluster.pass();
+  const outbox = sessions.get("c")?.outbox ?? assert.fail();
+  const wasSafe = journal.isSafe(outbox.handle(outbox.next));
+  answers.onSent = onSent;
+  for (let left = answers.waiting; left > 0; left--) onSent();
+  await journal.settled();
+  assert.deepEqual([wasSafe, journal.isSafe(outbox.handle(outbox.next))], [false, true]);
+});
