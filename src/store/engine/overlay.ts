@@ -1,7 +1,8 @@
 // Reads of the checkpoint with the recent changes on top.
+import { copyBytes } from "../../base/mod.ts";
 import type { CheckpointReader, CheckpointSnapshot } from "./checkpoint.ts";
 import type { DatabaseReader, Page, ReadRequest } from "./database.ts";
-import { compareEntries, compareKey, entryEnd, EntryList, keyAt, valueAt, valueLength } from "./entries.ts";
+import { compareEntries, compareKey, entryEnd, EntryList, keyAt, keyEnd, valueLength } from "./entries.ts";
 import { noNode, RecentChanges } from "./recent-changes.ts";
 
 /** The changes that lie on top of a checkpoint. */
@@ -12,8 +13,9 @@ export interface Layers {
   readonly generation: number;
 }
 
-/** Entries to read from the checkpoint after a page whose entries had all been deleted. */
+/** Entries and bytes to read from the checkpoint after a page whose entries had all been deleted. */
 const skippedPerRead = 1024;
+const skippedBytesPerRead = 64 * 1024;
 
 /** Merges a checkpoint and the recent changes. */
 export class Overlay implements DatabaseReader {
@@ -26,14 +28,16 @@ export class Overlay implements DatabaseReader {
   }
 
   async read(request: ReadRequest): Promise<Page> {
-    for (let { gte, limit } = request; ;) {
+    for (let { gte, limit, bytesMax } = request; ;) {
       const { generation } = this.#layers;
-      const stored = await this.#checkpoint.read({ ...request, gte, limit });
+      const stored = await this.#checkpoint.read({ ...request, gte, limit, bytesMax });
       // The page may be older than a table that is gone now.
       if (generation !== this.#layers.generation) continue;
-      const page = merge(stored, this.#layers.tables, { ...request, gte });
+      const cursors = cursorsOf(this.#layers.tables, gte, stored.next ?? request.lt);
+      const isAsRequested = cursors.length === 0 && stored.count <= request.limit && bytesMax === request.bytesMax;
+      const page = isAsRequested ? stored : merge(stored, cursors, request);
       if (page.count > 0 || page.next === null) return page;
-      [gte, limit] = [page.next, Math.max(limit, skippedPerRead)];
+      [gte, limit, bytesMax] = [page.next, Math.max(limit, skippedPerRead), Math.max(bytesMax, skippedBytesPerRead)];
     }
   }
 
@@ -49,7 +53,11 @@ export class Overlay implements DatabaseReader {
   #recentValue(key: Buffer): Buffer | null | undefined {
     for (const table of this.#layers.tables) {
       const at = table.find(key);
-      if (at >= 0) return valueLength(table.bytes, at) < 0 ? null : Buffer.from(valueAt(table.bytes, at));
+      if (at < 0) continue;
+      if (valueLength(table.bytes, at) < 0) return null;
+      const value = Buffer.allocUnsafe(valueLength(table.bytes, at));
+      copyBytes(value, 0, table.bytes, keyEnd(table.bytes, at), entryEnd(table.bytes, at));
+      return value;
     }
     return undefined;
   }
@@ -71,14 +79,14 @@ export function pageSnapshot({ bytes }: Page): CheckpointSnapshot {
   };
 }
 
-/** Applies the tables to the part of the range that the stored page covers. */
-function merge(stored: Page, tables: readonly RecentChanges[], request: ReadRequest): Page {
-  const end = stored.next ?? request.lt;
-  const cursors = tables
-    .map((table) => new TableCursor(table, request.gte, end))
-    .filter(({ at }) => at >= 0) as Cursor[];
-  if (cursors.length === 0 && stored.count <= request.limit) return stored;
-  cursors.push(new PageCursor(stored.bytes));
+/** Returns a cursor for each table that has changes in a range. */
+function cursorsOf(tables: readonly RecentChanges[], start: Buffer, end: Buffer): Cursor[] {
+  return tables.map((table) => new TableCursor(table, start, end)).filter(({ at }) => at >= 0);
+}
+
+/** Applies changes to the part of the range that the stored page covers. */
+function merge(stored: Page, changes: readonly Cursor[], request: ReadRequest): Page {
+  const cursors = [...changes, new PageCursor(stored.bytes)];
   const merged = new EntryList(stored.bytes.length + 256);
   for (;;) {
     // Of equal keys, the first cursor has the newest.

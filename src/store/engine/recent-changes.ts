@@ -54,6 +54,7 @@ export class RecentChanges {
   readonly #path = new Int32Array(levelsMax);
   /** Nodes by a hash of the first eight key bytes. Any node is a valid finger, so collisions only cost time. */
   readonly #fingers = new Int32Array(1 << fingerBits);
+  #lastFound = noNode;
 
   /** Applies encoded entries. */
   apply(batch: Buffer): void {
@@ -90,8 +91,14 @@ export class RecentChanges {
 
   /** Returns the offset of the key's entry, or -1 if the key has not changed. */
   find(key: Uint8Array): number {
-    const node = this.seek(key);
-    return node !== noNode && compareKey(this.bytes, this.entryOf(node), key) === 0 ? this.entryOf(node) : -1;
+    // The messages of a queue are looked up in order.
+    let node = this.next(this.#lastFound);
+    if (!this.#hasKey(node, key)) {
+      node = this.seek(key);
+      if (!this.#hasKey(node, key)) return -1;
+    }
+    this.#lastFound = node;
+    return this.entryOf(node);
   }
 
   /** Returns a copy for reading, which later changes do not affect. */
@@ -113,11 +120,16 @@ export class RecentChanges {
     this.#nodesUsed = linksAt + levelsMax;
     this.#nodes.fill(noNode, 0, this.#nodesUsed);
     this.#fingers.fill(noNode);
+    this.#lastFound = noNode;
     this.#isShared = false;
     this.#levels = 1;
     this.length = 0;
     this.cancelledBytes = 0;
     this.deletesOlder = false;
+  }
+
+  #hasKey(node: number, key: Uint8Array): boolean {
+    return node !== noNode && compareKey(this.bytes, this.entryOf(node), key) === 0;
   }
 
   #insert(at: number, words: DataView): void {
