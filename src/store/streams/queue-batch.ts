@@ -5,16 +5,40 @@ import {
   contentOf,
   type KeyChanges,
   offsetKey,
+  offsetOf,
   placeholderValue,
   taggedValue,
   valueOverhead,
 } from "./stream-values.ts";
 
+type ValueSpace = typeof KeySpace.queueMessage | typeof KeySpace.deadLetter;
+
 /** A queue message or dead letter. */
 interface StoredValue {
+  readonly key: Buffer;
   /** Null if it is corrupt. */
   readonly content: Buffer | null;
   readonly size: number;
+}
+
+/** A value from the database. It is verified on first use, because most commands need only its size. */
+class ReadValue implements StoredValue {
+  readonly key: Buffer;
+  readonly size: number;
+  #unverified: Buffer | null;
+  #content: Buffer | null = null;
+
+  constructor(key: Buffer, stored: Buffer) {
+    this.key = key;
+    this.size = stored.length - valueOverhead;
+    this.#unverified = stored;
+  }
+
+  get content(): Buffer | null {
+    if (this.#unverified !== null) this.#content = contentOf(this.key, this.#unverified);
+    this.#unverified = null;
+    return this.#content;
+  }
 }
 
 /**
@@ -25,8 +49,8 @@ export class QueueBatch {
   readonly changes: KeyChanges = [];
   /** The disk space that is left for copies of stored values. */
   roomBytes: number = Infinity;
-  /** By key in Latin-1. */
-  readonly #values = new Map<string, StoredValue>();
+  /** By key space and queue, and then by offset. */
+  readonly #values = new Map<number, Map<number, StoredValue>>();
   /** False if the commit has no command that needs its appended messages. */
   readonly #remembers: boolean;
 
@@ -40,49 +64,54 @@ export class QueueBatch {
     const values = keys.length === 0 ? [] : await database.getMany(keys);
     for (const [index, key] of keys.entries()) {
       const stored = values[index] ?? null;
-      if (stored === null) continue;
-      const size = stored.length - valueOverhead;
-      batch.#values.set(key.toString("latin1"), { content: contentOf(key, stored), size });
+      if (stored !== null) batch.#remember(new ReadValue(key, stored));
     }
     return batch;
   }
 
-  has(key: Buffer): boolean {
-    return this.#values.has(key.toString("latin1"));
+  /** Returns null if the value does not exist, or if no command has named it. */
+  get(space: ValueSpace, id: number, offset: number): StoredValue | null {
+    return this.#valuesOf(space, id).get(offset) ?? null;
   }
 
-  /** Returns null if the value is corrupt, or if no command has named its key. */
-  contentOf(key: Buffer): Buffer | null {
-    return this.#values.get(key.toString("latin1"))?.content ?? null;
-  }
-
-  /** Reserves the space for a copy of a value. Returns false if there is too little. */
-  reserveCopy(key: Buffer): boolean {
-    const size = this.#values.get(key.toString("latin1"))?.size ?? 0;
+  /** Reserves the space for a copy of a message. Returns false if there is too little. */
+  reserveCopy(id: number, offset: number): boolean {
+    const size = this.get(KeySpace.queueMessage, id, offset)?.size ?? 0;
     if (size > this.roomBytes) return false;
     this.roomBytes -= size;
     return true;
   }
 
   put(key: Buffer, content: Buffer): void {
-    if (this.#remembers) this.#values.set(key.toString("latin1"), { content, size: content.length });
+    if (this.#remembers) this.#remember({ key, content, size: content.length });
     this.changes.push([key, taggedValue(content)]);
   }
 
   /** Stands in for a corrupt value that is moved, so that this replica keeps the same keys and sizes as the others. */
   putCorrupt(key: Buffer, size: number): void {
-    this.#values.set(key.toString("latin1"), { content: null, size });
+    this.#remember({ key, content: null, size });
     this.changes.push([key, placeholderValue(size)]);
   }
 
-  /** Deletes a key. Returns its value, or null if it had none. */
-  take(key: Buffer): StoredValue | null {
-    const text = key.toString("latin1");
-    const value = this.#values.get(text);
-    if (value === undefined) return null;
-    this.#values.delete(text);
-    this.changes.push([key, null]);
+  /** Deletes a value and returns it; null if there was none. */
+  take(space: ValueSpace, id: number, offset: number): StoredValue | null {
+    const value = this.get(space, id, offset);
+    if (value === null) return null;
+    this.#valuesOf(space, id).delete(offset);
+    this.changes.push([value.key, null]);
     return value;
+  }
+
+  #remember(value: StoredValue): void {
+    const { key } = value;
+    this.#valuesOf(key[0] as ValueSpace, key.readUInt32BE(1)).set(offsetOf(key), value);
+  }
+
+  #valuesOf(space: ValueSpace, id: number): Map<number, StoredValue> {
+    const group = id * 256 + space;
+    let values = this.#values.get(group);
+    if (values === undefined) this.#values.set(group, (values = new Map()));
+    return values;
   }
 }
 

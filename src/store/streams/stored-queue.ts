@@ -3,6 +3,7 @@ import { ownCopy } from "../engine/entries.ts";
 import { MessageBit } from "../events/event-type.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { type Database, entriesOf, type Entry, pagesOf, readEntries } from "../engine/database.ts";
+import { MessageSlab } from "../message-slab.ts";
 import { referenceTo } from "./consumer-group.ts";
 import type { QueueCounters, QueueDefinition, QueueStatus, QueueTotals, SlotWorkers } from "./destination.ts";
 import type { QueueBatch } from "./queue-batch.ts";
@@ -37,6 +38,9 @@ const pageBytes = 1024 * 1024;
 
 /** A page also ends after this many skipped messages, so that a long search does not delay the other workers. */
 const skippedMax = 4096;
+
+/** Small messages of a page share buffers of this size. */
+const slabBytes = 4096;
 
 type Settings = Pick<QueueDefinition, "attemptsMax" | "ackTimeoutSeconds" | "orderBy">;
 
@@ -144,22 +148,22 @@ export class StoredWorkQueue {
     const { claim, now, skew = 0, count, offsets } = command;
     const until = now + this.#settings.ackTimeoutSeconds * 1000 + claimGraceMilliseconds + skew;
     const holder = { slot, claim, until };
+    // Most messages are claimed only once, and those share one state.
+    const first: Delivery = { attempts: 1, holder, lastWorker: "", returnedAt: 0 };
+    const firstValue = jsonValue(first);
     let left = count;
     for (const offset of offsets) {
       if (left === 0) return;
       const known = this.#deliveries.get(offset);
-      if (isHeld(known, now) || !batch.has(this.#key(KeySpace.queueMessage, offset))) continue;
+      if (isHeld(known, now) || batch.get(KeySpace.queueMessage, this.id, offset) === null) continue;
       const attempts = known?.attempts ?? 0;
       if (attempts >= this.#settings.attemptsMax) {
         this.#buryIfFits({ offset, attempts, failure: known?.failure ?? "timeout", failedAt: now }, batch);
         continue;
       }
       if (attempts > 0) this.counters.redelivered++;
-      this.#setDelivery(
-        offset,
-        { ...known, failure: undefined, attempts: attempts + 1, holder, lastWorker: "", returnedAt: 0 },
-        batch,
-      );
+      if (known === undefined) this.#setDelivery(offset, first, batch, firstValue);
+      else this.#setDelivery(offset, { ...known, failure: undefined, ...first, attempts: attempts + 1 }, batch);
       this.counters.lastClaimant = slot;
       left--;
     }
@@ -200,7 +204,7 @@ export class StoredWorkQueue {
   resolve({ kind, offsets }: StreamCommand & { kind: "retry" | "discard" | "complete" }, batch: QueueBatch): void {
     const { counters } = this;
     for (const offset of offsets) {
-      const letter = batch.take(this.#key(KeySpace.deadLetter, offset));
+      const letter = batch.take(KeySpace.deadLetter, this.id, offset);
       if (letter === null) continue;
       counters.deadLetters--;
       counters.deadLetterBytes -= letter.size - deadLetterHead;
@@ -335,13 +339,14 @@ export class StoredWorkQueue {
     read: (offset: number, content: () => Buffer | null) => Message | null,
   ): Promise<QueuePage<Message>> {
     const messages: Message[] = [];
+    const slab = new MessageSlab(slabBytes);
     let [bytes, visited] = [0, 0];
     for await (const entries of this.#entriesIn(database, range)) {
       for (const [key, stored] of entries) {
         const isFull = messages.length >= range.limit || bytes >= pageBytes || visited++ - messages.length > skippedMax;
         if (isFull) return { messages, to: offsetOf(key), isLast: false };
         // A view would keep the whole page alive, and would send all of it to another thread.
-        const message = read(offsetOf(key), () => contentOf(key, ownCopy(stored)));
+        const message = read(offsetOf(key), () => contentOf(key, copyOf(stored, slab)));
         if (message === null) continue;
         messages.push(message);
         bytes += stored.length;
@@ -356,8 +361,14 @@ export class StoredWorkQueue {
   ): AsyncGenerator<readonly Entry[]> {
     if (from >= to) return;
     if (offsets === null) {
-      const range = { gte: this.#key(space, from), lt: this.#key(space, to), limit: Math.max(16, limit + 1) };
-      for await (const page of pagesOf(database, range)) yield entriesOf(page);
+      // The engine remembers by its end that a range is not in the checkpoint, so the end must not follow the queue.
+      const range = { ...rangeOf(space, this.id, from), limit: Math.max(16, limit + 1) };
+      const end = this.#key(space, to);
+      for await (const page of pagesOf(database, range)) {
+        const entries = entriesOf(page);
+        yield entries.slice(0, entries.findLastIndex(([key]) => key.compare(end) < 0) + 1);
+        if (page.next !== null && page.next.compare(end) >= 0) break;
+      }
       return;
     }
     const left = offsets.filter((offset) => offset >= from && offset < to);
@@ -421,14 +432,14 @@ export class StoredWorkQueue {
     this.counters.returns++;
     this.#checkIndexed(offset);
     const first = this.#firstOfKey(offset);
-    const message = batch.contentOf(this.#key(KeySpace.queueMessage, first));
+    const message = batch.get(KeySpace.queueMessage, this.id, first)?.content ?? null;
     this.feed.add(first, this.#indexer?.index.topicOf(first) ?? topicIn(message));
   }
 
   /** A commit that does not fit would block all later commits. The message then gets a short claim, which lapses. */
   #buryIfFits(letter: Omit<QueueDeadLetter, "message">, batch: QueueBatch): void {
     const { offset, attempts, failure, failedAt } = letter;
-    if (batch.reserveCopy(this.#key(KeySpace.queueMessage, offset))) return this.#bury(letter, batch);
+    if (batch.reserveCopy(this.id, offset)) return this.#bury(letter, batch);
     const holder = { slot: 0, claim: 0, until: failedAt + spaceRetryMilliseconds };
     return this.#setDelivery(offset, { attempts, holder, lastWorker: "", returnedAt: 0, failure }, batch);
   }
@@ -462,7 +473,7 @@ export class StoredWorkQueue {
     this.#checkIndexed(offset);
     const unblocked = this.#indexer?.remove(offset);
     if (unblocked !== undefined) this.feed.add(unblocked, this.#indexer?.index.topicOf(unblocked) ?? null);
-    const removed = batch.take(this.#key(KeySpace.queueMessage, offset));
+    const removed = batch.take(KeySpace.queueMessage, this.id, offset);
     if (removed === null) return null;
     counters.messages--;
     counters.bytes -= removed.size;
@@ -470,7 +481,7 @@ export class StoredWorkQueue {
     return removed;
   }
 
-  #setDelivery(offset: number, delivery: Delivery, batch: QueueBatch): void {
+  #setDelivery(offset: number, delivery: Delivery, batch: QueueBatch, value = jsonValue(delivery)): void {
     this.#deliveries.set(offset, delivery);
     if (delivery.holder === null) {
       this.#claimed.delete(offset);
@@ -479,7 +490,7 @@ export class StoredWorkQueue {
       this.#claimed.add(offset);
       this.#indexer?.index.claim(offset);
     }
-    batch.changes.push([this.#key(KeySpace.delivery, offset), jsonValue(delivery)]);
+    batch.changes.push([this.#key(KeySpace.delivery, offset), value]);
   }
 
   #status(): StoredWorkQueue["committed"] {
@@ -492,6 +503,13 @@ export class StoredWorkQueue {
   #key(space: KeySpace, offset: number): Buffer {
     return offsetKey(space, this.id, offset);
   }
+}
+
+function copyOf(stored: Buffer, slab: MessageSlab): Buffer {
+  if (stored.length > slabBytes / 4) return ownCopy(stored);
+  const start = slab.take(stored.length);
+  slab.bytes.set(stored, start);
+  return slab.bytes.subarray(start, start + stored.length);
 }
 
 function isHeld(delivery: Delivery | undefined, now: number): boolean {

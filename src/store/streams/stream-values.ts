@@ -72,7 +72,14 @@ export function rangeOf(space: KeySpace, id: number, from = 0): { readonly gte: 
 
 /** Returns a value that holds these parts. */
 export function taggedValue(...parts: readonly Uint8Array[]): Buffer {
-  return Buffer.concat([Buffer.of(valueTag), ...parts]);
+  const value = Buffer.allocUnsafe(parts.reduce((sum, { length }) => sum + length, 1));
+  value[0] = valueTag;
+  let at = 1;
+  for (const part of parts) {
+    value.set(part, at);
+    at += part.length;
+  }
+  return value;
 }
 
 /** Returns a value with `size` bytes of content that is read as corrupt. */
