@@ -1,4 +1,3 @@
-import { readdirSync, readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { startBroker } from "./broker-process.ts";
 import { buildGenerator, type Measurement, runGenerator } from "./generator.ts";
@@ -8,6 +7,7 @@ import { asBuilt, type Peer, peerFor, preloading } from "./peers.ts";
 import { markdownTable } from "./readme-table.ts";
 import { shortNumber } from "./report.ts";
 import { selectWorkloads } from "./select-workloads.ts";
+import { type ThreadTime, threadTimes } from "./thread-times.ts";
 import type { Workload } from "./workload.ts";
 
 const usage = `node bench/threads.ts [options]
@@ -28,27 +28,6 @@ const usage = `node bench/threads.ts [options]
   --seconds N       measured time of one run (default 2)
   --warmup N        seconds before the measured time (default: 2, plus 1 per shard, since each shard compiles its code)
 `;
-
-interface ThreadTime {
-  readonly name: string;
-  readonly microseconds: number;
-}
-
-/** Returns the CPU time of a process's threads, by thread id. */
-function threadTimes(pid: number): Map<string, ThreadTime> {
-  const times = new Map<string, ThreadTime>();
-  for (const id of readdirSync(`/proc/${pid}/task`)) {
-    const read = (file: string): string => readFileSync(`/proc/${pid}/task/${id}/${file}`, "utf8").trim();
-    try {
-      const name = id === String(pid) ? "main" : read("comm").replace(/^node-|-\d+$/g, "");
-      times.set(id, { name, microseconds: Number.parseInt(read("schedstat"), 10) / 1000 });
-    } catch (error) {
-      // Any other thread may have exited.
-      if (id === String(pid)) throw error;
-    }
-  }
-  return times;
-}
 
 async function measureThreads(peer: Peer, load: Workload["options"]): Promise<Measurement> {
   const broker = await startBroker(preloading(asBuilt(peer), "thread-names.ts"), { onAllCores: true });
