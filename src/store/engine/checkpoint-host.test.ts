@@ -23,3 +23,17 @@ it("an empty range hides neither a later update nor an earlier key", async () =>
   await host.close();
   assert.deepEqual(counts, [0, 1, 0, 0, 1]);
 });
+
+it("an update of ordinary size detaches no buffer, which would deoptimize the broker's thread", async () => {
+  using folder = testFolder();
+  mkdirSync(folder.path, { recursive: true });
+  createCheckpoint(folder.path, 1);
+  const host = new CheckpointHost(folder.path, () => assert.fail("corruption"));
+  await host.startThread();
+  const { bytes } = new EntryList().put(queuedKey(1, 1), Buffer.alloc(256 * 1024));
+  await host.begin(1_000_000);
+  await host.apply(bytes);
+  await host.finish(1);
+  await host.close();
+  assert.equal(bytes.buffer.detached, false);
+});

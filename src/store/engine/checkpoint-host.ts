@@ -57,6 +57,12 @@ const program = new URL(`./checkpoint-thread.${import.meta.url.endsWith(".ts") ?
 /** Frequent collections of the young generation free the buffers of rows promptly. */
 const resourceLimits = { maxYoungGenerationSizeMb: 3 } as const;
 
+/**
+ * Smaller buffers are copied to the thread. The first transfer of a buffer makes V8 discard all optimized code of this
+ * thread that uses buffers, and check for detached buffers from then on.
+ */
+const copiedBytesMax = 1024 * 1024;
+
 const emptyRangesMax = 1024;
 const emptyRangeBytesMax = 64;
 
@@ -117,7 +123,7 @@ export class CheckpointHost implements Checkpoint {
   }
 
   async apply(changes: Buffer<ArrayBuffer>): Promise<void> {
-    await this.#call({ kind: "apply", changes }, [changes.buffer]);
+    await this.#call({ kind: "apply", changes }, changes.length > copiedBytesMax ? [changes.buffer] : []);
   }
 
   async finish(firstLog: number): Promise<void> {
@@ -179,8 +185,7 @@ export class CheckpointHost implements Checkpoint {
   }
 
   async #getMany(snapshot: number, keys: readonly Buffer[]): Promise<(Buffer | null)[]> {
-    const encoded = encodeKeys(keys);
-    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encoded }, [encoded.buffer])));
+    return decodeValues(asBuffer(await this.#call({ kind: "getMany", snapshot, keys: encodeKeys(keys) })));
   }
 
   async #call<Call extends CheckpointCall>(
