@@ -263,6 +263,18 @@ scenario("a purge with its filter in the body is refused, and deletes nothing", 
   }
 });
 
+scenario("dead letters stay if a request has their offsets in its body", async () => {
+  await using api = await startTestApi({ ...stored(), queues: { q: { filter: "#", max_attempts: 1 } } });
+  await publishAll(api, "a");
+  for await (const job of api.admin.broker.consumeQueue("q")) if (await job.nack()) break;
+  await eventually(async () => assert.equal((await api.json("/queues/q"))["deadLetters"], 1));
+  const [path, body] = ["/queues/q/dead-letters", { offsets: "7" }];
+  assert.equal((await api.request(path, { method: "DELETE", body })).status, 400);
+  assert.equal((await api.request(`${path}/retry`, { method: "POST", body })).status, 400);
+  assert.deepEqual(await fieldsOf(api, path, "topic"), ["a"]);
+  assert.equal((await api.json(path, { method: "DELETE", body: { reason: "cleanup" } }))["messages"], 1);
+});
+
 scenario("the purge command refuses a second filter", async () => {
   const { errors } = await akasa("streams", "purge", "s", "--filter", "a", "--filter", "b").finished;
   assert.match(errors, /'--filter <filter>'.* cannot be repeated/);

@@ -30,6 +30,8 @@ it("flows and their dead letters are listed and managed over HTTP", async () => 
   const [letter] = (await api.json("/flows/readings/dead-letters"))["items"] as Record<string, string>[];
   assert.equal(atob(letter?.["payload"] ?? ""), "no JSON");
   assert.match(letter?.["reason"] ?? "", /not JSON/);
+  const misplaced = await api.request("/flows/readings/dead-letters", { method: "DELETE", body: { count: 1 } });
+  assert.equal(misplaced.status, 400);
   const removed = await api.request("/flows/readings/dead-letters?count=5", { method: "DELETE" });
   assert.deepEqual(await removed.json(), { messages: 1 });
   assert.equal((await flows())["deadLetters"], 0);

@@ -5,6 +5,7 @@ import { Problem } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
 import { shadowSchema, withoutDifferences } from "../schemas/shadow-schema.ts";
 import { deprecatedField, oneOf, tenantField } from "../schemas/schema-types.ts";
+import { refuseQueryInBody } from "./refuse-body.ts";
 
 const Flow = Type.Object(
   {
@@ -273,6 +274,7 @@ function addDeadLetterRoutes(api: FastifyInstance, broker: Broker): void {
     "/flows/:flow/dead-letters/retry",
     {
       config: { role: "operator" },
+      preValidation: refuseQueryInBody(countQuery),
       schema: { ...schema, summary: "Retry dead letters", response: { 200: Removed } },
     },
     async ({ params: { flow }, query: { count = 100 } }) => ({
@@ -283,6 +285,7 @@ function addDeadLetterRoutes(api: FastifyInstance, broker: Broker): void {
     "/flows/:flow/dead-letters",
     {
       config: { role: "operator" },
+      preValidation: refuseQueryInBody(countQuery),
       schema: { ...schema, summary: "Delete dead letters", response: { 200: Removed } },
     },
     async ({ params: { flow }, query: { count = 100 } }) => ({

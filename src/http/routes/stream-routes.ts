@@ -17,6 +17,7 @@ import {
   shownTime,
   streamSchemas,
 } from "../schemas/stream-schemas.ts";
+import { refuseBody, refuseQueryInBody } from "./refuse-body.ts";
 
 type Kind = "stream" | "queue";
 
@@ -322,6 +323,7 @@ function addQueueRoutes(api: FastifyInstance, broker: Broker): void {
       method: retry ? "POST" : "DELETE",
       url: `/queues/:name/dead-letters${retry ? "/retry" : ""}`,
       config: { role: "operator", tenants: "scoped" },
+      preValidation: refuseQueryInBody(removeQuery),
       schema: {
         summary: retry ? "Move dead letters back into their queue" : "Delete dead letters of a queue",
         description: "One request handles up to 10,000 dead letters. Unless `next` is null, repeat it with `after`.",
@@ -402,12 +404,6 @@ function addPurgeRoutes(api: FastifyInstance, broker: Broker): void {
       return accepted("stream", await inTenant(broker, incoming).call("streamExcess", args));
     },
   );
-}
-
-/** A filter in the body would be ignored, so the request would delete something other than what it names. */
-function refuseBody({ body }: { readonly body: unknown }, _reply: unknown, done: (problem?: Problem) => void): void {
-  const isEmpty = Object.keys(body ?? {}).length === 0;
-  done(isEmpty ? undefined : wrongField("body", "no body; pass the parameters in the query string"));
 }
 
 /** The validator would turn `true` into a limit of 1, which deletes messages, and an empty string into no limit. */
