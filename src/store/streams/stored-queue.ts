@@ -361,7 +361,7 @@ export class StoredWorkQueue {
   ): AsyncGenerator<readonly Entry[]> {
     if (from >= to) return;
     if (offsets === null) {
-      // The engine remembers by its end that a range is not in the checkpoint, so the end must not follow the queue.
+      // The engine caches empty checkpoint ranges by their end key. A fixed end key lets every search use that cache.
       const range = { ...rangeOf(space, this.id, from), limit: Math.max(16, limit + 1) };
       const end = this.#key(space, to);
       for await (const page of pagesOf(database, range)) {
