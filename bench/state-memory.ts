@@ -21,6 +21,7 @@ const usage = `node bench/state-memory.ts [options]
   --only LIST       the cases to run (default: both)
   --peers LIST      variants or other checkouts of Akasa, such as akasa@FOLDER (default akasa)
   --count N         another number of items
+  --shards N        shards of the broker (default 1); the live heap does not include their threads
   --seconds N       idle time before the second sample (default 20)
 `;
 
@@ -35,6 +36,7 @@ const { values } = parseArgs({
     only: { type: "string", default: [...loads.keys()].join(",") },
     peers: { type: "string", default: "akasa" },
     count: { type: "string" },
+    shards: { type: "string", default: "1" },
     seconds: { type: "string", default: "20" },
     help: { type: "boolean", default: false },
   },
@@ -51,7 +53,9 @@ async function run(workload: string, peer: Peer): Promise<void> {
   if (load === undefined) throw new Error(`no case ${workload}: there are ${[...loads.keys()].join(", ")}`);
   const count = positive(values.count ?? String(load["count"]), "count");
   // The default limits depend on the machine's memory.
-  const config = `${peer.config}max_retained_bytes: ${2000 * count}\nmax_retained_messages: ${2 * count}\n`;
+  const limits = `max_retained_bytes: ${2000 * count}\nmax_retained_messages: ${2 * count}\n`;
+  const shards = positive(values.shards, "shards");
+  const config = peer.config + limits + (shards > 1 ? `shards: ${shards}\n` : "");
   const broker = await startBroker(reporting({ ...asBuilt(peer), config }), { withMessages: true, onAllCores: true });
   try {
     const before = await sample(broker);

@@ -42,6 +42,7 @@ import {
   Statistics,
 } from "../session/mod.ts";
 import {
+  isSharedJournal,
   type Journal,
   MemoryJournal,
   MemoryRetainedStore,
@@ -161,8 +162,8 @@ export class Shard {
     // Messages: routing, retained messages and delayed messages.
     const router = new Router(settings.router);
     const retained = new MemoryRetainedStore(settings.retained, ({ topic }) => this.clearRetained(topic), {
-      // The mesh recognizes retained messages by object identity.
-      keepsIdentity: services.carrier !== undefined,
+      // The mesh recognizes the retained messages that no commit orders by object identity.
+      keepsIdentity: ({ durable }) => services.carrier !== undefined && !(durable && isSharedJournal(journal)),
     });
     const levels = new DurabilityLevels(settings.durability);
     const reports = { statistics, hooks };

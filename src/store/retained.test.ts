@@ -286,7 +286,7 @@ test("a retained message does not keep in memory a longer topic that began like 
 
 /** Returns a store that packs further small messages. */
 function largeStore(
-  options = { keepsIdentity: false },
+  options = { keepsIdentity: (): boolean => false },
   onExpired?: (message: Publication) => void,
 ): MemoryRetainedStore {
   const store = new MemoryRetainedStore(unlimited, onExpired, options);
@@ -318,10 +318,10 @@ test("a large store returns every field of a message unchanged, and frees its by
   });
   const more = fc.record({ durable: fc.boolean(), author: fc.option(fc.string()) });
   fc.assert(
-    fc.property(parts, more, fc.constantFrom("set", "restore"), ({ name, ...rest }, fields, add) => {
+    fc.property(parts, more, fc.constantFrom("set", "restore", "adoptCopy"), ({ name, ...rest }, fields, add) => {
       const given = Object.assign(new Publication({ ...rest, topic: { name, bytes: Buffer.from(name) } }), fields);
       const filter = name as string as TopicFilter;
-      assert.equal(store[add](given), null);
+      assert.equal(store[add](given) ?? null, null);
       const reads = [store.get(name), walk(store.match(filter))[0], store.page(filter, null, 1).messages[0]];
       for (const read of reads) assert.deepEqual(contentOf(read), contentOf(given));
       store.delete(name);
@@ -341,7 +341,7 @@ test("a large store removes a message when it expires, and keeps the other messa
 });
 
 test("a large store of a shard in a mesh returns the objects that the mesh has ordered", () => {
-  const store = largeStore({ keepsIdentity: true });
+  const store = largeStore({ keepsIdentity: () => true });
   const [own, adopted] = [message("own"), message("adopted")];
   store.set(own);
   store.adopt(adopted);

@@ -47,6 +47,8 @@ export interface RetainedStore {
   restore(message: Publication): RetainedRefusal | null;
   /** Replaces the topic's message regardless of limits, because another shard accepted it and all shards must agree. */
   adopt(message: Publication, isLive?: boolean): void;
+  /** Like {@link adopt} for a live message, but stores a copy in the smallest form. Reads may return another object. */
+  adoptCopy(message: Publication): void;
   /** Removes the topic's message; true if there was one. */
   delete(topic: TopicName): boolean;
   /** The topic's message. */
@@ -224,7 +226,7 @@ export class MemoryRetainedStore implements RetainedStore {
   readonly #root = makeLevel("");
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
-  readonly #keepsIdentity: boolean;
+  readonly #keepsIdentity: (message: Publication) => boolean;
   readonly #scratch = Buffer.alloc(packedBytesMax);
   readonly #slab = new MessageSlab(slabBytes);
   #count = 0;
@@ -237,12 +239,12 @@ export class MemoryRetainedStore implements RetainedStore {
 
   /**
    * @param onExpired called for each expired message that a sweep has removed
-   * @param options with `keepsIdentity`, reads return the object `message.keep()` after `set`, as they do after `adopt`
+   * @param options if `keepsIdentity` returns true, reads after `set` return the object `message.keep()`
    */
   constructor(
     limits: RetainedLimits,
     onExpired: (message: Publication) => void = () => {},
-    options: { readonly keepsIdentity: boolean } = { keepsIdentity: true },
+    options: { readonly keepsIdentity: (message: Publication) => boolean } = { keepsIdentity: () => true },
   ) {
     this.#keepsIdentity = options.keepsIdentity;
     this.#limits = limits;
@@ -263,7 +265,8 @@ export class MemoryRetainedStore implements RetainedStore {
     // Checked before the copy: a flood of refused messages would otherwise fill the memory with garbage.
     if (this.count >= this.#limits.messagesMax && this.#find(message.topic.name) === null) return "too_many_messages";
     if (this.#exceedsBytes(message)) return "too_many_bytes";
-    return this.#put(message.topic.name, this.#keepsIdentity ? message.keep() : this.#smallest(message), this.#limits);
+    const held = this.#keepsIdentity(message) ? message.keep() : this.#smallest(message);
+    return this.#put(message.topic.name, held, this.#limits);
   }
 
   #smallest(message: Publication): HeldMessage {
@@ -287,6 +290,10 @@ export class MemoryRetainedStore implements RetainedStore {
 
   adopt(message: Publication, isLive = true): void {
     this.#put(message.topic.name, message, null, isLive);
+  }
+
+  adoptCopy(message: Publication): void {
+    this.#put(message.topic.name, this.#smallest(message), null);
   }
 
   #put(topic: TopicName, message: HeldMessage, limits: RetainedLimits | null, isLive = true): RetainedRefusal | null {

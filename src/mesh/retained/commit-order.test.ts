@@ -17,3 +17,17 @@ test("a snapshot replaces the durable messages, and keeps unstored messages and 
   const values = topics.map((topic) => retained.get(topicName(topic))?.payload.toString());
   assert.deepEqual(values, ["new", undefined, "old", "new"]);
 });
+
+test("in a store that packs messages, a rejected preview restores the committed message", () => {
+  const retained = new MemoryRetainedStore({ messagesMax: Infinity, bytesMax: Infinity });
+  const order = new CommitOrder({ retained, isDurable: () => true });
+  for (let index = 0; index < 5000; index++) retained.set(publicationOf(`other/${index}`, "x", 1));
+  const [topic, first] = [topicName("state"), publicationOf("state", "first", 1)];
+  order.preview(first, 5);
+  order.committed({ topic, preview: 5, read: () => first });
+  assert.notEqual(retained.get(topic), first, "the message is packed");
+  order.preview(publicationOf("state", "second", 1), 6);
+  assert.equal(retained.get(topic)?.payload.toString(), "second");
+  order.rejected(topic, 6);
+  assert.equal(retained.get(topic)?.payload.toString(), "first");
+});

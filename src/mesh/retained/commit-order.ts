@@ -69,7 +69,7 @@ export class CommitOrder implements RetainedListener {
     if (timestamp <= (this.#previews.get(topic)?.timestamp ?? 0)) return;
     this.#show(topic, { timestamp, committed: retained.get(topic), deadline: this.#ticks + previewTicks });
     if (change.isEmpty) retained.delete(topic);
-    else retained.adopt(change.keep());
+    else retained.adoptCopy(change);
   }
 
   #show(topic: TopicName, preview: Preview): void {
