@@ -5,6 +5,7 @@ export { addChild, type Branch, type ChildTable, isLeaf, removeChild } from "./b
 export { cannotListen, type ListenHints } from "./cannot-listen.ts";
 export { coalesced } from "./coalesced.ts";
 export { copyBytes, writeShortText } from "./copy-bytes.ts";
+export { freeBuffer } from "./free-buffer.ts";
 export { csvLine } from "./csv-line.ts";
 export { type Clock, type MachineUptime, ManualClock, pause, systemClock, type Timer } from "./clock.ts";
 export { ExactNumber, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";

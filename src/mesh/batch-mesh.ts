@@ -590,7 +590,7 @@ export class BatchMesh implements Mesh {
       this.#record(record, link, reader);
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.
-    if (hasOnlyMessages && !this.#carrier.isDistributed) this.#sender.spare.giveBack(batch.buffer);
+    if (hasOnlyMessages) this.#sender.spare.giveBack(batch.buffer);
     this.#dependencies.loop.wake();
   }
 

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { freeBuffer } from "../../base/mod.ts";
 import { headBytes, readBodies } from "./read-bodies.ts";
 
 /** Frame types of the peer protocol. Field sizes are in bytes. Frames are counted and acknowledged unless noted. */
@@ -51,7 +52,8 @@ export function frameHead(kind: Frame, fieldBytes: number, moreBytes: number): B
 }
 
 /**
- * Reads frames from a socket. Each body gets its own buffer, so that it can be transferred to another thread.
+ * Reads frames from a socket. Each body gets its own buffer, so that it can be transferred to another thread. The
+ * socket's chunks are freed, so no other listener may read their bytes.
  * @param firstBytesMax the connection is closed if the body of the first frame is larger
  */
 export function readFrames(
@@ -63,5 +65,9 @@ export function readFrames(
   readBodies(socket, { lengthAt: 0, bytesMax: () => bytesMax }, (body, head) => {
     bytesMax = bodyBytesMax;
     onFrame(head[4] as Frame, body);
+  });
+  socket.on("data", ({ buffer, length }: Buffer<ArrayBuffer>) => {
+    // The chunk has been copied. If it is only a part of its buffer, the rest may be in use.
+    if (length === buffer.byteLength) freeBuffer(buffer);
   });
 }

@@ -83,6 +83,11 @@ export class NodeLink {
     return this.#socket !== null;
   }
 
+  /** True if the link is connected, and no write still reads from a frame's memory. */
+  get isFlushed(): boolean {
+    return this.#socket?.writableLength === 0;
+  }
+
   /** Sends a frame. @param head the header and the first fields of the body; see {@link frameHead} */
   send(head: Buffer, body: Uint8Array | null = null, onAcked: () => void = () => {}): void {
     // For example, a response that was computed while the peer failed.

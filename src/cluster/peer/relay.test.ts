@@ -102,11 +102,11 @@ test("batches arrive once and in order, even if the connection between two nodes
   const came: number[] = [];
   const all = Promise.withResolvers<void>();
   to.on("message", (batch: Uint8Array) => {
-    came.push(batch[0] as number);
+    came.push(batch.at(-1) as number);
     if (came.length % 50 === 0) channel.break();
     if (came.length === 200) all.resolve();
   });
-  for (let number = 0; number < 200; number++) one.send(1, Uint8Array.of(number));
+  for (let number = 0; number < 200; number++) one.send(1, new Uint8Array(1 + number * 500).fill(number));
   await all.promise;
   assert.deepEqual(came, [...came.keys()]);
 });

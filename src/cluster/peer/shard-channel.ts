@@ -1,4 +1,5 @@
 // Passes batches between the ports of local shards and the link to a peer.
+import { freeBuffer } from "../../base/mod.ts";
 import { type Outgoing, partsOf, type PortEnd, restoreBatch } from "../../mesh/mod.ts";
 import { Frame, frameHead } from "./frame.ts";
 import type { NodeLink } from "./node-link.ts";
@@ -26,6 +27,7 @@ export function sendToPeer({ link, shards }: PeerChannels, own: number, { shard,
   link.send(head, bytes, () => {
     for (const { channel, size } of receivers)
       if (channel !== undefined) Atomics.sub(channel.counts, 1 - channel.side, size);
+    if (link.isFlushed) freeBuffer(bytes.buffer);
   });
 }
 
@@ -35,14 +37,15 @@ export function receiveBatch({ shards }: PeerChannels, body: Buffer<ArrayBuffer>
   if (channel !== undefined) deliver(channel, new Uint8Array(body.buffer, 4));
 }
 
-/** Delivers the batches in the body of a {@link Frame.bundle} to the local shards. */
-export function receiveBundle({ shards }: PeerChannels, body: Buffer): void {
+/** Delivers the batches in the body of a {@link Frame.bundle} to the local shards, and frees the body. */
+export function receiveBundle({ shards }: PeerChannels, body: Buffer<ArrayBuffer>): void {
   const channels = shards.get(body.readUInt16BE(0));
   const bundle = body.subarray(4);
   for (const part of partsOf(bundle)) {
     const channel = channels?.get(part.shard);
     if (channel !== undefined) deliver(channel, restoreBatch(bundle, part));
   }
+  freeBuffer(body.buffer);
 }
 
 function deliver({ port, counts, side }: Channel, batch: Uint8Array<ArrayBuffer>): void {

@@ -40,3 +40,21 @@ test("a small batch takes no large memory along, and only so much memory is kept
   const lengths = Array.from({ length: 100 }, () => spare.take(4096).length);
   assert.equal(lengths.filter((length) => length === 5000).length, 16);
 });
+
+test("buffers that the pool does not keep are freed, and heartbeats displace nothing", () => {
+  const spare = new SpareBatches();
+  const buffers = [new ArrayBuffer(1_000_000), ...Array.from({ length: 17 }, () => new ArrayBuffer(5000))];
+  for (const buffer of [...buffers, new ArrayBuffer(12)]) spare.giveBack(buffer);
+  assert.deepEqual(
+    buffers.flatMap(({ detached }, index) => (detached ? [index] : [])),
+    [0, 1],
+  );
+});
+
+test("a batch that grows keeps its records, and frees its old buffer", () => {
+  const writer = new BatchWriter();
+  const { buffer } = writer.bytes;
+  writer.byte(7);
+  writer.reserve(100_000);
+  assert.deepEqual([[...writer.take()], buffer.detached], [[7], true]);
+});

@@ -1,13 +1,12 @@
-import { copyBytes, writeShortText } from "../../base/mod.ts";
-import { SpareBatches } from "./spare-batches.ts";
+import { copyBytes, freeBuffer, writeShortText } from "../../base/mod.ts";
+import { batchBytesMin, SpareBatches } from "./spare-batches.ts";
 
-/** Bounds of a batch's initial capacity, which follows the size of the previous batch. */
-const initialBytes = 4096;
+/** Limit of a batch's initial capacity, which follows the size of the previous batch. */
 const initialBytesMax = 256 * 1024;
 
 /** Writes the records of one batch: the bytes that one shard sends another in one turn. */
 export class BatchWriter {
-  bytes: Buffer<ArrayBuffer> = Buffer.allocUnsafeSlow(initialBytes);
+  bytes: Buffer<ArrayBuffer> = Buffer.allocUnsafeSlow(batchBytesMin);
   /** Where the next record begins. */
   at = 0;
   /** Topic and publisher of the previous message, to which the next message may refer; null if it must not. */
@@ -21,12 +20,13 @@ export class BatchWriter {
     this.#spare = spare;
   }
 
-  /** Ensures capacity for `size` more bytes. */
+  /** Ensures capacity for `size` more bytes. Earlier views of {@link bytes} may become empty. */
   reserve(size: number): void {
     const wanted = this.at + size;
     if (wanted <= this.bytes.length) return;
     const grown = this.#spare.take(Math.max(wanted, this.bytes.length * 2));
     this.bytes.copy(grown, 0, 0, this.at);
+    freeBuffer(this.bytes.buffer);
     this.bytes = grown;
   }
 
@@ -78,7 +78,7 @@ export class BatchWriter {
   /** Returns the batch, which the caller then owns, and starts a new batch. */
   take(): Uint8Array<ArrayBuffer> {
     const batch = this.bytes.subarray(0, this.at);
-    this.bytes = this.#spare.take(Math.min(initialBytesMax, Math.max(initialBytes, this.at + (this.at >> 2))));
+    this.bytes = this.#spare.take(Math.min(initialBytesMax, Math.max(batchBytesMin, this.at + (this.at >> 2))));
     this.at = 0;
     this.topic = null;
     return batch;

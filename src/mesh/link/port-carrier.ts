@@ -17,7 +17,7 @@ export interface Outgoing {
   readonly node: number;
   /** The receiver of a batch; null for a bundle. */
   readonly shard: number | null;
-  readonly bytes: Uint8Array;
+  readonly bytes: Uint8Array<ArrayBuffer>;
 }
 
 interface Channel {

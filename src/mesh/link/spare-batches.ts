@@ -1,3 +1,8 @@
+import { freeBuffer } from "../../base/mod.ts";
+
+/** The smallest capacity of a batch. */
+export const batchBytesMin = 4096;
+
 /** Limits of the pool: the number of buffers, and the size of each. */
 const countMax = 16;
 const bytesMax = 256 * 1024;
@@ -24,10 +29,10 @@ export class SpareBatches {
     return Buffer.allocUnsafeSlow(size);
   }
 
-  /** Returns a buffer to the pool. Nothing may refer to it any more. */
+  /** Returns a buffer to the pool, or frees it. Nothing may refer to it any more. */
   giveBack(buffer: ArrayBuffer): void {
-    if (buffer.byteLength > bytesMax) return;
-    if (this.#buffers.length === countMax) this.#buffers.shift();
+    if (buffer.byteLength < batchBytesMin || buffer.byteLength > bytesMax) return freeBuffer(buffer);
+    if (this.#buffers.length === countMax) freeBuffer(this.#buffers.shift() as ArrayBuffer);
     this.#buffers.push(buffer);
   }
 }
