@@ -6,6 +6,8 @@ import { queuedKey } from "../events/store-keys.ts";
 import { createCheckpoint } from "./checkpoint-database.ts";
 import { CheckpointHost } from "./checkpoint-host.ts";
 import { EntryList } from "./entries.ts";
+import { RecentChanges } from "./recent-changes.ts";
+import { writeCheckpoint } from "./write-checkpoint.ts";
 
 it("an empty range hides neither a later update nor an earlier key", async () => {
   using folder = testFolder();
@@ -36,4 +38,19 @@ it("an update of ordinary size detaches no buffer, which would deoptimize the br
   await host.finish(1);
   await host.close();
   assert.equal(bytes.buffer.detached, false);
+});
+
+it("a checkpoint of many slices stores every entry, also after a slice that was transferred", async () => {
+  using folder = testFolder();
+  mkdirSync(folder.path, { recursive: true });
+  createCheckpoint(folder.path, 1);
+  const host = new CheckpointHost(folder.path, () => assert.fail("corruption"));
+  await host.startThread();
+  const values = [300_000, 10, 2_000_000, 10, 900_000, 300_000, 10].map((size, index) => Buffer.alloc(size, index));
+  const table = new RecentChanges();
+  for (const [index, value] of values.entries()) table.apply(new EntryList().put(queuedKey(1, index), value).bytes);
+  await writeCheckpoint(host, table, { firstLog: 1, transactionBytes: 1e6, changes: "all", isCancelled: () => false });
+  const stored = await host.getMany(values.map((_, index) => queuedKey(1, index)));
+  await host.close();
+  assert.deepEqual(stored, values);
 });

@@ -1,6 +1,6 @@
 // The thread that reads and updates a broker's checkpoint, so that the disk never blocks the event loop.
 import { parentPort, workerData } from "node:worker_threads";
-import { isError } from "../../base/mod.ts";
+import { freeBuffer, isError } from "../../base/mod.ts";
 import { CheckpointDatabase } from "./checkpoint-database.ts";
 import type { ThreadCall, ThreadData, ThreadMessage } from "./checkpoint-host.ts";
 
@@ -23,6 +23,7 @@ parentPort?.on("message", ({ id, call }: ThreadCall) => {
     const code = isError(error) && "code" in error ? String(error.code) : "";
     send({ kind: "error", id, code, message: isError(error) ? error.message : String(error) });
   }
+  if (call.kind === "apply") freeBuffer(call.changes.buffer as ArrayBuffer);
   if (call.kind === "close") parentPort?.close();
 });
 

@@ -34,7 +34,7 @@ export interface Checkpoint extends CheckpointReader {
   readonly status: CheckpointStatus;
   /** @param transactionBytes the temporary disk space that the update may use */
   begin(transactionBytes: number): Promise<void>;
-  /** Applies encoded entries with distinct keys in ascending order. Takes ownership of their memory. */
+  /** Applies encoded entries with distinct keys in ascending order. May detach their buffer, but does not keep it. */
   apply(changes: Buffer<ArrayBuffer>): Promise<void>;
   /** Makes the update durable, together with the number of the next log file. */
   finish(firstLog: number): Promise<void>;

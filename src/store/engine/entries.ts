@@ -132,12 +132,13 @@ export class EntryList {
     this.#bytes.writeInt32BE(0, start + 3);
   }
 
-  /** Removes all entries. @param keptBytesMax a larger buffer is released */
+  /** Removes all entries. @param keptBytesMax a larger buffer is replaced, as is a detached one */
   clear(keptBytesMax: number = Infinity): void {
     this.count = 0;
     this.length = 0;
     this.#copier?.release();
-    if (this.#bytes.length > keptBytesMax) this.#bytes = Buffer.allocUnsafeSlow(initialBytes);
+    if (this.#bytes.length > keptBytesMax || this.#bytes.length === 0)
+      this.#bytes = Buffer.allocUnsafeSlow(initialBytes);
   }
 
   #addKey(key: Buffer, length: number): number {

@@ -43,6 +43,7 @@ export class RunReader {
   readonly #database: DatabaseSync;
   readonly #options: RunReaderOptions;
   readonly #from: StatementSync;
+  readonly #lastFrom: StatementSync;
   readonly #large: StatementSync;
 
   constructor(database: DatabaseSync, options: RunReaderOptions) {
@@ -50,6 +51,7 @@ export class RunReader {
     this.#options = options;
     this.#from = database.prepare(`SELECT ${columns} FROM runs WHERE last >= ? ORDER BY last`);
     this.#from.setReturnArrays(true);
+    this.#lastFrom = database.prepare("SELECT last FROM runs WHERE last >= ? ORDER BY last");
     this.#large = database.prepare("SELECT entries FROM runs WHERE id = ?");
   }
 
@@ -73,6 +75,12 @@ export class RunReader {
   runFrom(key: Buffer): Run | null {
     const row = this.#from.get(key) as Row | undefined;
     return row === undefined ? null : runOf(row);
+  }
+
+  /** Returns the last key of the result of {@link runFrom}. Reads only the index. */
+  lastKeyFrom(key: Buffer): Buffer | null {
+    const row = this.#lastFrom.get(key);
+    return row === undefined ? null : bytesOf(row["last"]);
   }
 
   /** Returns the verified entries of a run. Blocks are still pointers. @throws AkasaError `store_damaged` */

@@ -26,8 +26,8 @@ export class RunWriter {
   readonly #update: StatementSync;
   readonly #delete: StatementSync;
   readonly #merged = new EntryList();
-  /** The first run after the last step's keys, if that is known. Most deletions find no run, and need no query. */
-  #following: Run | null | "unknown" = "unknown";
+  /** The last key of the first run after the last step's keys. Most deletions find no run, and need no query. */
+  #following: Buffer | null | "unknown" = "unknown";
 
   constructor(database: DatabaseSync, reader: RunReader, segments: SegmentWriter) {
     this.#reader = reader;
@@ -42,10 +42,12 @@ export class RunWriter {
     const key = keyAt(changes, start);
     const group = groupOf(key);
     const known = start === 0 ? "unknown" : this.#following;
-    const isKnown = known === null || (known !== "unknown" && known.last.compare(key) >= 0);
-    const run = isKnown ? known : this.#reader.runFrom(key);
+    const isKnown = known === null || (known !== "unknown" && known.compare(key) >= 0);
+    const following = isKnown ? known : this.#reader.lastKeyFrom(key);
+    // The end of a queue is followed by the oldest run of the next queue, which is rarely in any cache.
+    const run = following !== null && groupOf(following).equals(group) ? this.#reader.runFrom(key) : null;
     // A large run takes no other keys.
-    const isTarget = run !== null && (run.bytes === null ? run.last.equals(key) : groupOf(run.last).equals(group));
+    const isTarget = run !== null && (run.bytes !== null || run.last.equals(key));
     let end = entryEnd(changes, start);
     for (
       let last = start;
@@ -63,7 +65,7 @@ export class RunWriter {
     if (isChanged && isTarget && key[0] === KeySpace.block && stored !== run.bytes) {
       this.#segments.recount(group.readUInt32BE(1), this.#reader.entriesOfGroup(group));
     }
-    this.#following = isTarget && isChanged ? "unknown" : run;
+    this.#following = isTarget && isChanged ? "unknown" : following;
     this.#merged.clear(stepBytesMax * 4);
     return end;
   }

@@ -25,9 +25,11 @@ export async function writeCheckpoint(
   { firstLog, transactionBytes, changes, isCancelled }: CheckpointOptions,
 ): Promise<boolean> {
   await checkpoint.begin(transactionBytes);
+  const slice = new EntryList(Math.min(table.length, sliceBytesMax + 4096));
   for (let node = table.next(noNode); node !== noNode;) {
     if (isCancelled()) return false;
-    const slice = new EntryList(Math.min(table.length, sliceBytesMax + 4096));
+    // All of a buffer is copied to the checkpoint's thread, so a buffer that a large entry has grown is dropped.
+    slice.clear(sliceBytesMax * 3);
     node = fillSlice(slice, table, node, changes);
     if (slice.count > 0) await checkpoint.apply(slice.bytes);
   }
