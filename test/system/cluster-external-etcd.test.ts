@@ -18,7 +18,7 @@ class TestClient extends EtcdClient implements Disposable {
   }
 
   override stream(...[method, message, { onAnswer, onEnd }]: Parameters<EtcdClient["stream"]>) {
-    const filter = (answer: Buffer): void =>
+    const filter = (answer: Buffer<ArrayBuffer>): void =>
       this.lost !== null && answer.includes(this.lost) ? undefined : onAnswer(answer);
     return super.stream(method, message, { onAnswer: filter, onEnd });
   }

@@ -61,7 +61,7 @@ export interface Stream {
 /** Callbacks of a {@link Stream}. */
 export interface StreamEvents {
   /** Called for each response, encoded as Protocol Buffers. */
-  readonly onAnswer: (answer: Buffer) => void;
+  readonly onAnswer: (answer: Buffer<ArrayBuffer>) => void;
   /** Called when the stream ends, unless {@link Stream.close} ended it. */
   readonly onEnd: () => void;
 }
@@ -247,7 +247,7 @@ export class EtcdClient {
     const member = this.#member;
     const connection = new GrpcConnection(this.#urls[member] as string, this.#options.tls);
     let open = true;
-    const onMessage = (answer: Buffer): void => {
+    const onMessage = (answer: Buffer<ArrayBuffer>): void => {
       if (open) onAnswer(answer);
     };
     const { stream, ended } = connection.call(`${service}${method}`, message, {

@@ -101,7 +101,8 @@ export class GrpcConnection {
 
 /** Options of {@link GrpcConnection.call}. */
 export interface GrpcEvents {
-  readonly onMessage: (message: Buffer) => void;
+  /** Each message has a buffer of its own. */
+  readonly onMessage: (message: Buffer<ArrayBuffer>) => void;
   readonly isOpen?: boolean;
   /** etcd's authentication token. Default: none. */
   readonly token?: string;

@@ -293,7 +293,8 @@ export class SimulatedEtcdClient extends EtcdClient {
         .filter(isRecord)
         .flatMap((entry) => field(11, field(2, entryBytes(entry))));
       sent = log.length;
-      send(() => onAnswer(Buffer.concat(events)));
+      // As on a real connection, the response has a buffer of its own.
+      send(() => onAnswer(Buffer.from(new Uint8Array(Buffer.concat(events)).buffer)));
     };
     const { compactedTo } = this.#etcd;
     if (sent + 1 < compactedTo) {

@@ -39,7 +39,12 @@ export interface LogRecord {
   readonly node: number;
   /** Empty for a fence, which marks the start or end of an incarnation and rejects later appends by earlier ones. */
   readonly bytes: Buffer;
+  /** Memory that the follower may free when it has finished with this record and all earlier records. */
+  readonly memory?: ArrayBuffer | undefined;
 }
+
+/** An entry, with the {@link LogRecord.memory} of its record. */
+type ReceivedEntry = LogEntry & Pick<LogRecord, "memory">;
 
 /** Outcome of an append: committed by a quorum, rejected because this incarnation was fenced, or abandoned on close. */
 export type Appended = "safe" | "fenced" | "closed";
@@ -267,7 +272,9 @@ export class NodeLog {
           current.close();
           return onEnd();
         }
-        for (const entry of entries) this.#arrived(entry, follower);
+        const last = entries.at(-1);
+        for (const entry of entries)
+          this.#arrived(entry === last ? { ...entry, memory: answer.buffer } : entry, follower);
         if (this.#waiting > waitingMax) current.pause();
       },
       onEnd,
@@ -287,7 +294,7 @@ export class NodeLog {
     return this.#closed ? undefined : this.#open(follower);
   }
 
-  #arrived(entry: LogEntry, follower: LogFollower): void {
+  #arrived(entry: ReceivedEntry, follower: LogFollower): void {
     const previous = this.#receivedTo;
     this.#receivedTo = entry.revision;
     const size = entry.value.length;
@@ -307,7 +314,8 @@ export class NodeLog {
     follower.onLost(reason);
   }
 
-  async #take({ key, value, revision: position }: LogEntry, previous: number, follower: LogFollower): Promise<void> {
+  async #take(entry: ReceivedEntry, previous: number, follower: LogFollower): Promise<void> {
+    const { key, value, revision: position, memory } = entry;
     // Check before the record is applied, so that the replica stays intact and can read the missing records again.
     if (position > previous + 1 && (await this.#gaps.hasRecordBetween(previous, position))) {
       if (this.#stream !== null) this.#options.client.skipMember(this.#stream.member);
@@ -315,7 +323,7 @@ export class NodeLog {
     }
     const node = Number(key.slice(Prefix.log.length));
     const bytes = await this.#recordOf(value, node, position);
-    if (bytes !== null && !this.#closed) await follower.onRecord({ position, node, bytes });
+    if (bytes !== null && !this.#closed) await follower.onRecord({ position, node, bytes, memory });
   }
 
   /**

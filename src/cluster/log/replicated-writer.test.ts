@@ -43,10 +43,10 @@ test("a node with a full disk keeps recording for the other nodes, and accepts n
   client.close();
 });
 
-test("with an external etcd, the last record is flushed after 250 ms although no record follows", async () => {
-  using folder = testFolder();
+/** Opens a writer that follows the log of an external etcd. `receive` adds a fence to that log. */
+async function openFollower(path: string) {
   const [clock, logger] = [new ManualClock(), silentLogger];
-  const store = await BreakableStore.open(folder.path);
+  const store = await BreakableStore.open(path);
   const replica = new StoreWriter(store, { storeBytesMax: 1e9 }, { pace: clock, logger });
   const following = Promise.withResolvers<LogFollower>();
   let end = 0;
@@ -60,10 +60,36 @@ test("with an external etcd, the last record is flushed after 250 ms although no
   };
   const frames = { sent: () => [], arrived: () => null };
   const options = { clock, logger, log, logId: 1n, replica, run: "run", frames, isExternal: true, onFenced: () => {} };
-  const writer = await ReplicatedWriter.open(options, folder.path);
+  const writer = await ReplicatedWriter.open(options, path);
   await writer.follow(() => {});
-  for (end of [1, 2]) {
-    await (await following.promise).onRecord({ position: end, node: 1, bytes: Buffer.alloc(0) });
+  const { onRecord } = await following.promise;
+  const receive = async (memory?: ArrayBuffer) =>
+    onRecord({ position: ++end, node: 1, bytes: Buffer.alloc(0), memory });
+  return { writer, store, clock, receive };
+}
+
+test("a record's memory is kept while the disk fails, and freed when the record is applied", async () => {
+  using folder = testFolder();
+  const { writer, store, clock, receive } = await openFollower(folder.path);
+  const memory = new ArrayBuffer(10_000);
+  const failing = Promise.withResolvers<void>();
+  writer.listener = { ...noListener, failing: () => failing.resolve() };
+  store.broken = new Error("input/output error");
+  await receive(memory);
+  await failing.promise;
+  const isFreedEarly = memory.detached;
+  store.broken = null;
+  clock.advance(1000);
+  await writer.current();
+  await writer.close();
+  assert.deepEqual([isFreedEarly, memory.detached], [false, true]);
+});
+
+test("with an external etcd, the last record is flushed after 250 ms although no record follows", async () => {
+  using folder = testFolder();
+  const { writer, clock, receive } = await openFollower(folder.path);
+  for (let record = 0; record < 2; record++) {
+    await receive();
     await writer.current();
   }
   assert.equal(writer.flushed, 1);

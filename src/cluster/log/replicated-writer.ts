@@ -1,4 +1,4 @@
-import { coalesced, AkasaError, type Timer } from "../../base/mod.ts";
+import { coalesced, AkasaError, freeBuffer, type Timer } from "../../base/mod.ts";
 import {
   type EntryVisitor,
   inboxBodyBytes,
@@ -47,7 +47,7 @@ const flushMilliseconds = 5000;
 const externalFlushMilliseconds = 250;
 
 /** A received record that has not been applied yet. */
-interface Arrived {
+interface Arrived extends Pick<LogRecord, "memory"> {
   readonly position: number;
   /** Null for a fence, and for an entry that only stores the position. */
   readonly record: NodeRecord | null;
@@ -300,14 +300,14 @@ export class ReplicatedWriter implements SharedWriter {
   }
 
   /** Queues a log record for applying. The next record is delivered when the promise resolves. */
-  async #take({ position, node, bytes }: LogRecord): Promise<void> {
+  async #take({ position, node, bytes, memory }: LogRecord): Promise<void> {
     const record = bytes.length === 0 ? null : this.#own.protocol.readRecord(bytes);
     if (record !== null) {
       this.heads.set(node, { run: record.run, sent: record.sent });
       await this.#options.frames.arrived(node, record);
     }
     const copiedBytes = record?.segments.reduce((sum, { events }) => sum + inboxBodyBytes(events), 0) ?? 0;
-    this.#arrived.push({ position, record, bytes: bytes.length + copiedBytes });
+    this.#arrived.push({ position, record, bytes: bytes.length + copiedBytes, memory });
     this.#applyNext();
     if (this.#arrived.reduce((sum, each) => sum + each.bytes, 0) <= waitingBytesMax) return;
     await new Promise<void>((resolve) => {
@@ -341,6 +341,7 @@ export class ReplicatedWriter implements SharedWriter {
   #applied(): void {
     const applied = this.#applying;
     this.#applying = [];
+    for (const { memory } of applied) if (memory !== undefined) freeBuffer(memory);
     this.#position = applied.at(-1)?.position ?? this.#position;
     if (this.#flushes) this.#flushed = this.#position;
     const reached = this.#waiting.filter(({ position }) => position <= this.#position);

@@ -1,4 +1,4 @@
-import { AkasaError, type Lease } from "../../base/mod.ts";
+import { AkasaError, freeBuffer, type Lease } from "../../base/mod.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
 import { asBuffer } from "../engine/entries.ts";
@@ -252,7 +252,10 @@ export class StoreServer implements SharedStore {
   #write({ shardIndex, port, live }: Client, message: Extract<ToStore, { kind: "write" }>): void {
     const { events, fsync = true, confirms = 0, forwards = false } = message;
     if (confirms > 0) this.#submitInbox(shardIndex, live?.confirm(confirms));
-    const onWritten = (): void => port.send({ kind: "written" });
+    const onWritten = (): void => {
+      freeBuffer(events.buffer);
+      port.send({ kind: "written" });
+    };
     this.#submit({ shardIndex, events: asBuffer(events), fsync, forwards, onWritten });
     this.#writeNext();
   }

@@ -360,7 +360,8 @@ export class StoreWriter {
   }
 
   /**
-   * Commits segments in order, as one batch. No other write may be in progress.
+   * Commits segments in order, as one batch. No other write may be in progress. The caller may reuse or free the
+   * segments' memory after `written`.
    * @param replicaFlush given by a replica: `later` skips the fsync, because a replicated log also has the events.
    *   Otherwise the batch is fsynced if one of its segments needs it.
    */
