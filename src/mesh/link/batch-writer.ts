@@ -69,7 +69,7 @@ export class BatchWriter {
     this.at += value.length;
   }
 
-  /** Copies bytes `start` to `end` of `source`, without a prefix. */
+  /** Copies bytes `start` to `end` of `source`, without a prefix. `source` must not be this writer's buffer. */
   copy(source: Buffer, start: number, end: number): void {
     this.reserve(end - start);
     this.at = copyBytes(this.bytes, this.at, source, start, end);
