@@ -5,7 +5,6 @@ export { addChild, type Branch, type ChildTable, isLeaf, removeChild } from "./b
 export { cannotListen, type ListenHints } from "./cannot-listen.ts";
 export { coalesced } from "./coalesced.ts";
 export { copyBytes, writeShortText } from "./copy-bytes.ts";
-export { freeBuffer } from "./free-buffer.ts";
 export { csvLine } from "./csv-line.ts";
 export { type Clock, type MachineUptime, ManualClock, pause, systemClock, type Timer } from "./clock.ts";
 export { ExactNumber, mayHaveExactNumbers, parseJson, stringifyJson } from "./exact-json.ts";
@@ -48,7 +47,7 @@ export { isError } from "./is-error.ts";
 export { runImmediately } from "./real-timers.ts";
 export { runtimeName } from "./runtime.ts";
 export { Semaphore } from "./semaphore.ts";
-export { SpareBuffers } from "./spare-buffers.ts";
+export { freeBuffer, SpareBuffers } from "./spare-buffers.ts";
 export { finishInSlices, finishNow, type Steps } from "./steps.ts";
 export { StripedMap, type StripedPage } from "./striped-map.ts";
 export { isTenantName, tenantNamePattern, tenantNameRule } from "./tenant-name.ts";
