@@ -41,7 +41,7 @@ export class Pebble implements AsyncDisposable {
     writeFileSync(file, JSON.stringify({ pebble }));
     const dns = `127.0.0.1:${ports.dns}`;
     const onlyDns = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6=", `-dns01=${dns}`];
-    // Every order is validated anew, and no random rejection of a nonce delays it.
+    // No nonce is rejected at random. Even at 0, pebble reuses a valid authorization for one order in a hundred.
     const env = { PEBBLE_VA_NOSLEEP: "1", PEBBLE_AUTHZREUSE: "0", PEBBLE_WFE_NONCEREJECT: "0" };
     this.ports = ports;
     this.rootFile = join(this.#authority.folder, "pebble-root.pem");

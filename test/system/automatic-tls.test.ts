@@ -1,5 +1,6 @@
 // Automatic TLS against pebble, a real ACME CA on loopback.
 import assert from "node:assert/strict";
+import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
@@ -209,6 +210,14 @@ async function startOrderer(
   return { automatic, certificateFile: files.certificateFile, log, [Symbol.asyncDispose]: () => automatic.close() };
 }
 
+/** Forces the next order to be validated: a new account has no authorization that the CA could reuse. */
+function replaceAccount(settings: ConfigOverrides): void {
+  const file = join(acmeFilesOf(createConfig(settings))?.folder ?? assert.fail(), "state.json");
+  const { privateKey } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const accountKey = privateKey.export({ type: "pkcs8", format: "pem" });
+  writeFileSync(file, JSON.stringify({ ...(JSON.parse(readFileSync(file, "utf8")) as object), accountKey }));
+}
+
 function ordersOf({ log }: Orderer): number {
   return log.filter((line) => line.includes("ordering")).length;
 }
@@ -224,12 +233,16 @@ scenario(
     {
       await using first = await startOrderer(settings, clock);
       before = await eventually(() => readFileSync(first.certificateFile, "utf8"));
+    }
+    replaceAccount(settings);
+    {
+      await using failing = await startOrderer(settings, clock);
       await pebble.changeDns("add-a", { host: name, addresses: ["127.0.0.9"] });
       clock.aheadMilliseconds = 61 * dayMilliseconds;
-      await eventually(() => assert.equal(first.automatic.status.failures, 1));
-      assert.match(first.log.join(), /order failed.*validation of failing\.example\.test failed/);
+      await eventually(() => assert.equal(failing.automatic.status.failures, 1));
+      assert.match(failing.log.join(), /order failed.*validation of failing\.example\.test failed/);
       await clock.polled();
-      assert.equal(ordersOf(first), 2);
+      assert.equal(ordersOf(failing), 1);
     }
     await pebble.changeDns("clear-a", { host: name });
     await using second = await startOrderer(settings, clock);
