@@ -9,12 +9,17 @@ import { EntryList } from "./entries.ts";
 import { RecentChanges } from "./recent-changes.ts";
 import { writeCheckpoint } from "./write-checkpoint.ts";
 
+async function startHost(path: string): Promise<CheckpointHost> {
+  mkdirSync(path, { recursive: true });
+  createCheckpoint(path, 1);
+  const host = new CheckpointHost(path, () => assert.fail("corruption"));
+  await host.startThread();
+  return host;
+}
+
 it("an empty range hides neither a later update nor an earlier key", async () => {
   using folder = testFolder();
-  mkdirSync(folder.path, { recursive: true });
-  createCheckpoint(folder.path, 1);
-  const host = new CheckpointHost(folder.path, () => assert.fail("corruption"));
-  await host.startThread();
+  const host = await startHost(folder.path);
   const countFrom = async (sequence: number): Promise<number> =>
     (await host.read({ gte: queuedKey(1, sequence), lt: queuedKey(2, 0), limit: 9, bytesMax: 999 })).count;
   const before = await countFrom(1);
@@ -28,10 +33,7 @@ it("an empty range hides neither a later update nor an earlier key", async () =>
 
 it("an update of ordinary size detaches no buffer, which would deoptimize the broker's thread", async () => {
   using folder = testFolder();
-  mkdirSync(folder.path, { recursive: true });
-  createCheckpoint(folder.path, 1);
-  const host = new CheckpointHost(folder.path, () => assert.fail("corruption"));
-  await host.startThread();
+  const host = await startHost(folder.path);
   const { bytes } = new EntryList().put(queuedKey(1, 1), Buffer.alloc(256 * 1024));
   await host.begin(1_000_000);
   await host.apply(bytes);
@@ -42,10 +44,7 @@ it("an update of ordinary size detaches no buffer, which would deoptimize the br
 
 it("a checkpoint of many slices stores every entry, also after a slice that was transferred", async () => {
   using folder = testFolder();
-  mkdirSync(folder.path, { recursive: true });
-  createCheckpoint(folder.path, 1);
-  const host = new CheckpointHost(folder.path, () => assert.fail("corruption"));
-  await host.startThread();
+  const host = await startHost(folder.path);
   const values = [300_000, 10, 2_000_000, 10, 900_000, 300_000, 10].map((size, index) => Buffer.alloc(size, index));
   const table = new RecentChanges();
   for (const [index, value] of values.entries()) table.apply(new EntryList().put(queuedKey(1, index), value).bytes);
