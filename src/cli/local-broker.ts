@@ -67,7 +67,8 @@ export interface LocalRequest {
  */
 export async function fetchLocal({ key }: LocalBroker, url: URL, { body, ...head }: LocalRequest): Promise<Response> {
   const socket = await connectControlChannel(key, systemClock).catch((error: NodeJS.ErrnoException) => {
-    throw ["ECONNREFUSED", "ENOENT"].includes(error.code ?? "") ? new Error("the broker is not running") : error;
+    if (!["ECONNREFUSED", "ENOENT"].includes(error.code ?? "")) throw error;
+    throw new Error("the broker is not running, or is still starting");
   });
   const length = body === undefined ? {} : { "content-length": String(Buffer.byteLength(body)) };
   const options = { ...head, headers: { ...head.headers, ...length }, createConnection: (): Socket => socket };
