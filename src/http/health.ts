@@ -52,6 +52,7 @@ async function statisticsWarnings(broker: Broker, own: ListenerStats | null): Pr
   const ofCertificates = certificateWarnings(listeners, stats.certificates);
   return [
     ...storeWarnings(stats),
+    ...((stats.journal.lostBytes ?? 0) > 0 ? ["store: acknowledged data was missing at startup"] : []),
     ...destinationWarnings(stats),
     ...authenticationWarnings(stats),
     ...refusalWarnings(stats),

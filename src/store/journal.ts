@@ -15,6 +15,8 @@ export interface JournalStatistics {
   failures: number;
   /** Gauge: size of the store on disk, in bytes. */
   storeBytes: number;
+  /** Gauge: acknowledged bytes that were missing from the end of the commit log at startup. Default: 0. */
+  lostBytes?: number;
 }
 
 /**

@@ -56,6 +56,8 @@ export interface Database extends DatabaseReader {
   readonly problem: DatabaseProblem | null;
   /** True if the disk will soon be full. Default: false. */
   readonly isDiskAlmostFull?: boolean;
+  /** Bytes of durable writes that were missing when the database was opened. Default: 0. */
+  readonly lostBytes?: number;
   /** The size of the messages for which the disk has space in the next commit. Default: unlimited. */
   readonly roomBytes?: number;
   /**

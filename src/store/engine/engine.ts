@@ -58,6 +58,7 @@ const nearLimit = 0.9;
 
 /** A {@link Database} of a commit log and a checkpoint. */
 export class Engine implements Database {
+  lostBytes = 0;
   readonly #checkpoint: Checkpoint;
   readonly #space: DiskSpace;
   readonly #log: CommitLog;
@@ -103,6 +104,7 @@ export class Engine implements Database {
     });
     if (contents.interrupted !== null) parts.onInterrupted(contents.interrupted);
     const engine = new Engine(parts, log, layers);
+    engine.lostBytes = contents.interrupted?.lostBytes ?? 0;
     await parts.space.measure(engine.bytes);
     return engine;
   }

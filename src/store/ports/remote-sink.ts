@@ -81,6 +81,7 @@ export class RemoteSink implements EventSink {
         this.isAlmostFull = message.isAlmostFull === true;
         this.roomBytes = message.roomBytes ?? roomBytesMax;
         this.statistics.storeBytes = message.storeBytes;
+        this.statistics.lostBytes = message.lostBytes ?? 0;
         if (message.failing) this.listener.failing();
         return undefined;
       case "queue":

@@ -113,6 +113,8 @@ export type FromStore =
       /** This shard's part of the room. Absent in a cluster, whose commits have to fit a quorum and not this node. */
       readonly roomBytes?: number;
       readonly storeBytes: number;
+      /** Absent if nothing was lost. */
+      readonly lostBytes?: number;
     }
   | { readonly kind: "queue"; readonly id: number; readonly values: PackedValues }
   | { readonly kind: "streams"; readonly id: number; readonly response: StreamResponse }

@@ -342,7 +342,9 @@ export class StoreServer implements SharedStore {
   #sendState({ port }: Client): void {
     const { failing, refuses, outOfRoom, isAlmostFull, statistics, roomBytes = roomBytesMax } = this.#writer;
     const room = roomBytes < roomBytesMax ? { roomBytes: Math.floor(roomBytes / Math.max(1, this.#clients.size)) } : {};
-    port.send({ kind: "state", failing, refuses, outOfRoom, isAlmostFull, storeBytes: statistics.storeBytes, ...room });
+    const { storeBytes, lostBytes = 0 } = statistics;
+    const loss = lostBytes > 0 ? { lostBytes } : {};
+    port.send({ kind: "state", failing, refuses, outOfRoom, isAlmostFull, storeBytes, ...room, ...loss });
   }
 
   async #ownerOf({ clientId, isCurrent }: Extract<ToStore, { kind: "owner" }>): Promise<SessionOwner> {

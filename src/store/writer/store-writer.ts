@@ -172,6 +172,8 @@ export class StoreWriter {
     this.#pace = pace;
     this.#logger = logger;
     this.time = services.time ?? new StoreTime(pace);
+    // A replica gets the missing records from its cluster.
+    this.statistics.lostBytes = store.reportsDamage === true ? 0 : (database.lostBytes ?? 0);
     database.limitTo(limits.storeBytesMax);
     const warn = (message: string, error: unknown): void => {
       // The cause has been logged if the store rejects writes.

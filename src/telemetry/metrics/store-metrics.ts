@@ -15,6 +15,12 @@ export const storeMetrics: readonly ReadMetric[] = [
     "1 while the durable store accepts writes but is near max_store_bytes or the end of its disk, otherwise 0.",
     (r) => (r.gauges.storeAlmostFull === true ? 1 : 0),
   ),
+  gauge(
+    "akasa_store_lost_bytes",
+    "bytes",
+    "Acknowledged data that was missing from the end of a standalone broker's commit log at startup.",
+    (r) => r.journal.lostBytes ?? 0,
+  ),
   counter(
     "akasa_store_commits_total",
     "commits",
