@@ -29,7 +29,7 @@ export interface MessageConsumer {
  *     sequence    |  in the outbox  |  in the store only  |
  *                                   ^ loadedTo            ^ lastSequence
  */
-export class DurableQueue implements Reader {
+export class DurableQueue {
   /** The session's number in the store. */
   readonly session: number;
   /** Sequence of the last message that was queued or sent. */
@@ -60,19 +60,8 @@ export class DurableQueue implements Reader {
   redeliveries = 0;
   readonly log: EventLog;
   readonly #journal: Journal;
-  #loading = false;
-  /** True while waiting for a read-ahead slot. */
-  #waiting = false;
-  /** The read-ahead scheduler; set while reading or holding a page. */
-  #readAhead: ReadAhead | null = null;
-  #consumer: MessageConsumer | null = null;
-  #pageBytes = 0;
-  /** Messages read from the store but not yet moved to the outbox. */
-  #page: StoredPage | null = null;
-  /** Size of the last batch moved to the outbox. */
-  #lastBatchSize = 0;
-  /** Incremented to invalidate a read in progress. */
-  #readGeneration = 0;
+  /** Created by the first read, and released when the client leaves. */
+  #reader: QueueReader | null = null;
   /** True while deletions from the store-only part of the queue may be uncommitted. */
   #unsettled = false;
   /** Sequences of replaced messages that the current read may still return; null if there are none. */
@@ -142,7 +131,7 @@ export class DurableQueue implements Reader {
 
   /** True while a read from the store is pending. */
   get loading(): boolean {
-    return this.#loading;
+    return this.#reader?.loading === true;
   }
 
   /**
@@ -244,69 +233,12 @@ export class DurableQueue implements Reader {
 
   /** Passes the next messages to the consumer, immediately or after reading them. */
   load(readAhead: ReadAhead, consumer: MessageConsumer): void {
-    if (this.#loading) return;
-    this.#consumer = consumer;
-    if (this.#page !== null) {
-      this.#deliverPage(this.#page);
-      return;
-    }
-    this.#loading = true;
-    this.#readAhead = readAhead;
-    this.#waiting = !readAhead.enter(this);
-    if (!this.#waiting) this.onTurn();
+    (this.#reader ??= new QueueReader(this, this.#journal)).load(readAhead, consumer);
   }
 
-  onTurn(): void {
-    this.#waiting = false;
+  /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
+  readPage(bytesMax: number): Promise<StoredPage> {
     this.#replaced = null;
-    const generation = this.#readGeneration;
-    const { committed } = this.#journal;
-    this.#pageBytes = this.#readAhead?.pageBytes ?? 0;
-    this.#read(this.#pageBytes).then(
-      (page) => {
-        this.#loading = false;
-        // A commit may have finished during the read. There will be no second notification, so retry.
-        const isStale = page.isEmpty && committed !== this.#journal.committed;
-        if (isStale) this.#releasePage();
-        if (isStale || generation !== this.#readGeneration) this.#consumer?.take(null);
-        else this.#deliverPage(page);
-      },
-      (error: unknown) => {
-        this.#loading = false;
-        this.#fail(error);
-      },
-    );
-  }
-
-  #fail(error: unknown): void {
-    const consumer = this.#consumer;
-    this.stopReading();
-    consumer?.failed(error);
-  }
-
-  #deliverPage(page: StoredPage): void {
-    let messages: readonly StoredMessage[];
-    try {
-      messages = page.take(this.#pageBytes / 8);
-    } catch (error) {
-      this.#fail(error);
-      return;
-    }
-    this.#page = page;
-    this.#lastBatchSize = messages.length;
-    this.#consumer?.take(messages);
-    // The consumer ignores the messages if the client has disconnected.
-    const isExhausted = page.isEmpty || this.loadedTo !== messages.at(-1)?.sequence;
-    if (isExhausted && this.#page === page) this.#releasePage();
-  }
-
-  #releasePage(): void {
-    this.#page = null;
-    this.#readAhead?.leave(this);
-    this.#readAhead = null;
-  }
-
-  #read(bytesMax: number): Promise<StoredPage> {
     // Estimate how many messages fit from their average size.
     const messagesMax = Math.min(pageMessages, Math.ceil((bytesMax * this.messages) / Math.max(1, this.bytes)));
     const request = { session: this.session, after: this.loadedTo, messagesMax, bytesMax };
@@ -351,23 +283,19 @@ export class DurableQueue implements Reader {
 
   /** Returns true if the number of messages in memory, including those in flight, is low enough to read more. */
   wantsMore(held: number): boolean {
-    return this.messages > 0 && !this.#loading && held <= this.#lastBatchSize / 2;
+    return this.messages > 0 && !this.loading && held <= (this.#reader?.lastBatchSize ?? 0) / 2;
   }
 
   /** Stops reading, because the client has disconnected or the queue is empty. */
   stopReading(): void {
-    this.#releasePage();
-    this.#lastBatchSize = 0;
-    this.#readGeneration++;
-    // A read in progress still completes and is discarded. A read that is waiting for a slot is cancelled.
-    if (this.#waiting) this.#loading = false;
-    this.#waiting = false;
-    if (!this.#loading) this.#consumer = null;
+    this.#reader?.stop();
   }
 
   /** Marks the client or session as gone. Returns the new {@link absences} count, used to cancel stale work. */
   leave(): number {
     this.stopReading();
+    // A client that returns during a read has to wait for the end of that read.
+    if (!this.loading) this.#reader = null;
     return ++this.absences;
   }
 
@@ -390,7 +318,7 @@ export class DurableQueue implements Reader {
     this.#unsettled = true;
     if (!this.log.takeBack(handle)) this.log.finished(this.session, sequence, body);
     if (this.messages === 0) this.stopReading();
-    else if (this.#loading || this.#page !== null) (this.#replaced ??= new Set()).add(sequence);
+    else if (this.#reader?.isAhead === true) (this.#replaced ??= new Set()).add(sequence);
   }
 
   /** Returns true, and moves on, if a message that was read has been replaced since. */
@@ -418,5 +346,106 @@ export class DurableQueue implements Reader {
       this.sentTo = Math.max(this.sentTo, message.sequence);
     }
     return message.publication === null || message.sequence <= this.sentTo;
+  }
+}
+
+/** Reads a queue from the store, page by page. It is separate from the queue to keep offline sessions small. */
+class QueueReader implements Reader {
+  readonly #queue: DurableQueue;
+  readonly #journal: Journal;
+  loading = false;
+  /** True while waiting for a read-ahead slot. */
+  #waiting = false;
+  /** The read-ahead scheduler; set while reading or holding a page. */
+  #readAhead: ReadAhead | null = null;
+  #consumer: MessageConsumer | null = null;
+  #pageBytes = 0;
+  /** Messages read from the store but not yet moved to the outbox. */
+  #page: StoredPage | null = null;
+  /** Size of the last batch moved to the outbox. */
+  lastBatchSize = 0;
+  /** Incremented to invalidate a read in progress. */
+  #generation = 0;
+
+  constructor(queue: DurableQueue, journal: Journal) {
+    this.#queue = queue;
+    this.#journal = journal;
+  }
+
+  /** True while messages are being read, or have been read and not yet consumed. */
+  get isAhead(): boolean {
+    return this.loading || this.#page !== null;
+  }
+
+  load(readAhead: ReadAhead, consumer: MessageConsumer): void {
+    if (this.loading) return;
+    this.#consumer = consumer;
+    if (this.#page !== null) {
+      this.#deliverPage(this.#page);
+      return;
+    }
+    this.loading = true;
+    this.#readAhead = readAhead;
+    this.#waiting = !readAhead.enter(this);
+    if (!this.#waiting) this.onTurn();
+  }
+
+  onTurn(): void {
+    this.#waiting = false;
+    const generation = this.#generation;
+    const { committed } = this.#journal;
+    this.#pageBytes = this.#readAhead?.pageBytes ?? 0;
+    this.#queue.readPage(this.#pageBytes).then(
+      (page) => {
+        this.loading = false;
+        // A commit may have finished during the read. There will be no second notification, so retry.
+        const isStale = page.isEmpty && committed !== this.#journal.committed;
+        if (isStale) this.#releasePage();
+        if (isStale || generation !== this.#generation) this.#consumer?.take(null);
+        else this.#deliverPage(page);
+      },
+      (error: unknown) => {
+        this.loading = false;
+        this.#fail(error);
+      },
+    );
+  }
+
+  #fail(error: unknown): void {
+    const consumer = this.#consumer;
+    this.stop();
+    consumer?.failed(error);
+  }
+
+  #deliverPage(page: StoredPage): void {
+    let messages: readonly StoredMessage[];
+    try {
+      messages = page.take(this.#pageBytes / 8);
+    } catch (error) {
+      this.#fail(error);
+      return;
+    }
+    this.#page = page;
+    this.lastBatchSize = messages.length;
+    this.#consumer?.take(messages);
+    // The consumer ignores the messages if the client has disconnected.
+    const isExhausted = page.isEmpty || this.#queue.loadedTo !== messages.at(-1)?.sequence;
+    if (isExhausted && this.#page === page) this.#releasePage();
+  }
+
+  #releasePage(): void {
+    this.#page = null;
+    this.#readAhead?.leave(this);
+    this.#readAhead = null;
+  }
+
+  stop(): void {
+    this.#releasePage();
+    this.lastBatchSize = 0;
+    this.#generation++;
+    // A read in progress still completes and is discarded. A read that is waiting for a slot is cancelled.
+    if (this.#waiting) this.loading = false;
+    this.#waiting = false;
+    if (!this.loading) this.#consumer = null;
   }
 }

@@ -15,7 +15,7 @@ function targetOf(text: string) {
 test("a set finds what was added and not deleted, few or many, shared or not", () => {
   const step = fc.record({ text: fc.constantFrom(...texts), add: fc.boolean() });
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 60 }), (steps) => {
+    fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const { router } = new TestBroker();
       const set = new SubscriptionSet();
       const model = new Map<string, Subscription>();
@@ -34,6 +34,8 @@ test("a set finds what was added and not deleted, few or many, shared or not", (
         for (const each of texts) assert.equal(set.get(targetOf(each)), model.get(each) ?? null);
         assert.equal(set.size, model.size);
         assert.deepEqual(new Set(set), new Set(model.values()));
+        const shared = new Set([...model.values()].filter(({ group }) => group !== null));
+        assert.deepEqual([set.hasShared, new Set(set.shared)], [shared.size > 0, shared]);
       }
     }),
     { numRuns: 300 },

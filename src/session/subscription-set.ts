@@ -38,12 +38,11 @@ class SubscriptionTables {
   }
 }
 
-/** The subscriptions of one session. Optimized for the common cases of one subscription (no array) or a few. */
+/** The subscriptions of one session. A few are linked through their `next` fields, which takes no extra memory. */
 export class SubscriptionSet {
-  /** The only subscription; null if there are none or several. */
-  #one: Subscription | null = null;
-  /** All subscriptions if there are several, otherwise null. */
-  #several: Subscription[] | SubscriptionTables | null = null;
+  /** The head of the list; null if it is empty or the tables are in use. */
+  #first: Subscription | null = null;
+  #tables: SubscriptionTables | null = null;
   #bytes = 0;
 
   /** Total {@link filterBytes} of all subscriptions. */
@@ -52,74 +51,76 @@ export class SubscriptionSet {
   }
 
   get size(): number {
-    const several = this.#several;
-    if (several === null) return this.#one === null ? 0 : 1;
-    return several instanceof SubscriptionTables ? several.size : several.length;
+    let size = this.#tables?.size ?? 0;
+    for (let each = this.#first; each !== null; each = each.next) size++;
+    return size;
   }
 
   get(target: FilterTarget): Subscription | null {
-    const several = this.#several;
-    if (several === null) return this.#one !== null && hasTarget(this.#one, target) ? this.#one : null;
-    if (several instanceof SubscriptionTables) return several.get(target);
-    for (const subscription of several) if (hasTarget(subscription, target)) return subscription;
-    return null;
+    for (let each = this.#first; each !== null; each = each.next) if (hasTarget(each, target)) return each;
+    return this.#tables?.get(target) ?? null;
   }
 
   /** Adds a subscription to a filter that is not in the set. */
   add(subscription: Subscription): void {
     this.#bytes += filterBytes(subscription.node.filter);
-    if (this.size === 0) {
-      this.#one = subscription;
-      this.#several = null;
-      return;
-    }
-    if (this.#several === null) {
-      this.#several = this.#list();
-      this.#one = null;
-    }
-    if (Array.isArray(this.#several) && this.#several.length === listedMax) {
-      const tables = new SubscriptionTables();
-      for (const each of this.#several) tables.add(each);
-      this.#several = tables;
-    }
-    // `push` would reserve space for 16 more entries.
-    if (Array.isArray(this.#several)) this.#several = this.#several.toSpliced(this.#several.length, 0, subscription);
-    else this.#several.add(subscription);
+    if (this.#tables === null && this.size === listedMax) this.#moveToTables();
+    if (this.#tables !== null) this.#tables.add(subscription);
+    else this.#relink(null, subscription);
   }
 
+  /** Removes a subscription that is in the set. */
   delete(subscription: Subscription): void {
     this.#bytes -= filterBytes(subscription.node.filter);
-    const several = this.#several;
-    if (several === null) this.#one = null;
-    else if (several instanceof SubscriptionTables) several.delete(subscription);
-    else this.#several = several.filter((other) => other !== subscription);
+    if (this.#tables === null) {
+      this.#relink(subscription, subscription.next);
+      subscription.next = null;
+      return;
+    }
+    this.#tables.delete(subscription);
+    if (this.#tables.size === 0) this.#tables = null;
   }
 
   get hasShared(): boolean {
-    const several = this.#several;
-    if (several === null) return this.#one !== null && this.#one.group !== null;
-    return several instanceof SubscriptionTables
-      ? several.shared.size > 0
-      : several.some(({ group }) => group !== null);
+    for (let each = this.#first; each !== null; each = each.next) if (each.group !== null) return true;
+    return this.#tables !== null && this.#tables.shared.size > 0;
   }
 
   /** The shared subscriptions. The set must not change during iteration. */
   get shared(): Iterable<Subscription> {
     if (!this.hasShared) return none;
-    return this.#several instanceof SubscriptionTables
-      ? this.#several.shared.values()
-      : this.#list().filter(({ group }) => group !== null);
+    return this.#tables?.shared.values() ?? this.#list().filter(({ group }) => group !== null);
   }
 
   /** Iterates over all subscriptions. The set must not change during iteration. */
   [Symbol.iterator](): Iterator<Subscription> {
-    return this.#several instanceof SubscriptionTables ? this.#several[Symbol.iterator]() : this.#list().values();
+    return (this.#tables ?? this.#list())[Symbol.iterator]();
   }
 
-  /** Returns the subscriptions as an array. Valid only while no tables are used. */
+  /** Replaces the link to `from` with a link to `to`. The link to null is the end of the list. */
+  #relink(from: Subscription | null, to: Subscription | null): void {
+    if (this.#first === from) {
+      this.#first = to;
+      return;
+    }
+    let before = this.#first;
+    while (before !== null && before.next !== from) before = before.next;
+    if (before !== null) before.next = to;
+  }
+
+  #moveToTables(): void {
+    this.#tables = new SubscriptionTables();
+    for (const each of this.#list()) {
+      each.next = null;
+      this.#tables.add(each);
+    }
+    this.#first = null;
+  }
+
   #list(): Subscription[] {
-    if (Array.isArray(this.#several)) return this.#several;
-    return this.#one === null ? [] : [this.#one];
+    const list: Subscription[] = [];
+    for (let each = this.#first; each !== null; each = each.next) list.push(each);
+    return list;
   }
 }
 
