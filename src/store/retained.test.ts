@@ -305,18 +305,20 @@ function contentOf(publication: Publication | null | undefined): object {
 test("a large store returns every field of a message unchanged, and frees its bytes on deletion", () => {
   const store = largeStore();
   const { bytes } = store;
+  const odd = fc.constantFrom("\ufeffx", "\ud800", "温".repeat(66), "温".repeat(200), "温".repeat(400));
+  const text = fc.oneof(fc.string(), fc.string({ unit: "binary" }), odd);
   const parts = fc.record({
     name: fc.constantFrom("a", "größe/温度/🌡", "x".repeat(300)).map(topicName),
     payload: fc.uint8Array({ minLength: 1, maxLength: 300, size: "max" }),
     properties: fc.uint8Array({ maxLength: 100, size: "max" }).map((array) => Buffer.from(array)),
     qos: fc.constantFrom(0, 1, 2),
     retain: fc.boolean(),
-    messageExpiryInterval: fc.constantFrom(-1, 0, 2 ** 32 - 1),
+    messageExpiryInterval: fc.constantFrom(-1, 0, 1.5, 2 ** 32 - 1, 2 ** 32),
     receivedAt: fc.double({ min: -1e9, max: 1e12, noNaN: true }),
-    publisherId: fc.string(),
-    userName: fc.option(fc.string()),
+    publisherId: text,
+    userName: fc.option(text),
   });
-  const more = fc.record({ durable: fc.boolean(), author: fc.option(fc.string()) });
+  const more = fc.record({ durable: fc.boolean(), author: fc.option(text) });
   fc.assert(
     fc.property(parts, more, fc.constantFrom("set", "restore", "adoptCopy"), ({ name, ...rest }, fields, add) => {
       const given = Object.assign(new Publication({ ...rest, topic: { name, bytes: Buffer.from(name) } }), fields);
@@ -327,6 +329,7 @@ test("a large store returns every field of a message unchanged, and frees its by
       store.delete(name);
       assert.equal(store.bytes, bytes);
     }),
+    { numRuns: 1000 },
   );
 });
 
@@ -349,7 +352,7 @@ test("a large store of a shard in a mesh returns the objects that the mesh has o
   assert.equal(store.get(adopted.topic.name), adopted);
 });
 
-test("a small message in a large store takes less than 600 bytes of heap, even after a replay", () => {
+test("a small message in a large store takes less than 450 bytes of heap, even after a replay", () => {
   const [store, count] = [largeStore(), 20_000];
   collectGarbage();
   const before = process.memoryUsage().heapUsed;
@@ -357,5 +360,5 @@ test("a small message in a large store takes less than 600 bytes of heap, even a
   for (const cursor = store.all(); !cursor.done;) cursor.next(1);
   collectGarbage();
   const each = (process.memoryUsage().heapUsed - before) / (store.count - packedFromCount);
-  assert.ok(each < 600, `${each} bytes per message`);
+  assert.ok(each < 450, `${each} bytes per message`);
 });

@@ -111,81 +111,120 @@ const packedBytesMax = 340;
 /** An unpacked message can keep its slab alive, so a slab is about as small as the overhead that limits count. */
 const slabBytes = 1024;
 
+/** Characters of a packed message's publisher, user name and author. At three bytes each, the message fits a slab. */
+const packedNamesMax = 200;
+
 /**
- * A small retained message without buffers, which take several times the memory of their content. Unlike a
- * `PackedPublication`, it does not keep its unpacked form, so that a replay leaves the store as small as it was.
+ * A small retained message as one string with a byte per character: objects and buffers take several times the memory
+ * of their content. The unpacked form is not kept, so that a replay leaves the store as small as it was.
+ *
+ *     header | publisher | user name | author | topic | properties | payload
  */
-class PackedMessage {
-  readonly #topic: TopicName;
-  /** The forwarded properties and then the payload, one byte per character. */
-  readonly #body: string;
-  /** Bits 0 and 1: QoS. 2: RETAIN. 3: durable. 4 to 15: bytes of the topic. From 16: bytes of the properties. */
-  readonly #header: number;
-  readonly #receivedAt: number;
-  readonly #publisherId: string;
-  readonly #userName: string | null;
-  readonly #author: string | null;
-  readonly messageExpiryInterval: number;
-  readonly storedBytes: number;
+type PackedMessage = string;
 
-  static fits(message: Publication): boolean {
-    const bodyBytes = message.propertiesEnd - message.propertiesStart + message.payloadEnd - message.payloadStart;
-    return message.topic.bytes.length + bodyBytes <= packedBytesMax && message.publishedTopic === null;
-  }
+/** Offsets in the header. From `userName` to `payload`, each field holds the 16-bit offset of that part. */
+const layout = {
+  bits: 0,
+  storedBytes: 1,
+  expiry: 3,
+  receivedAt: 7,
+  userName: 15,
+  author: 17,
+  topic: 19,
+  properties: 21,
+  payload: 23,
+  end: 25,
+} as const;
 
-  /** @param scratch {@link packedBytesMax} bytes that may be overwritten */
-  constructor(message: Publication, scratch: Buffer) {
-    const propertiesBytes = copyForwarded(scratch, 0, message);
-    const end = copyBytes(scratch, propertiesBytes, message.bytes, message.payloadStart, message.payloadEnd);
-    const flags = message.qos | (message.retain ? 4 : 0) | (message.durable ? 8 : 0);
-    this.#topic = message.topic.name;
-    this.#body = scratch.toString("latin1", 0, end);
-    this.#header = flags | (message.topic.bytes.length << 4) | (propertiesBytes << 16);
-    this.#receivedAt = message.receivedAt;
-    this.#publisherId = message.publisherId;
-    this.#userName = message.userName;
-    this.#author = message.author;
-    this.messageExpiryInterval = message.messageExpiryInterval;
-    this.storedBytes = message.keptBytes;
-  }
+const PackedBit = { qos: 3, retain: 4, durable: 8, expires: 16, hasUserName: 32, hasAuthor: 64 } as const;
 
-  /** Returns true if the expiry interval has elapsed at `now`, in monotonic milliseconds. */
-  isExpired(now: number): boolean {
-    return this.messageExpiryInterval >= 0 && now - this.#receivedAt >= this.messageExpiryInterval * 1000;
-  }
+function isPackable(message: Publication): boolean {
+  const { publisherId, userName, author } = message;
+  const bodyBytes = message.propertiesEnd - message.propertiesStart + message.payloadEnd - message.payloadStart;
+  if (message.topic.bytes.length + bodyBytes > packedBytesMax || message.publishedTopic !== null) return false;
+  if (publisherId.length + (userName?.length ?? 0) + (author?.length ?? 0) > packedNamesMax) return false;
+  // A hook can choose an interval or a name that the packed form cannot represent.
+  if (!Number.isInteger(message.messageExpiryInterval) || message.messageExpiryInterval > 0xffff_ffff) return false;
+  return publisherId.isWellFormed() && userName?.isWellFormed() !== false && author?.isWellFormed() !== false;
+}
 
-  unpack(slab: MessageSlab): Publication {
-    const header = this.#header;
-    const topicBytes = (header >>> 4) & 0xfff;
-    const start = slab.take(topicBytes + this.#body.length);
-    const { bytes } = slab;
-    const propertiesStart = start + topicBytes;
-    bytes.write(this.#topic, start);
-    bytes.write(this.#body, propertiesStart, "latin1");
-    const message = new Publication({
-      topic: { name: this.#topic, bytes: bytes.subarray(start, propertiesStart) },
-      payload: null,
-      bytes,
-      propertiesStart,
-      propertiesEnd: propertiesStart + (header >>> 16),
-      payloadEnd: propertiesStart + this.#body.length,
-      qos: (header & 3) as Qos,
-      retain: (header & 4) !== 0,
-      messageExpiryInterval: this.messageExpiryInterval,
-      receivedAt: this.#receivedAt,
-      publisherId: this.#publisherId,
-      userName: this.#userName,
-    });
-    message.durable = (header & 8) !== 0;
-    message.author = this.#author;
-    return message;
-  }
+/** @param scratch {@link slabBytes} bytes that may be overwritten */
+function pack(message: Publication, scratch: Buffer): PackedMessage {
+  const { userName, author, topic, messageExpiryInterval } = message;
+  scratch[layout.bits] =
+    message.qos |
+    (message.retain ? PackedBit.retain : 0) |
+    (message.durable ? PackedBit.durable : 0) |
+    (messageExpiryInterval >= 0 ? PackedBit.expires : 0) |
+    (userName === null ? 0 : PackedBit.hasUserName) |
+    (author === null ? 0 : PackedBit.hasAuthor);
+  scratch.writeUInt16BE(message.keptBytes, layout.storedBytes);
+  scratch.writeUInt32BE(Math.max(0, messageExpiryInterval), layout.expiry);
+  scratch.writeDoubleBE(message.receivedAt, layout.receivedAt);
+  let at = layout.end + scratch.write(message.publisherId, layout.end);
+  scratch.writeUInt16BE(at, layout.userName);
+  if (userName !== null) at += scratch.write(userName, at);
+  scratch.writeUInt16BE(at, layout.author);
+  if (author !== null) at += scratch.write(author, at);
+  scratch.writeUInt16BE(at, layout.topic);
+  at = copyBytes(scratch, at, topic.bytes, 0, topic.bytes.length);
+  scratch.writeUInt16BE(at, layout.properties);
+  at = copyForwarded(scratch, at, message);
+  scratch.writeUInt16BE(at, layout.payload);
+  return scratch.toString("latin1", 0, copyBytes(scratch, at, message.bytes, message.payloadStart, message.payloadEnd));
+}
+
+function unpack(packed: PackedMessage, slab: MessageSlab): Publication {
+  const start = slab.take(packed.length);
+  const { bytes } = slab;
+  bytes.write(packed, start, "latin1");
+  const userName = start + fieldOf(packed, layout.userName);
+  const author = start + fieldOf(packed, layout.author);
+  const topic = start + fieldOf(packed, layout.topic);
+  const properties = start + fieldOf(packed, layout.properties);
+  const message = new Publication({
+    topic: { name: bytes.toString("utf8", topic, properties) as TopicName, bytes: bytes.subarray(topic, properties) },
+    payload: null,
+    bytes,
+    propertiesStart: properties,
+    propertiesEnd: start + fieldOf(packed, layout.payload),
+    payloadEnd: start + packed.length,
+    qos: (packed.charCodeAt(layout.bits) & PackedBit.qos) as Qos,
+    retain: hasBit(packed, PackedBit.retain),
+    messageExpiryInterval: hasBit(packed, PackedBit.expires) ? bytes.readUInt32BE(start + layout.expiry) : -1,
+    receivedAt: bytes.readDoubleBE(start + layout.receivedAt),
+    publisherId: bytes.toString("utf8", start + layout.end, userName),
+    userName: hasBit(packed, PackedBit.hasUserName) ? bytes.toString("utf8", userName, author) : null,
+  });
+  message.durable = hasBit(packed, PackedBit.durable);
+  message.author = hasBit(packed, PackedBit.hasAuthor) ? bytes.toString("utf8", author, topic) : null;
+  return message;
+}
+
+function fieldOf(packed: PackedMessage, offset: number): number {
+  return (packed.charCodeAt(offset) << 8) | packed.charCodeAt(offset + 1);
+}
+
+function hasBit(packed: PackedMessage, bit: number): boolean {
+  return (packed.charCodeAt(layout.bits) & bit) !== 0;
 }
 
 type HeldMessage = Publication | PackedMessage;
 
 function unpacked(message: HeldMessage, slab: MessageSlab): Publication {
-  return message instanceof PackedMessage ? message.unpack(slab) : message;
+  return typeof message === "string" ? unpack(message, slab) : message;
+}
+
+function storedBytesOf(message: HeldMessage | null): number {
+  return typeof message === "string" ? fieldOf(message, layout.storedBytes) : (message?.storedBytes ?? 0);
+}
+
+/** @param now monotonic milliseconds */
+function isExpired(message: HeldMessage, now: number, scratch: Buffer): boolean {
+  if (typeof message !== "string") return message.secondsLeft(now) === 0;
+  if (!hasBit(message, PackedBit.expires)) return false;
+  scratch.write(message, 0, layout.end, "latin1");
+  return now - scratch.readDoubleBE(layout.receivedAt) >= scratch.readUInt32BE(layout.expiry) * 1000;
 }
 
 /** A level of one or more topics. */
@@ -227,7 +266,7 @@ export class MemoryRetainedStore implements RetainedStore {
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
   readonly #keepsIdentity: (message: Publication) => boolean;
-  readonly #scratch = Buffer.alloc(packedBytesMax);
+  readonly #scratch = Buffer.alloc(slabBytes);
   readonly #slab = new MessageSlab(slabBytes);
   #count = 0;
   #lastNumber = 0;
@@ -270,8 +309,8 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   #smallest(message: Publication): HeldMessage {
-    const packs = this.#count >= packedFromCount && PackedMessage.fits(message);
-    return packs ? new PackedMessage(message, this.#scratch) : message.keep();
+    const packs = this.#count >= packedFromCount && isPackable(message);
+    return packs ? pack(message, this.#scratch) : message.keep();
   }
 
   /** True if the message's own bytes do not fit, even without the overhead that `#put` adds. */
@@ -330,7 +369,7 @@ export class MemoryRetainedStore implements RetainedStore {
     }
     const usage = this.tenants.get(tenant) ?? { messages: 0, bytes: 0 };
     usage.messages += Number(added !== null) - Number(removed !== null);
-    usage.bytes += (added?.storedBytes ?? 0) - (removed?.storedBytes ?? 0);
+    usage.bytes += storedBytesOf(added) - storedBytesOf(removed);
     if (usage.messages === 0) this.tenants.delete(tenant);
     else this.tenants.set(tenant, usage);
   }
@@ -407,8 +446,7 @@ export class MemoryRetainedStore implements RetainedStore {
     return () => {
       for (let visited = 0; visited < sweptPerStep && !cursor.done; visited++) {
         const held = cursor.nextHeld(1);
-        if (held === null || !(held instanceof PackedMessage ? held.isExpired(now) : held.secondsLeft(now) === 0))
-          continue;
+        if (held === null || !isExpired(held, now, this.#scratch)) continue;
         const message = unpacked(held, this.#slab);
         this.delete(message.topic.name);
         this.#onExpired(message);
@@ -426,11 +464,12 @@ interface Frame {
 }
 
 function memoryBytes(message: HeldMessage | null): number {
-  return message === null ? 0 : message.storedBytes + messageMemoryBytes;
+  return message === null ? 0 : storedBytesOf(message) + messageMemoryBytes;
 }
 
 /** 1 for a message with an expiry interval, else 0. */
 function expires(message: HeldMessage | null): number {
+  if (typeof message === "string") return hasBit(message, PackedBit.expires) ? 1 : 0;
   return message !== null && message.messageExpiryInterval >= 0 ? 1 : 0;
 }
 
