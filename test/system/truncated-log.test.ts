@@ -2,8 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync, readdirSync, readFileSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { FolderLogFiles } from "../../src/store/engine/folder-disk.ts";
-import { readLog } from "../../src/store/engine/log-records.ts";
+import { DiskStore } from "../../src/store/mod.ts";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
 import { eventually } from "./cluster-processes.ts";
@@ -23,8 +22,13 @@ async function truncated(): Promise<{ data_dir: string; lostBytes: number }> {
     const store = join(data_dir, "store");
     const name = readdirSync(store).find((each) => each.startsWith("log-")) ?? assert.fail("there is no log");
     truncateSync(join(store, name), readFileSync(join(store, name)).indexOf("victim"));
-    const { interrupted } = await readLog(new FolderLogFiles(store), Number(name.slice(4)), () => {});
-    return { data_dir, lostBytes: interrupted?.lostBytes ?? assert.fail("the mark is behind") };
+    // A loss is reported only once, so a copy is opened.
+    const copy = temporaryFolder("truncated");
+    cpSync(data_dir, copy, { recursive: true });
+    let lostBytes = 0;
+    await (await DiskStore.open(copy, { onInterrupted: (write) => void (lostBytes = write.lostBytes ?? 0) })).close();
+    assert.ok(lostBytes > 0, "the mark is behind");
+    return { data_dir, lostBytes };
   });
 }
 
