@@ -17,8 +17,14 @@ function forwardedOf(properties: Readonly<Properties>): Properties {
   return forwarded;
 }
 
-/** Encodes the forwarded properties and omits all others. */
+/**
+ * Encodes the forwarded properties and omits all others.
+ * @throws TypeError if the Message Expiry Interval is too large
+ */
 export function encodeForwardedProperties(properties: Readonly<Properties>): Buffer {
+  // The interval is encoded later, when an error would hit a commit or a subscriber instead of the caller.
+  if ((properties.messageExpiryInterval ?? 0) > 0xffff_ffff)
+    throw new TypeError("messageExpiryInterval must be at most 4294967295 seconds");
   const forwarded = forwardedOf(properties);
   const size = propertyListSize(forwarded);
   const bytes = Buffer.allocUnsafeSlow(size);
