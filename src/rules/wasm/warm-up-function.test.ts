@@ -25,8 +25,10 @@ it("loading a module compiles the functions that the sample message does not rea
     compileAndStart({ bytes: readFileSync(0), ...${JSON.stringify({ limits, output, wantsImage: true })} });`;
   const options = ["--trace-wasm-compilation-times", "--input-type=module", "--eval", program];
   const trace = execFileSync(process.execPath, options, { input: bytes, encoding: "utf8" });
-  // Node.js strips types with a WebAssembly module of its own, before ours is compiled.
-  const compiled = Array.from(trace.matchAll(/^Compiled function \w+#(\d+)/gm), ([, index]) => Number(index));
+  // Node.js strips types with a WebAssembly module of its own, which V8 keeps optimizing in the background.
+  const lines = [...trace.matchAll(/^Compiled function (\w+)#(\d+)/gm)];
+  const ourAddress = lines.findLast(([, , index]) => index === "0")?.[1];
+  const compiled = lines.filter(([, address]) => address === ourAddress).map(([, , index]) => Number(index));
   const ours = compiled.slice(compiled.lastIndexOf(0));
   assert.deepEqual(ours.slice(0, unreached.length), [...unreached.keys()]);
 });
