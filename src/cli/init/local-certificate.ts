@@ -50,9 +50,11 @@ export async function createLocalCertificate(hosts: readonly string[], clock: Cl
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
       new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.SubjectAlternativeNameExtension(
-        hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value })),
-      ),
+      new x509.SubjectAlternativeNameExtension([
+        ...hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const),
+        // Mbed TLS 2 and BearSSL compare an address only with the DNS names.
+        ...hosts.filter((value) => isIP(value) !== 0).map((value) => ({ type: "dns", value }) as const),
+      ]),
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(caKeys.publicKey),
     ],
