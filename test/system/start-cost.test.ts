@@ -1,14 +1,31 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { it } from "node:test";
+import { pathToFileURL } from "node:url";
 
 import { temporaryFolder } from "../kit/temporary-folder.ts";
 
-const main = join(import.meta.dirname, "../../src/cli/main.ts");
+const sources = join(import.meta.dirname, "../../src");
+const main = join(sources, "cli/main.ts");
+
+/** Code that the default configuration does not use. Loading it would cost every broker start time and memory. */
+const optionalFeatures = [
+  "{acme,archive,builtins,cluster,flow,http,mesh,outbound,rules,streams,telemetry,threads,worker}/**",
+  "auth/{call-out,database}/**",
+  "auth/{jwt,scram}/authenticator.ts",
+  "cli/commands/!(start).ts",
+  "cli/{init,mosquitto}/**",
+  "daemon/logging/{log-file,syslog}.ts",
+  "listener/{psk-file,tls-material,tls-reload,websocket-stage}.ts",
+  "operations/streams/**",
+  "store/folder/{repair-store,salvage-replica}.ts",
+  "store/leveldb/**",
+  "store/streams/stream-store.ts",
+];
 
 /** Writes the address of each module that is loaded, one a line, into the file LOADED. */
 const listing = `
@@ -47,11 +64,15 @@ it("a broker that only speaks MQTT over TCP starts without the code for anything
     Object.keys(dependencies).filter((name) => packages.has(name)),
     ["commander"],
   );
-  const layers = new Set(loaded.flatMap((url) => /\/src\/(\w+)\//.exec(url)?.[1] ?? []));
-  for (const name of ["archive", "cluster", "flow", "http", "rules"]) assert.equal(layers.has(name), false, name);
-  // Each costs time at every start and memory for ever: load what few need where it is needed, instead of raising this.
-  const files = loaded.filter((url) => url.startsWith("file:"));
-  assert.ok(files.length <= 550, `${files.length} files`);
+  const urls = new Set(loaded);
+  for (const pattern of optionalFeatures) {
+    const files = globSync(pattern, { cwd: sources });
+    assert.notEqual(files.length, 0, `src/${pattern} matches no file`);
+    const unwanted = files.filter((file) => urls.has(pathToFileURL(join(sources, file)).href));
+    assert.deepEqual(unwanted, [], "load optional features with import()");
+  }
+  assert.ok(urls.has(pathToFileURL(main).href));
+  for (const name of ["dgram", "http", "http2", "https", "sqlite", "tls"]) assert.ok(!urls.has(`node:${name}`), name);
 });
 
 it("the command runs a broker with the options of Node.js for it, even if env takes none", async () => {
