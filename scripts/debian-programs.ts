@@ -77,6 +77,11 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/bin/mvn"),
   },
   {
+    debianPackage: "strace",
+    usedFor: "tests that count system calls or make them fail",
+    isInstalled: () => existsSync("/usr/bin/strace"),
+  },
+  {
     debianPackage: "iproute2",
     usedFor: "tests of clusters whose networks are cut",
     isInstalled: () => spawnSync("ip", ["-V"]).status === 0,

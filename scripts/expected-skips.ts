@@ -19,7 +19,6 @@ const expectedReasons: readonly (string | RegExp)[] = [
   // A program that .ci/run does not install.
   /^(?:zsh|fish|man|moto) is not installed/,
   "pip is missing",
-  "strace is not there, or may not be used",
   /^victoria-metrics is not in PATH/,
   /^TEST_MYSQLD is not set/,
   /^(?:rustc|clang|go) .* does not find what is needed$/,
