@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import type { Worker } from "node:worker_threads";
 
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { ManualClock, silentLogger } from "../../base/mod.ts";
+import { ManualClock, nextTurn, silentLogger } from "../../base/mod.ts";
 import { textModule } from "../fuzz/text-module.ts";
 import type { GuestMessage } from "./guest-message.ts";
 import { LiveGuest } from "./live-guest.ts";
@@ -134,6 +134,8 @@ describe("a guest in a file", () => {
     const first = numbers();
     assert.notEqual(first, "");
     await once(await began, "exit");
+    // On a busy machine, the result and the exit of the thread arrive together, and this test would continue first.
+    await nextTurn();
     guest.discard();
     assert.notEqual(numbers(), first);
   });
