@@ -1,3 +1,5 @@
+const receiveMaximum = { "config.max_inflight_server: lost default 32768": "Paho Java could not publish with it" };
+
 /**
  * Differences from a release that are accepted, each with its reason. The keys are the lines that the check reports.
  * See docs/reference/topics/compatibility.md before you add one.
@@ -17,14 +19,21 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
     "command akasa sub --port: lost default 1883": "the command applies it itself, unless TLS is used",
   },
   d8ace9a0: {
+    ...receiveMaximum,
     'command akasa api-key --role: lost default "viewer"': "create applies the same default itself",
     "route POST /api/v1/messages body: now requires topic": "the single-message form is now documented",
     "route GET /api/v1/events 200: now requires handling type object": "the unchanged events now have a schema",
   },
-  "690a1324": Object.fromEntries(
-    ["tenant", "url", "key", "cafile", "json"].map((flag) => [
-      `command akasa tenants --${flag}: removed`,
-      "list, the default subcommand, takes the flag",
-    ]),
-  ),
+  "690a1324": {
+    ...receiveMaximum,
+    ...Object.fromEntries(
+      ["tenant", "url", "key", "cafile", "json"].map((flag) => [
+        `command akasa tenants --${flag}: removed`,
+        "list, the default subcommand, takes the flag",
+      ]),
+    ),
+  },
+  "4927181d": {
+    ...receiveMaximum,
+  },
 };

@@ -5,6 +5,7 @@ import { dirname, resolve } from "node:path";
 
 import { readTextFile, AkasaError } from "../base/mod.ts";
 import { aliasProblems, withAliases } from "./aliases.ts";
+import { clientWarnings } from "./client-compatibility.ts";
 import type { ChangedConfig, Config, ConfigSettings } from "./config.ts";
 import { isMapping, withDefaults } from "./defaults.ts";
 import type { KeySchema } from "./key-schema.ts";
@@ -134,7 +135,8 @@ function withStartDefaults(values: Readonly<Record<string, unknown>>): Readonly<
 }
 
 function warningsIn(yaml: YamlSource, { values, warnings }: EnvironmentResult): ConfigWarning[] {
-  return [...warnings, ...warningsAbout(configSchema, values, (path) => yaml.lineOf(path))];
+  const lineOf = (path: readonly string[]): number | undefined => yaml.lineOf(path);
+  return [...warnings, ...warningsAbout(configSchema, values, lineOf), ...clientWarnings(values, lineOf)];
 }
 
 /**

@@ -107,10 +107,11 @@ export const protocolKeys = {
     type: "integer",
     minimum: 1,
     maximum: 65535,
-    default: 32768,
+    default: 32767,
     description: [
       "Receive Maximum of the broker: how many unacknowledged QoS 1 and 2 messages a 5.0 client may send. Clients that",
-      "ignore a lower value, such as MQTT.js, are disconnected when they exceed it.",
+      "ignore a lower value, such as MQTT.js, are disconnected when they exceed it. Paho Java cannot publish with",
+      "32768 to 65534.",
     ],
   },
   strict_inflight_server: {

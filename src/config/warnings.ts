@@ -2,13 +2,13 @@ import { keyAt, type KeySchema, sentence } from "./key-schema.ts";
 import { dotted } from "./problem.ts";
 import { keyPaths, valueAt } from "./validate.ts";
 
-/** A key that was set and does nothing. */
+/** A key that was set and does nothing, or whose value breaks a widely used client. */
 export interface ConfigWarning {
   /** The dotted key, such as `hook.enable_publish`. */
   readonly key: string;
   /** Line in the file, undefined if it was not set there. */
   readonly line: number | undefined;
-  /** Why it does nothing and what to use instead. */
+  /** The problem, and what to use instead. */
   readonly message: string;
 }
 

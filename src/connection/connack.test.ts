@@ -21,6 +21,13 @@ function withLimits(limits: ClientLimits): Hooks {
   return { authenticate: () => accept({ limits }) };
 }
 
+it("the numbers in the default CONNACK stay positive for a client that reads them as signed", async () => {
+  const { receiveMaximum, topicAliasMaximum, maximumPacketSize, ...others } = (await connackOf({})).properties;
+  for (const value of [receiveMaximum, topicAliasMaximum]) assert.ok(Number(value) < 2 ** 15, String(value));
+  assert.ok(Number(maximumPacketSize) < 2 ** 31);
+  assert.deepEqual(others, {});
+});
+
 describe("Maximum Packet Size in CONNACK", () => {
   for (const [limit, announced] of [
     [268_435_455, 268_435_455],
