@@ -78,7 +78,7 @@ function lookUp(router: Router, topics: readonly Buffer[], passes: number): numb
 }
 
 function openRouter(subscriptions: number): Router {
-  const router = new Router({ topicCacheEntries: 131_072, topicLevelsMax: 128, separateCopies: false });
+  const router = new Router({ topicCacheEntries: 131_072, topicLevelsMax: 128, copyPer: "session" });
   const options = { qos: 0, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
   for (let number = 0; number < subscriptions; number++) {
     const target = { filter: filterOf(number) as TopicFilter, shareName: null };

@@ -18,3 +18,10 @@ test("a Receive Maximum that Paho Java reads as negative causes a warning, where
 test("a Receive Maximum that Paho Java can read, or that is not announced, causes no warning", () => {
   for (const value of [32_767, 65_535]) assert.deepEqual(warned(`max_inflight_server: ${value}`), []);
 });
+
+test("a file that asks for all Subscription Identifiers in one copy keeps that, with a warning until it confirms", () => {
+  const text = "multiple_subscription_id_in_publish: true";
+  assert.equal(loadConfig({ text, env: {} }).config.copy_per_subscription_id, false);
+  assert.deepEqual(warned(text), ["multiple_subscription_id_in_publish"]);
+  assert.deepEqual(warned(`${text}\ncopy_per_subscription_id: false`), []);
+});

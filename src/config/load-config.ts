@@ -5,7 +5,7 @@ import { dirname, resolve } from "node:path";
 
 import { readTextFile, AkasaError } from "../base/mod.ts";
 import { aliasProblems, withAliases } from "./aliases.ts";
-import { clientWarnings } from "./client-compatibility.ts";
+import { clientWarnings, withImpliedKeys } from "./client-compatibility.ts";
 import type { ChangedConfig, Config, ConfigSettings } from "./config.ts";
 import { isMapping, withDefaults } from "./defaults.ts";
 import type { KeySchema } from "./key-schema.ts";
@@ -158,7 +158,8 @@ export function createConfig(settings: ConfigSettings = {}): Config {
 export function completeConfig(config: ChangedConfig): Config {
   const problems = aliasProblems(config);
   if (problems.length > 0) throw invalid("configuration", problems, described);
-  return withMemoryDefaults(withAliases(withManagedFiles(withDefaults(configSchema, config) as Config), config));
+  const complete = withImpliedKeys(withDefaults(configSchema, config) as Config, config);
+  return withMemoryDefaults(withAliases(withManagedFiles(complete), config));
 }
 
 /** The default configuration: MQTT on 127.0.0.1:1883 without authentication. */
@@ -279,7 +280,7 @@ function completed(given: unknown, directory: string, placeOf: PlaceOf): Config 
   const rules_dir = config.rules_dir === null ? null : resolve(directory, config.rules_dir);
   const withFiles = withManagedFiles(withAnonymousFile({ ...config, hooks, flows_dir, rules_dir }, given));
   const sized = withBufferDefaults(withFiles, isMapping(given) ? given : {});
-  return deepFreeze(withAliases(withMemoryDefaults(sized), given)) as Config;
+  return deepFreeze(withAliases(withImpliedKeys(withMemoryDefaults(sized), given), given)) as Config;
 }
 
 function placesOf(options: object, path: readonly string[], placeOf: PlaceOf): Record<string, string> | null {

@@ -22,8 +22,16 @@ export const protocolKeys = {
     type: "boolean",
     default: true,
     description: [
-      "If several subscriptions of a client match a message: true sends one copy with all Subscription Identifiers,",
-      "false sends one copy for each subscription.",
+      "If several subscriptions of a client match a message: false sends one copy for each subscription, and true",
+      "merges the copies, as far as copy_per_subscription_id allows.",
+    ],
+  },
+  copy_per_subscription_id: {
+    type: "boolean",
+    default: true,
+    description: [
+      "Send a separate copy of a message for each Subscription Identifier (5.0), as Node-RED requires. false: one copy",
+      "carries all identifiers. The default is false if you set multiple_subscription_id_in_publish.",
     ],
   },
   topic_alias_max: {

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectGarbage, heldBytes } from "../../test/kit/collect-garbage.ts";
 import { topicName } from "../protocol/mod.ts";
-import { Router } from "./router.ts";
+import { Router, type RouterOptions } from "./router.ts";
 import { withoutNoLocal } from "./subscription.ts";
 import type { Topic } from "./topic-table.ts";
 import { receivers, routeOf, subscribe, TestSubscriber } from "./fuzz/test-subscriber.ts";
 
-function newRouter(separateCopies = false): Router {
-  return new Router({ topicCacheEntries: 64, topicLevelsMax: 20, separateCopies });
+function newRouter(copyPer: RouterOptions["copyPer"] = "session"): Router {
+  return new Router({ topicCacheEntries: 64, topicLevelsMax: 20, copyPer });
 }
 
 test("a topic without subscribers has an empty route, until a client subscribes", () => {
@@ -49,7 +49,7 @@ test("overlapping subscriptions of one client do not affect other clients", () =
 });
 
 test("one copy for each subscription if that is configured", () => {
-  const router = newRouter(true);
+  const router = newRouter("subscription");
   const client = new TestSubscriber("s");
   subscribe(router, client, "a/b", { qos: 0, identifier: 1 });
   subscribe(router, client, "a/+", { qos: 2, identifier: 2 });
@@ -150,7 +150,7 @@ test("subscriptions are counted, and shared subscriptions also separately", () =
 });
 
 test("routes of thousands of subscribers to many topics push each other out, so that memory is bounded", () => {
-  const router = new Router({ topicCacheEntries: 65_536, topicLevelsMax: 20, separateCopies: false });
+  const router = new Router({ topicCacheEntries: 65_536, topicLevelsMax: 20, copyPer: "session" });
   for (let index = 0; index < 5000; index++) subscribe(router, new TestSubscriber(`device${index}`), "orders/#");
   const monitor = new TestSubscriber("monitor");
   subscribe(router, monitor, "#");

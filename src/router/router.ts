@@ -23,6 +23,7 @@ import type { RemoteInterest } from "./remote-interest.ts";
 import { SharedGroup } from "./shared-group.ts";
 import {
   makeSubscription,
+  mergeByIdentifier,
   mergeSubscriptions,
   setOptions,
   type Subscriber,
@@ -37,10 +38,10 @@ export interface RouterOptions {
   /** Maximum number of levels in a topic name from any publisher. Can change at run time. */
   readonly topicLevelsMax: number;
   /**
-   * One copy per matching subscription instead of one per session (the original's `multiple_subscription_id_in_publish:
-   * false`).
+   * How many copies a session gets if several of its subscriptions match. With `identifier`, the subscriptions without
+   * a Subscription Identifier share one copy.
    */
-  readonly separateCopies: boolean;
+  readonly copyPer: "session" | "identifier" | "subscription";
 }
 
 /** Memory per subscription, excluding its filter, and the additional memory of a shared subscription. */
@@ -247,12 +248,12 @@ export class Router {
       }
     }
     // A session can subscribe to a filter only once, so the list of a single filter needs no merging.
-    if (lists > 1) direct = this.#options.separateCopies ? matched.flatMap(directOf) : this.#merge(matched);
+    if (lists > 1) direct = this.#options.copyPer === "subscription" ? matched.flatMap(directOf) : this.#merge(matched);
     const isOwn = lists > 1;
     return { direct, shared, remote, bytes: isOwn ? bytesOf(direct) : 0 };
   }
 
-  /** One entry per session, however many of its filters match (MQTT 5.0 section 3.3.4). */
+  /** Merges the overlapping subscriptions of each session (MQTT 5.0 section 3.3.4). */
   #merge(matched: readonly LocalNode[]): Subscription[] {
     const mark = ++this.#mark;
     const entries: Subscription[] = [];
@@ -271,7 +272,11 @@ export class Router {
         else overlaps.set(subscriber.routeIndex, [entries[subscriber.routeIndex] as Subscription, subscription]);
       }
     }
-    for (const [index, parts] of overlaps) entries[index] = mergeSubscriptions(parts);
+    for (const [index, parts] of overlaps) {
+      const copies = this.#options.copyPer === "session" ? [mergeSubscriptions(parts)] : mergeByIdentifier(parts);
+      entries[index] = copies[0] as Subscription;
+      for (let copy = 1; copy < copies.length; copy++) entries.push(copies[copy] as Subscription);
+    }
     return entries;
   }
 }

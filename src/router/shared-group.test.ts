@@ -24,7 +24,7 @@ interface Crew {
 }
 
 function crewOf(size: number): Crew {
-  const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 10, separateCopies: false });
+  const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 10, copyPer: "session" });
   const clients = Array.from({ length: size }, (_, index) => new TestSubscriber(`m${index}`));
   const members = clients.map((client) => subscribe(router, client, "$share/g/a", { qos: 1 }));
   return { group: members[0]?.group as SharedGroup, members, clients, router };
@@ -136,7 +136,7 @@ for (const strategy of strategies) {
   });
 
   test(`${strategy}: among offline members, only one that can queue the message is chosen`, () => {
-    const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 10, separateCopies: false });
+    const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 10, copyPer: "session" });
     const members = [0, 1, 0, 0].map((qos, index) => {
       const client = new TestSubscriber(`m${index}`);
       client.online = false;

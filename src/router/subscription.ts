@@ -127,6 +127,19 @@ export function mergeSubscriptions(parts: readonly Subscription[]): Subscription
   return merged;
 }
 
+/** Combines the subscriptions that have the same Subscription Identifier, or none [MQTT-3.3.4-5]. */
+export function mergeByIdentifier(parts: readonly Subscription[]): Subscription[] {
+  if (parts.every(({ identifiers }) => identifiers === null)) return [mergeSubscriptions(parts)];
+  return Array.from(Map.groupBy(parts, ({ identifiers }) => identifiers?.[0]).values(), (group) => {
+    const first = group[0] as Subscription;
+    if (group.length === 1) return first;
+    const merged = mergeSubscriptions(group);
+    merged.identifiers = first.identifiers;
+    if (merged.withoutNoLocal !== null) merged.withoutNoLocal.identifiers = first.identifiers;
+    return merged;
+  });
+}
+
 /**
  * The route entry that applies to the publisher itself: without the subscriptions that have No Local [MQTT-3.8.3-3], or
  * null if all of them have it.

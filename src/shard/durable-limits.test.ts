@@ -160,7 +160,10 @@ describe("queues of persistent sessions", () => {
 
   it("hold fewer messages that thousands of subscription identifiers go with, which are part of each", async () => {
     using folder = testFolder();
-    await using broker = await DurableBroker.start(folder.path, 0, { max_queued_bytes_per_session: 100_000 });
+    await using broker = await DurableBroker.start(folder.path, 0, {
+      max_queued_bytes_per_session: 100_000,
+      copy_per_subscription_id: false,
+    });
     const client = await broker.persistent("a");
     const options = { qos: 1, noLocal: false, retainAsPublished: false, retainHandling: 0 } as const;
     const entries = overlapping(10).map((filter) => ({ filter, ...options }));

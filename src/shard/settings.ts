@@ -99,7 +99,7 @@ export function settingsOf(
         config,
         clientListeners(config.listeners).map(({ settings }) => settings.limits),
       ),
-      separateCopies: !config.multiple_subscription_id_in_publish,
+      copyPer: copyPerOf(config),
     },
     retained: { messagesMax: config.max_retained_messages, bytesMax: config.max_retained_bytes },
     durability: rulesOf(config),
@@ -144,4 +144,9 @@ function rulesOf({ durability }: Config): DurabilityRule[] {
     assert(isTopicFilter(filter), "a validated durability rule has a valid filter");
     return [{ filter, durable: level !== "memory" }];
   });
+}
+
+function copyPerOf(config: Config): RouterOptions["copyPer"] {
+  if (!config.multiple_subscription_id_in_publish) return "subscription";
+  return config.copy_per_subscription_id ? "identifier" : "session";
 }

@@ -116,7 +116,7 @@ for (const receiveMaximum of [1, 3]) {
 }
 
 scenario("MQTT.js gets the identifiers of all its matching subscriptions", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ multiple_subscription_id_in_publish: true });
   await using client = await MqttJs.connected(broker, 5);
   await client.client.subscribeAsync("a/+", { qos: 1, properties: { subscriptionIdentifier: 7 } });
   await client.client.subscribeAsync("a/#", { qos: 0, properties: { subscriptionIdentifier: 300_000 } });

@@ -25,7 +25,7 @@ async function overlapping(broker: Parameters<typeof RawClient.connected>[0]): P
 
 scenario("all filters of one SUBSCRIBE have its identifier, and overlapping ones bring one copy", async () => {
   onlyAkasa("mosquitto sends a copy for each subscription");
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ multiple_subscription_id_in_publish: true });
   const client = await overlapping(broker);
   for (const { filter } of three) {
     client.publish(filter, "data");

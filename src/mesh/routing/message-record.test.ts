@@ -8,7 +8,7 @@ import { BatchReader } from "../link/batch-reader.ts";
 import { BatchWriter } from "../link/batch-writer.ts";
 import { MessageReader, writeMessage } from "./message-record.ts";
 
-const router = new Router({ topicCacheEntries: 64, topicLevelsMax: 20, separateCopies: false });
+const router = new Router({ topicCacheEntries: 64, topicLevelsMax: 20, copyPer: "session" });
 
 function message(change: { payload?: string; expiry?: number; publisher?: string }): Publication {
   return new Publication({

@@ -2,9 +2,11 @@ import assert from "node:assert/strict";
 import fc from "fast-check";
 import { fuzz, type FuzzBudget, fuzzFromCommandLine } from "../../../test/kit/fuzz-run.ts";
 import { parseFilter, type Qos, topicMatches, topicName } from "../../protocol/mod.ts";
-import { Router } from "../router.ts";
+import { Router, type RouterOptions } from "../router.ts";
 import type { Subscription } from "../subscription.ts";
 import { routeOf, subscribe, TestSubscriber } from "./test-subscriber.ts";
+
+type CopyPer = RouterOptions["copyPer"];
 
 type Step =
   | { readonly kind: "subscribe"; readonly client: number; readonly filter: string; readonly qos: Qos }
@@ -56,16 +58,20 @@ interface Held {
   readonly subscription: Subscription;
 }
 
-/** The reference model: one line per expected copy, either per session or per subscription. */
-function expected(held: readonly Held[], topic: string, separateCopies: boolean): string[] {
+/** The reference model: one line per expected copy. */
+function expected(held: readonly Held[], topic: string, copyPer: CopyPer): string[] {
   const matching = held.filter(({ text }) => {
     const target = parseFilter(text);
     return target?.shareName === null && topicMatches(target.filter, topicName(topic));
   });
-  const groups = Map.groupBy(matching, (each) => (separateCopies ? each.text + each.client : String(each.client)));
+  const groups = Map.groupBy(
+    matching,
+    ({ client, identifier, text }) => `${client} ${{ session: "", identifier, subscription: text }[copyPer]}`,
+  );
   return [...groups.values()]
     .map((parts) => {
-      const identifiers = parts.map(({ identifier }) => identifier).toSorted((one, two) => one - two);
+      const all = parts.map(({ identifier }) => identifier).filter((identifier) => identifier > 0);
+      const identifiers = copyPer === "identifier" ? all.slice(0, 1) : all.toSorted((one, two) => one - two);
       return `${parts[0]?.client} QoS ${Math.max(...parts.map(({ qos }) => qos))} by ${identifiers.join()}`;
     })
     .toSorted();
@@ -80,27 +86,28 @@ function expectedGroups(held: readonly Held[], topic: string): string[] {
   return [...groups].map(([name, members]) => `${name}, ${members.length} members`).toSorted();
 }
 
-function checkTopic(router: Router, held: readonly Held[], topic: string, separateCopies: boolean): void {
+function checkTopic(router: Router, held: readonly Held[], topic: string, copyPer: CopyPer): void {
   const { direct, shared } = routeOf(router, topic);
   const copies = direct.map(({ subscriber, qos, identifiers }) => {
     const sorted = [...(identifiers ?? [])].toSorted((one, two) => one - two);
     return `${subscriber.clientId} QoS ${qos} by ${sorted.join()}`;
   });
-  assert.deepEqual(copies.toSorted(), expected(held, topic, separateCopies), topic);
+  assert.deepEqual(copies.toSorted(), expected(held, topic, copyPer), topic);
   const groups = shared.map(({ shareName, filter, size }) => `${shareName}: ${filter}, ${size} members`);
   assert.deepEqual(groups.toSorted(), expectedGroups(held, topic), topic);
 }
 
-function checkHistory(separateCopies: boolean, steps: readonly Step[]): void {
-  const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 20, separateCopies });
+function checkHistory(copyPer: CopyPer, steps: readonly Step[]): void {
+  const router = new Router({ topicCacheEntries: 16, topicLevelsMax: 20, copyPer });
   const clients = Array.from({ length: clientCount }, (_, index) => new TestSubscriber(String(index)));
   const held: Held[] = [];
   const topics = new Set<string>();
   for (const [number, step] of steps.entries()) {
-    const identifier = number + 1;
+    // Identifiers repeat, and 0 is none.
+    const identifier = number % 5;
     if (step.kind === "publish") {
       topics.add(step.topic);
-      checkTopic(router, held, step.topic, separateCopies);
+      checkTopic(router, held, step.topic, copyPer);
     } else if (step.kind === "unsubscribe") {
       const [gone] = held.splice(step.pick % Math.max(1, held.length), 1);
       if (gone !== undefined) router.unsubscribe(gone.subscription);
@@ -120,7 +127,7 @@ function checkHistory(separateCopies: boolean, steps: readonly Step[]): void {
       }
     }
   }
-  for (const topic of topics) checkTopic(router, held, topic, separateCopies);
+  for (const topic of topics) checkTopic(router, held, topic, copyPer);
   assert.equal(router.subscriptionCount, held.length);
 }
 
@@ -130,7 +137,10 @@ const arbitraryHistory = fc
 
 /** Checks that routes, cached or not, equal a naive matcher's result after any sequence of subscription changes. */
 export function run(budget: FuzzBudget): number {
-  return fuzz(fc.property(fc.boolean(), arbitraryHistory, checkHistory), budget);
+  return fuzz(
+    fc.property(fc.constantFrom<CopyPer>("session", "identifier", "subscription"), arbitraryHistory, checkHistory),
+    budget,
+  );
 }
 
 if (import.meta.main) fuzzFromCommandLine("router/route-history", run);

@@ -25,7 +25,7 @@ export interface OpenOptions {
 export class TestBroker {
   readonly clock: ManualClock = new ManualClock();
   readonly statistics: Statistics = new Statistics();
-  readonly router: Router = new Router({ topicCacheEntries: 64, topicLevelsMax: 20, separateCopies: false });
+  readonly router: Router = new Router({ topicCacheEntries: 64, topicLevelsMax: 20, copyPer: "session" });
   readonly retained: MemoryRetainedStore = new MemoryRetainedStore({ messagesMax: 1000, bytesMax: 10_000_000 });
   readonly wheel: TimerWheel = new TimerWheel(100, 0, (error) => {
     throw error;

@@ -121,6 +121,21 @@ statement("5.0", "MQTT-3.3.4-5", "of several copies each has the identifier of i
   );
 });
 
+statement("5.0", "MQTT-3.3.4-5", "by default each identifier gets its own copy, as Node-RED requires", async () => {
+  onlyAkasa("mosquitto sends a copy for each subscription");
+  await using broker = await startTestBroker();
+  const subscriber = await overlapping(broker, [
+    ["a/#", 1, 1],
+    ["a/+", 0, 2],
+    ["a/b", 2, 2],
+    ["+/b", 0],
+    ["a/b/#", 0],
+  ]);
+  const copies = await copiesOf(broker, subscriber, 2);
+  const outlines = copies.map((copy) => `QoS ${copy.qos} for [${identifiers(copy).join()}]`);
+  assert.deepEqual(outlines.toSorted(), ["QoS 0 for []", "QoS 1 for [1]", "QoS 2 for [2]"]);
+});
+
 statement("5.0", "MQTT-3.3.4-5", "however many copies come, none has an identifier that is not its own", async () => {
   await using broker = await startTestBroker();
   const subscriber = await overlapping(broker, [
