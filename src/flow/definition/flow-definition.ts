@@ -69,8 +69,12 @@ export interface FlowDefinition {
   readonly batch: { readonly messages: number; readonly bytes: number; readonly milliseconds: number };
   readonly queue: { readonly messages: number; readonly bytes: number; readonly when_full: "refuse" | "drop_newest" };
   readonly paused: boolean;
-  /** `pause_after` is null if the flow pauses only for dead letters that suggest a configuration error. */
-  readonly dead_letters: { readonly messages: number; readonly pause_after: number | null };
+  readonly dead_letters: {
+    /** Null if no rejected message is dropped. */
+    readonly messages: number | null;
+    /** Null if the flow pauses only for dead letters that suggest a configuration error. */
+    readonly pause_after: number | null;
+  };
   /** Absent: the default, which depends on the V8 heap limit. */
   readonly max_values?: number;
   readonly timeout_seconds: number;

@@ -149,7 +149,13 @@ export const flowSchema: KeySchema = section("A flow.", {
     },
   }),
   dead_letters: section("Messages that a step or the sink rejects.", {
-    messages: { ...positiveInteger, default: 10_000, description: "Maximum number of dead letters." },
+    messages: {
+      ...positiveInteger,
+      type: ["integer", "null"],
+      default: null,
+      description:
+        "Further rejected messages are dropped. null: none are dropped; the flow pauses at the queue's limits.",
+    },
     pause_after: {
       ...positiveInteger,
       type: ["integer", "null"],

@@ -55,6 +55,10 @@ export class DeadLetters {
     return this.#session.queued;
   }
 
+  get bytes(): number {
+    return this.#session.queuedBytes;
+  }
+
   get isFull(): boolean {
     return this.messages >= this.#options.messagesMax;
   }

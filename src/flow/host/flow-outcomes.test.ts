@@ -20,7 +20,7 @@ const defaults: FlowDefinition = {
   batch: { messages: 50, bytes: 1_000_000, milliseconds: 20 },
   queue: { messages: 100_000, bytes: 1e9, when_full: "drop_newest" },
   paused: false,
-  dead_letters: { messages: 10_000, pause_after: null },
+  dead_letters: { messages: null, pause_after: null },
   timeout_seconds: 30,
 };
 
@@ -117,6 +117,20 @@ describe("a flow with dead letters", () => {
     await using setup = new Setup({ batch: { ...defaults.batch, messages: 1000 } }, "payload.typo");
     const { state, dropped } = await setup.publish(5000, reading, three);
     assert.deepEqual([state, dropped], ["paused", 0]);
+  });
+
+  it("drops nothing beyond 10,000 dead letters, and pauses when they reach the limit of its queue", async () => {
+    const limits = { batch: { ...defaults.batch, messages: 1000 }, queue: { ...defaults.queue, messages: 10_200 } };
+    await using setup = new Setup(limits);
+    await setup.publish(10_100, "{}");
+    const { state, deadLetters } = await setup.publish(1, reading, ["bystander"]);
+    assert.deepEqual([state, deadLetters, setup.stored], ["running", 10_100, [21]]);
+    await setup.publish(200, "{}");
+    const full = await setup.publish(1, reading);
+    assert.deepEqual([full.state, full.deadLetters + full.queuedMessages, full.dropped], ["paused", 10_301, 0]);
+    setup.flow.resume();
+    await setup.settled();
+    assert.deepEqual(setup.stored, [21, 21]);
   });
 
   it("pauses after an explicit number of dead letters of any kind", async () => {

@@ -27,7 +27,7 @@ import { decodesSparkplug } from "../steps/decode-step.ts";
 import { propertiesOf } from "../steps/step-message.ts";
 import { addUnparsable, noUnparsable, type UnparsableSample } from "../steps/unparsable.ts";
 import { MessageSkips, type SkipResult } from "./message-skips.ts";
-import { PausePolicy } from "./pause-policy.ts";
+import { isOutOfRoom, PausePolicy } from "./pause-policy.ts";
 import { passFlow } from "../sinks/hops.ts";
 import { overlapOf } from "../sinks/mod.ts";
 import type { WaitingFlow } from "./deadlock.ts";
@@ -199,7 +199,7 @@ export class Flow implements WaitingFlow {
     const { openClient } = dependencies;
     this.#writesMax = overlapOf(definition.connection.system, definition.target)?.batchesMax ?? 1;
     const windowBatches = this.#writesMax + 1 + readAheadMax;
-    this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages, openClient });
+    this.#deadLetters = new DeadLetters({ flow: name, messagesMax: deadLetters.messages ?? Infinity, openClient });
     this.#client = openClient({
       clientId: `$flow/${name}`,
       refusesWhenFull: queue.when_full === "refuse",
@@ -587,6 +587,9 @@ export class Flow implements WaitingFlow {
       logger.error("flow dead-letter queue is full; dropping rejected messages", { flow, reason: summary });
     }
     this.#isDropping = dropped > 0;
+    if (stored === 0 || this.#isPaused || !isOutOfRoom(this.definition, this.#deadLetters)) return;
+    this.pause("too many dead letters; retry or delete them, and resume the flow");
+    logger.error("flow paused: its dead letters have reached the limits of its queue", { flow, reason: summary });
   }
 
   /** Returns false if the dead-letter queue had no room for the message, or for one of its parts. */

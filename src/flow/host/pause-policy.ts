@@ -1,5 +1,6 @@
 // Decides when dead letters pause a flow. A pause keeps messages in the queue while the flow is misconfigured, but it
-// stops the flow for all devices, so the bad messages of one device or one tenant must not cause it.
+// stops the flow for all devices, so the bad messages of one device or one tenant cause it only when the
+// alternative is to drop data.
 import { qualified, tenantOf } from "../../protocol/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import type { FlowDefinition } from "../definition/flow-definition.ts";
@@ -14,8 +15,20 @@ const suspiciousDevices = 3;
 /** A client that publishes on this many topics is a gateway for several devices. */
 const gatewayTopics = 20;
 
-/** A flow that has written nothing pauses after this many dead letters of any kind: half the default capacity. */
+/** A flow that has written nothing pauses after this many dead letters of any kind. */
 const unprovenLetters = 5000;
+
+/** A flow with a small queue still has room for this many dead letters. */
+const keptLettersMin = 10_000;
+
+/** Returns true if a flow that drops no rejected message must pause, so that its dead letters stay bounded. */
+export function isOutOfRoom(
+  { queue, dead_letters: deadLetters }: Pick<FlowDefinition, "queue" | "dead_letters">,
+  { messages, bytes }: { readonly messages: number; readonly bytes: number },
+): boolean {
+  if (deadLetters.messages !== null || messages < keptLettersMin) return false;
+  return messages >= queue.messages || bytes >= queue.bytes;
+}
 
 /** Counts dead letters up to {@link suspiciousLetters}, and limits the share of each origin. */
 class Tally {
