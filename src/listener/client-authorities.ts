@@ -1,9 +1,9 @@
-// Checks the certificates of connected clients against reloaded CAs and CRLs. OpenSSL checks only during a handshake.
+// Checks client certificates after their handshake, and again when the CAs or CRLs are reloaded.
 
 import type { X509Certificate } from "node:crypto";
-import type { LeafRevocations } from "./leaf-revocations.ts";
-import { issuerOf, subjectOf } from "./revocation-lists.ts";
-import type { CertificateCredential } from "./tls-credential.ts";
+import type { RevocationLists } from "./revocation-lists.ts";
+import type { ListedCertificate } from "./tls-credential.ts";
+import { serialOf } from "./x509-fields.ts";
 
 type Path = readonly X509Certificate[];
 
@@ -11,82 +11,88 @@ type Path = readonly X509Certificate[];
 const pathLengthMax = 10;
 const learnedPathsMax = 1000;
 
-/** The CAs of `ca_file` with the CRLs of `crl_file`. */
+/** The CAs of `ca_file` with the CRLs of `crl_file`. Times are in milliseconds since 1970. */
 export class ClientAuthorities {
-  /** By encoded subject. */
-  readonly #trusted: ReadonlyMap<string, Path>;
-  readonly #lists: LeafRevocations | null;
+  readonly #trusted: Path;
+  readonly #lists: RevocationLists | null;
   readonly #checksChain: boolean;
-  /** The paths of earlier handshakes, by the subject of their first CA. A resumed TLS session has no chain. */
+  /** The paths of earlier handshakes, by the name of their first CA. A resumed TLS session has no chain. */
   readonly #paths = new Map<string, readonly Path[]>();
   #pathCount = 0;
-  readonly #problems = new WeakMap<Path, string | null>();
+  readonly #trustedPaths = new WeakMap<Path, boolean>();
 
-  /** @param options `checksChain`: the CRLs also apply to intermediate CAs */
-  constructor(trusted: Path, lists: LeafRevocations | null, options: { readonly checksChain: boolean }) {
-    this.#trusted = Map.groupBy(trusted, nameOf);
+  /** @param options `checksChain`: the CRLs also apply to intermediate CAs, and OpenSSL has them in the handshake */
+  constructor(trusted: Path, lists: RevocationLists | null, options: { readonly checksChain: boolean }) {
+    this.#trusted = trusted;
     this.#lists = lists;
     this.#checksChain = options.checksChain;
   }
 
   /**
-   * Returns the CAs above a verified certificate, its issuer first.
+   * Returns what later checks need of a verified certificate.
    * @param sent returns the other certificates of the handshake
    */
-  pathOf(leaf: X509Certificate, sent: () => Path): Path {
-    const issuer = issuerNameOf(leaf);
-    const earlier = this.#paths.get(issuer) ?? [];
-    const known = earlier.find(([first]) => first !== undefined && hasIssued(first, leaf));
+  describe(leaf: X509Certificate, sent: () => Path): ListedCertificate {
+    const authorities = this.#pathOf(leaf, sent);
+    return { serial: serialOf(leaf), authorities, orphan: authorities.length === 0 ? leaf : null };
+  }
+
+  /** Returns why a certificate that has passed the handshake is refused, or null. */
+  refusalOf(leaf: X509Certificate, sent: () => Path, now: number): string | null {
+    if (this.#lists === null) return null;
+    const listed = this.describe(leaf, sent);
+    if (this.#revocationOf(listed, now) !== null) return "CERT_REVOKED";
+    return this.#checksChain ? null : this.#lists.coverageProblemOf(leaf, listed.authorities[0], now);
+  }
+
+  /** Returns why an accepted certificate is now revoked, or null. A missing or expired CRL revokes nothing. */
+  problemOf(listed: ListedCertificate, now: number): string | null {
+    const isTrusted = this.#trustedPaths.get(listed.authorities) ?? this.#isTrusted(listed.authorities);
+    this.#trustedPaths.set(listed.authorities, isTrusted);
+    return isTrusted ? this.#revocationOf(listed, now) : "the certificate's CA is no longer trusted";
+  }
+
+  #revocationOf({ serial, authorities, orphan }: ListedCertificate, now: number): string | null {
+    const lists = this.#lists;
+    if (lists === null) return null;
+    const [signer] = authorities;
+    if (signer === undefined ? orphan !== null && lists.mayRevoke(serial, orphan) : lists.revokes(serial, signer, now))
+      return "the certificate is revoked";
+    const isRevoked = (authority: X509Certificate, index: number): boolean =>
+      lists.revokes(serialOf(authority), authorities[index + 1] ?? authority, now);
+    return this.#checksChain && authorities.some(isRevoked) ? "the certificate's CA is revoked" : null;
+  }
+
+  /** A CA that is renewed with the same name and key still counts, and so does a new CA that has cross-signed it. */
+  #isTrusted(path: Path): boolean {
+    const root = path.at(-1);
+    if (root === undefined || path.some((authority) => issuerOf(authority, this.#trusted) !== undefined)) return true;
+    return this.#trusted.some(({ subject, publicKey }) => subject === root.subject && publicKey.equals(root.publicKey));
+  }
+
+  #pathOf(leaf: X509Certificate, sent: () => Path): Path {
+    const earlier = this.#paths.get(leaf.issuer) ?? [];
+    const known = earlier.find((path) => issuerOf(leaf, path.slice(0, 1)) !== undefined);
     if (known !== undefined) return known;
-    const others = sent().slice(0, pathLengthMax);
+    const candidates = this.#withSigned(sent().slice(0, pathLengthMax));
     const path: X509Certificate[] = [];
-    for (let next = this.#issuerOf(leaf, others); next !== undefined; next = this.#issuerOf(next, others)) {
+    for (let next = issuerOf(leaf, candidates); next !== undefined; next = issuerOf(next, candidates)) {
       if (path.includes(next) || path.push(next) === pathLengthMax) break;
     }
-    if (path.length > 0 && this.#pathCount++ < learnedPathsMax) this.#paths.set(issuer, [...earlier, path]);
+    if (path.length > 0 && this.#pathCount++ < learnedPathsMax) this.#paths.set(leaf.issuer, [...earlier, path]);
     return path;
   }
 
-  /**
-   * Returns why an accepted certificate is now revoked, or null. A missing or expired CRL revokes nothing.
-   * @param now milliseconds since 1970
-   */
-  problemOf({ issuer, serial, authorities }: CertificateCredential, now: number): string | null {
-    if (this.#lists?.revokes({ issuer, serial }, authorities[0], now) === true) return "the certificate is revoked";
-    if (!this.#problems.has(authorities)) this.#problems.set(authorities, this.#problemOfPath(authorities, now));
-    return this.#problems.get(authorities) ?? null;
-  }
-
-  #problemOfPath(path: Path, now: number): string | null {
-    const root = path.at(-1);
-    if (root === undefined) return null;
-    // A CA that is renewed with the same name and key still counts, and so does a new CA that has cross-signed it.
-    if (path.every((authority) => this.#issuerOf(authority, []) === undefined)) {
-      const isKept = this.#trusted.get(nameOf(root))?.some(({ publicKey }) => publicKey.equals(root.publicKey));
-      if (isKept !== true) return "the certificate's CA is no longer trusted";
+  /** The trusted CAs, and the sent CAs that descend from them. Other clients will share the path. */
+  #withSigned(sent: Path): Path {
+    const all = new Set(this.#trusted);
+    for (const authority of all) {
+      for (const one of sent) if (one.ca && !all.has(one) && issuerOf(one, [authority]) !== undefined) all.add(one);
     }
-    const isRevoked = (authority: X509Certificate, index: number): boolean => {
-      const listed = { issuer: issuerNameOf(authority), serial: issuerOf(authority).serial };
-      return this.#lists?.revokes(listed, path[index + 1], now) === true;
-    };
-    return this.#checksChain && path.some(isRevoked) ? "the certificate's CA is revoked" : null;
-  }
-
-  #issuerOf(certificate: X509Certificate, others: Path): X509Certificate | undefined {
-    const trusted = this.#trusted.get(issuerNameOf(certificate)) ?? [];
-    return [...trusted, ...others].find((authority) => hasIssued(authority, certificate));
+    return [...all];
   }
 }
 
-function hasIssued(authority: X509Certificate, certificate: X509Certificate): boolean {
-  return certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
-}
-
-function nameOf(authority: X509Certificate): string {
-  return subjectOf(authority)?.toString("latin1") ?? "";
-}
-
-/** The encoded name of a certificate's CA, as in {@link CertificateCredential.issuer}. */
-export function issuerNameOf(certificate: X509Certificate): string {
-  return issuerOf(certificate).name?.toString("latin1") ?? "";
+function issuerOf(certificate: X509Certificate, candidates: Path): X509Certificate | undefined {
+  return candidates.find((authority) => certificate.checkIssued(authority) && certificate.verify(authority.publicKey));
 }

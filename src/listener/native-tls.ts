@@ -84,7 +84,8 @@ export class NativeTls {
     const { clients, clock, next } = this.#options;
     const { version, serverName, certificate, chain = [] } = channel.describe();
     const parsed = certificate === null ? null : new X509Certificate(certificate);
-    const problem = parsed && this.#material.revocationProblemOf(parsed, clock.wallTime());
+    const sent = (): X509Certificate[] => chain.map((der) => new X509Certificate(der));
+    const problem = parsed && this.#material.revocationProblemOf(parsed, clock.wallTime(), sent);
     if (problem !== null) {
       handshake.refuse("certificate", problem);
       channel.destroy();
@@ -95,7 +96,7 @@ export class NativeTls {
     const { peer } = carrier;
     // The client's TLS details from the proxy take precedence over those of the proxy's own connection.
     const described = peer.tls === null ? { ...peer, tls: { version, serverName }, ...proven } : peer;
-    const credential = parsed && material.credentialOf(parsed, () => chain.map((der) => new X509Certificate(der)));
+    const credential = parsed && material.credentialOf(parsed, sent);
     channel.setPeer(withTlsCredential(described, credential));
     const owner = next(channel, handshake);
     if (owner === null) channel.destroy();

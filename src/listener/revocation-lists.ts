@@ -1,173 +1,152 @@
-import type { X509Certificate } from "node:crypto";
-import type { Steps } from "../base/mod.ts";
+// Applies CRLs where a handshake cannot: to connected clients, and for `crl_check: leaf`, which node:tls lacks.
+// Both directions fail closed. Any list that may be from a certificate's CA can revoke it, but only a list that is
+// verified, fully understood and covers the certificate can accept it. The tests compare with `openssl verify`.
+
+import { verify, type X509Certificate } from "node:crypto";
+import { AkasaError, type Steps } from "../base/mod.ts";
 import { readCertificate } from "./certificate.ts";
+import {
+  type CertificateFields,
+  certificateFieldsOf,
+  decodeRevocationList,
+  type RevocationList,
+} from "./x509-fields.ts";
 
-/** DER tags (X.690 section 8.1.2). */
-const Tag = { integer: 0x02, sequence: 0x30, extensions: 0xa0, utcTime: 0x17, generalizedTime: 0x18 } as const;
-
-/** A CA for client certificates, with the expiry of its certificate revocation lists (CRLs). */
+/** A CA for client certificates, with the state of its certificate revocation lists (CRLs). */
 export interface ListedAuthority {
   readonly name: string;
   /** Expiry of the CA's latest CRL, in milliseconds since 1970; null if it has no CRL. */
   readonly listedUntil: number | null;
+  /** Why none of the CA's CRLs can accept a certificate, or null. */
+  readonly unusable: string | null;
 }
 
-/**
- * Matches PEM CRLs to their CAs. OpenSSL requires a valid CRL for every CA up to the root, and otherwise rejects all
- * certificates under that CA.
- */
-export function listedAuthorities(
-  authorities: readonly X509Certificate[],
-  lists: readonly string[],
-): readonly ListedAuthority[] {
-  const read = lists.map(readList);
-  return authorities.map((authority) => {
-    const subject = subjectOf(authority);
-    const own = read.filter((list) => subject !== undefined && list?.issuer?.equals(subject) === true);
-    return {
-      name: readCertificate(authority).subject ?? "(no name)",
-      listedUntil: own.length === 0 ? null : Math.max(...own.map((list) => list?.expiresAt ?? 0)),
-    };
-  });
+/** A list that has the name of a CA. */
+interface CheckedList extends RevocationList {
+  readonly hasWrongSignature: boolean;
 }
 
-/** The encoded subject. RFC 5280 section 4.1.2.6: a CA's name has the same encoding in its CRLs and certificates. */
-export function subjectOf({ raw }: X509Certificate): Buffer | undefined {
-  return sequencesIn(raw, signedParts(raw))[3];
-}
+/** The CRLs of a listener. Times are in milliseconds since 1970. */
+export class RevocationLists {
+  readonly #lists: readonly RevocationList[];
+  readonly #trusted: readonly X509Certificate[];
+  readonly #fields = new WeakMap<X509Certificate, CertificateFields | null>();
+  readonly #byAuthority = new WeakMap<X509Certificate, readonly CheckedList[]>();
 
-/** The encoded name of a certificate's CA, and the serial number as in {@link RevocationEntries.serials}. */
-export function issuerOf({ raw }: X509Certificate): { readonly name: Buffer | undefined; readonly serial: string } {
-  const parts = signedParts(raw);
-  const serial = parts.find(({ tag }) => tag === Tag.integer);
-  return { name: sequencesIn(raw, parts)[1], serial: serial === undefined ? "" : serialOf(raw, serial) };
-}
+  private constructor(lists: readonly RevocationList[], trusted: readonly X509Certificate[]) {
+    this.#lists = lists;
+    this.#trusted = trusted;
+  }
 
-/** The content of a CRL. Times are in milliseconds since 1970. */
-export interface RevocationEntries {
-  /** The encoded name of the issuing CA. */
-  readonly issuer: Buffer;
-  readonly issuedAt: number;
-  readonly expiresAt: number;
-  /** The serial numbers of the revoked certificates, in hexadecimal. */
-  readonly serials: ReadonlySet<string>;
-  /** True if the list has only the changes since another list (RFC 5280 section 5.2.4). */
-  readonly isDelta: boolean;
-  /** The bytes that `signature` covers. */
-  readonly signed: Buffer;
-  readonly signature: Buffer;
-}
-
-/** The encoded identifier 2.5.29.27 of the extension Delta CRL Indicator. */
-const deltaIndicator = Buffer.from("0603551d1b", "hex");
-
-const entriesPerStep = 1000;
-
-/** Reads a PEM CRL in steps, because it can be large. Returns null if it is corrupt. */
-export function* readEntries(pem: string): Steps<RevocationEntries | null> {
-  const { issuer, expiresAt = 0 } = readList(pem) ?? {};
-  const der = derOf(pem);
-  try {
-    const [signed, , signature] = partsIn(der, partAt(der, 0));
-    if (issuer === undefined || signed === undefined || signature?.end !== der.length) return null;
-    const parts = [...partsIn(der, signed)];
-    const issued = parts.find(isTime);
-    if (issued === undefined) return null;
-    const [, , entries] = parts.filter(({ tag }) => tag === Tag.sequence);
-    const serials = new Set<string>();
-    for (const entry of entries === undefined ? [] : partsIn(der, entries)) {
-      serials.add(serialOf(der, partAt(der, entry.start)));
-      if (serials.size % entriesPerStep === 0) yield;
+  /** @throws AkasaError `file_malformed` */
+  static *read(file: string, pems: readonly string[], trusted: readonly X509Certificate[]): Steps<RevocationLists> {
+    const decoded: RevocationList[] = [];
+    try {
+      for (const pem of pems) decoded.push(yield* decodeRevocationList(pem));
+    } catch (cause) {
+      throw new AkasaError("file_malformed", `${file}: a CRL in it cannot be read`, { cause });
     }
-    const extensions = parts.find(({ tag }) => tag === Tag.extensions);
-    return {
-      issuer,
-      issuedAt: timeOf(der, issued),
-      expiresAt,
-      serials,
-      isDelta: extensions !== undefined && der.subarray(extensions.start, extensions.end).includes(deltaIndicator),
-      signed: der.subarray(signed.at, signed.end),
-      // A bit string begins with the number of unused bits.
-      signature: der.subarray(signature.start + 1),
-    };
-  } catch {
-    // The CRL is truncated.
-    return null;
+    if (decoded.every(({ isDelta }) => isDelta))
+      throw new AkasaError("file_malformed", `${file}: has only delta CRLs; add the complete CRL`);
+    const lists = new RevocationLists(decoded, trusted);
+    for (const authority of trusted) {
+      yield;
+      lists.#listsOf(authority);
+    }
+    return lists;
+  }
+
+  /** The lists for a handshake, as PEM. OpenSSL can mistake a delta CRL for a complete list. */
+  get complete(): string[] {
+    return this.#lists.filter(({ isDelta }) => !isDelta).map(({ pem }) => pem);
+  }
+
+  /** True if a list is from a CA that only the clients send. */
+  get needsSentChain(): boolean {
+    const known = this.#trusted.flatMap((authority) => this.#listsOf(authority));
+    return this.#lists.some(({ pem }) => !known.some((list) => list.pem === pem && !list.hasWrongSignature));
+  }
+
+  get authorities(): ListedAuthority[] {
+    return this.#trusted.map((authority) => {
+      const own = this.#listsOf(authority);
+      return {
+        name: readCertificate(authority).subject ?? "(no name)",
+        listedUntil: own.length === 0 ? null : Math.max(...own.map(({ expiresAt }) => expiresAt)),
+        unusable: own.some(({ unsupported }) => unsupported === null) ? null : (own[0]?.unsupported ?? null),
+      };
+    });
+  }
+
+  /** Returns why no list can accept a certificate that `authority` has signed, or null. */
+  coverageProblemOf(certificate: X509Certificate, authority: X509Certificate | undefined, now: number): string | null {
+    const own = authority === undefined ? [] : this.#listsOf(authority).filter(({ isDelta }) => !isDelta);
+    if (own.length === 0) return "UNABLE_TO_GET_CRL";
+    const covering = own.filter((list) => this.#covers(list, certificate));
+    if (covering.length === 0) return "DIFFERENT_CRL_SCOPE";
+    const issued = covering.filter(({ issuedAt }) => issuedAt <= now);
+    const current = latestOf(issued.filter(({ expiresAt }) => expiresAt >= now));
+    if (current.length === 0) return issued.length === 0 ? "CRL_NOT_YET_VALID" : "CRL_HAS_EXPIRED";
+    return current.some(({ unsupported }) => unsupported === null) ? null : `unusable CRL: ${current[0]?.unsupported}`;
+  }
+
+  /** True if a list of the CA names the serial number, and no usable later list has replaced that list. */
+  revokes(serial: string, authority: X509Certificate, now: number): boolean {
+    const own = this.#listsOf(authority).filter(({ hasWrongSignature }) => !hasWrongSignature);
+    const usable = own.filter((list) => list.unsupported === null && list.issuedAt <= now && list.expiresAt >= now);
+    const isReplaced = ({ scope, issuedAt, expiresAt }: RevocationList): boolean =>
+      usable.some((other) => other.issuedAt > issuedAt && (other.scope === scope || expiresAt < now));
+    return own.some((list) => list.serials.has(serial) && !isReplaced(list));
+  }
+
+  /** Like {@link revokes}, for a certificate whose CA is unknown. Every list with the name of its issuer counts. */
+  mayRevoke(serial: string, certificate: X509Certificate): boolean {
+    return this.#lists.some(
+      ({ serials, issuer }) => serials.has(serial) && issuer === (this.#fieldsOf(certificate)?.issuer ?? issuer),
+    );
+  }
+
+  #covers({ covers, distributionPoints: points }: RevocationList, certificate: X509Certificate): boolean {
+    if (covers === (certificate.ca ? "users" : "authorities")) return false;
+    return points?.some((point) => this.#fieldsOf(certificate)?.distributionPoints.includes(point) === true) ?? true;
+  }
+
+  #listsOf(authority: X509Certificate): readonly CheckedList[] {
+    const lists = this.#byAuthority.get(authority) ?? this.#lists.flatMap((list) => this.#check(list, authority) ?? []);
+    this.#byAuthority.set(authority, lists);
+    return lists;
+  }
+
+  /** Returns null for the list of another CA, which may have the same name. */
+  #check(list: RevocationList, authority: X509Certificate): CheckedList | null {
+    const fields = this.#fieldsOf(authority);
+    if (fields !== null && fields.subject !== list.issuer) return null;
+    const isSigned = hasSigned(authority, list);
+    const namesOtherKey = list.issuerKeyId !== null && list.issuerKeyId !== (fields?.keyId ?? list.issuerKeyId);
+    const isOfNamesake = (other: X509Certificate): boolean =>
+      other.subject === authority.subject && hasSigned(other, list);
+    if (!isSigned && (namesOtherKey || this.#trusted.some(isOfNamesake))) return null;
+    const ofUsage = fields?.maySignLists === true ? null : "its CA may not sign CRLs";
+    const unsupported = list.unsupported ?? (isSigned && !namesOtherKey ? ofUsage : "signed with another key");
+    return { ...list, unsupported, hasWrongSignature: !isSigned && list.signature.algorithm !== null };
+  }
+
+  #fieldsOf(certificate: X509Certificate): CertificateFields | null {
+    if (!this.#fields.has(certificate)) this.#fields.set(certificate, certificateFieldsOf(certificate));
+    return this.#fields.get(certificate) ?? null;
   }
 }
 
-function serialOf(der: Buffer, { start, end }: Part): string {
-  return der.toString("hex", start, end);
+/** The latest lists of each scope. */
+function latestOf(lists: readonly CheckedList[]): CheckedList[] {
+  return lists.filter((list) => !lists.some(({ scope, issuedAt }) => scope === list.scope && issuedAt > list.issuedAt));
 }
 
-function isTime({ tag }: Part): boolean {
-  return tag === Tag.utcTime || tag === Tag.generalizedTime;
-}
-
-function derOf(pem: string): Buffer {
-  return Buffer.from(pem.replaceAll(/-----[^-]+-----/g, ""), "base64");
-}
-
-interface RevocationList {
-  /** The encoded name of the issuing CA. */
-  readonly issuer: Buffer | undefined;
-  readonly expiresAt: number;
-}
-
-/** Returns null for a corrupt CRL, which OpenSSL reports later. */
-function readList(pem: string): RevocationList | null {
-  const der = derOf(pem);
+function hasSigned(authority: X509Certificate, { signature: { algorithm, data, value } }: RevocationList): boolean {
   try {
-    const parts = signedParts(der);
-    // RFC 5280 section 5.1: thisUpdate and the optional nextUpdate.
-    const [, next] = parts.filter(isTime);
-    return {
-      issuer: sequencesIn(der, parts)[1],
-      expiresAt: next === undefined ? Number.POSITIVE_INFINITY : timeOf(der, next),
-    };
+    return algorithm !== null && verify(algorithm.hash, data, { ...algorithm, key: authority.publicKey }, value);
   } catch {
-    // The CRL is truncated.
-    return null;
+    // The key does not suit the algorithm.
+    return false;
   }
-}
-
-/** A DER element: its offset, the offset of its content, and its end. */
-interface Part {
-  readonly tag: number;
-  readonly at: number;
-  readonly start: number;
-  readonly end: number;
-}
-
-/** Returns the fields of the signed part of a certificate or CRL (RFC 5280 sections 4.1 and 5.1). */
-function signedParts(der: Buffer): readonly Part[] {
-  return [...partsIn(der, partAt(der, partAt(der, 0).start))];
-}
-
-function* partsIn(der: Buffer, { start, end }: Part): Generator<Part> {
-  for (let at = start; at < end;) {
-    const part = partAt(der, at);
-    yield part;
-    at = part.end;
-  }
-}
-
-function sequencesIn(der: Buffer, parts: readonly Part[]): readonly Buffer[] {
-  return parts.filter(({ tag }) => tag === Tag.sequence).map(({ at, end }) => der.subarray(at, end));
-}
-
-/** X.690 section 8.1.3. */
-function partAt(der: Buffer, at: number): Part {
-  const tag = der.readUInt8(at);
-  const length = der.readUInt8(at + 1);
-  if (length < 0x80) return { tag, at, start: at + 2, end: at + 2 + length };
-  const start = at + 2 + (length & 0x7f);
-  return { tag, at, start, end: start + der.readUIntBE(at + 2, length & 0x7f) };
-}
-
-/** `YYMMDDHHMMSSZ` until 2049, then `YYYYMMDDHHMMSSZ` (RFC 5280 section 5.1.2.4), in milliseconds since 1970. */
-function timeOf(der: Buffer, { tag, start, end }: Part): number {
-  const text = der.toString("latin1", start, end);
-  const century = tag === Tag.generalizedTime ? "" : Number(text.slice(0, 2)) < 50 ? "20" : "19";
-  return Date.parse(`${century}${text}`.replace(/^(....)(..)(..)(..)(..)/, "$1-$2-$3T$4:$5:"));
 }

@@ -5,17 +5,17 @@ import type { Peer, PeerTls } from "../base/mod.ts";
 
 /** A certificate, as a CRL names it. */
 export interface ListedCertificate {
-  /** The encoded name of the issuing CA, in Latin-1. */
-  readonly issuer: string;
-  /** In hexadecimal. */
+  /** See `serialOf`. */
   readonly serial: string;
+  /** The known CAs above the certificate, its issuer first. Clients of one CA share the array. */
+  readonly authorities: readonly X509Certificate[];
+  /** The certificate itself, if no CA is known because its session was resumed. */
+  readonly orphan: X509Certificate | null;
 }
 
 /** A client certificate that has passed a handshake. */
 export interface CertificateCredential extends ListedCertificate {
   readonly kind: "certificate";
-  /** The known CAs above the certificate, its issuer first. Clients of one CA share the array. */
-  readonly authorities: readonly X509Certificate[];
   /** The digest of the TLS files that accepted the certificate. */
   readonly acceptedBy: string;
 }

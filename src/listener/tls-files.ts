@@ -1,9 +1,8 @@
 import { createHash, createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { readPemFile, type Steps, AkasaError } from "../base/mod.ts";
 import { ClientAuthorities } from "./client-authorities.ts";
-import { LeafRevocations } from "./leaf-revocations.ts";
 import { type PreSharedKeys, parsePskText, readPskText } from "./psk-file.ts";
-import { type ListedAuthority, listedAuthorities } from "./revocation-lists.ts";
+import { type ListedAuthority, RevocationLists } from "./revocation-lists.ts";
 
 /** The files of a TLS listener. */
 export interface TlsFiles {
@@ -37,10 +36,10 @@ export interface LoadedCertificate {
 export interface LoadedTlsFiles {
   readonly certificates: readonly LoadedCertificate[];
   readonly authorities: readonly string[];
-  /** The CRLs for OpenSSL; empty if there are `leafRevocations`. */
+  /** The CRLs for OpenSSL; empty if they apply only to a client's own certificate. */
   readonly revocations: readonly string[];
-  /** Null unless the CRLs apply only to a client's own certificate. */
-  readonly leafRevocations: LeafRevocations | null;
+  /** True if a client's CRL can be verified only with a CA that the client sends, and OpenSSL does not do it. */
+  readonly needsSentChain: boolean;
   /** Checks the certificates of connected clients. */
   readonly clientAuthorities: ClientAuthorities;
   /** The CAs that need CRLs; empty if no CRL file is configured. */
@@ -90,8 +89,8 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   yield;
   const revocations = crlFile === null ? [] : blocksOf(read(crlFile), "X509 CRL", crlFile);
   const isLeafOnly = crlFile !== null && crlCheck === "leaf";
-  const lists = crlFile === null ? null : yield* LeafRevocations.read(crlFile, revocations, trusted);
-  const listed = crlFile === null ? [] : listedAuthorities(trusted, revocations);
+  const lists = crlFile === null ? null : yield* RevocationLists.read(crlFile, revocations, trusted);
+  const listed = lists?.authorities ?? [];
   const tenantIssuers: [string, X509Certificate][] = [];
   for (const [tenant, file] of Object.entries(files.tenantIssuers ?? {})) {
     yield;
@@ -102,8 +101,8 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   return {
     certificates: loaded,
     authorities,
-    revocations: isLeafOnly ? [] : revocations,
-    leafRevocations: isLeafOnly ? lists : null,
+    revocations: isLeafOnly ? [] : (lists?.complete ?? []),
+    needsSentChain: isLeafOnly && lists?.needsSentChain === true,
     clientAuthorities: new ClientAuthorities(trusted, lists, { checksChain: !isLeafOnly }),
     // A CA that signs only other CAs needs no CRL then.
     listedAuthorities: isLeafOnly ? listed.filter(({ listedUntil }) => listedUntil !== null) : listed,

@@ -2,8 +2,6 @@ import { constants, hkdfSync, type X509Certificate } from "node:crypto";
 import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
 import { finishInSlices, finishNow, noUsersLine, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
-import { issuerNameOf } from "./client-authorities.ts";
-import { issuerOf } from "./revocation-lists.ts";
 import { type CertificateCredential, digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
 import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFiles } from "./tls-files.ts";
 
@@ -67,8 +65,10 @@ export class TlsMaterial {
   static *#load(settings: TlsSettings): Steps<TlsMaterial> {
     const { files } = settings;
     const loaded = yield* loadTlsFiles(files);
+    // A resumed session has no chain, so only the thread that has seen the chain may resume it.
+    const effective = loaded.needsSentChain ? { ...settings, ticketSecret: null } : settings;
     try {
-      return new TlsMaterial(loaded, settings, yield* contextsOf(loaded, settings));
+      return new TlsMaterial(loaded, effective, yield* contextsOf(loaded, effective));
     } catch (cause) {
       const names = files.pskFile ?? files.certificates.map(({ certFile }) => certFile).join(", ");
       const what = (settings.ciphers ?? null) === null ? "files" : "files or the ciphers";
@@ -112,9 +112,10 @@ export class TlsMaterial {
   /**
    * Returns why a client certificate that has passed the handshake is refused, or null.
    * @param now milliseconds since 1970
+   * @param sent returns the other certificates of the handshake
    */
-  revocationProblemOf(certificate: X509Certificate, now: number): string | null {
-    return this.#loaded.leafRevocations?.problemOf(certificate, now) ?? null;
+  revocationProblemOf(leaf: X509Certificate, now: number, sent: () => readonly X509Certificate[]): string | null {
+    return this.#loaded.clientAuthorities.refusalOf(leaf, sent, now);
   }
 
   /**
@@ -122,9 +123,7 @@ export class TlsMaterial {
    * @param sent returns the other certificates of the handshake
    */
   credentialOf(leaf: X509Certificate, sent: () => readonly X509Certificate[]): TlsCredential {
-    const authorities = this.#loaded.clientAuthorities.pathOf(leaf, sent);
-    const { serial } = issuerOf(leaf);
-    return { kind: "certificate", issuer: issuerNameOf(leaf), serial, authorities, acceptedBy: this.digest };
+    return { kind: "certificate", ...this.#loaded.clientAuthorities.describe(leaf, sent), acceptedBy: this.digest };
   }
 
   /**

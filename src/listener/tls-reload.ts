@@ -136,6 +136,8 @@ export function warnAboutTlsFiles(
     "CRLs in crl_file have expired",
     all.filter(({ listedUntil }) => listedUntil !== null && listedUntil < now),
   );
+  for (const { name: authority, unusable: reason } of all.filter((one) => one.unusable !== null).slice(0, namedMax))
+    logger.warn("crl_file has no usable CRL for a CA", { listener: name, authority, reason });
   if (material.mayBeTruncated) {
     logger.warn("psk_file has no keys; refusing new clients and keeping connected clients", { listener: name });
   }

@@ -127,7 +127,9 @@ export class TlsStage {
       connection.handshake.refuse("certificate", String(socket.authorizationError));
       return;
     }
-    const problem = certificate && this.#material.revocationProblemOf(certificate, this.#clock.wallTime());
+    const problem =
+      certificate &&
+      this.#material.revocationProblemOf(certificate, this.#clock.wallTime(), () => sentWith(certificate));
     if (typeof problem === "string") {
       connection.handshake.refuse("certificate", problem);
       return;
