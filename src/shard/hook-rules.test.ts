@@ -155,16 +155,34 @@ describe("akasa:rule", () => {
     const warn = (_line: string, fields?: object): void => void problems.push(fields);
     const options = { name: "all", refuse_unless: "payload.a.all(x, !(x in payload.b))" };
     const played = await brokerWith(t, options, { ...silentLogger, warn });
-    const listsOf = (count: number): string => JSON.stringify({ a: Array(count).fill(1), b: [2] });
-    let milliseconds = 0;
-    played.broker.clock.now = () => ++milliseconds;
+    const listsOf = (count: number): string => JSON.stringify({ a: Array(count).fill(1), b: Array(count).fill(2) });
     assert.equal((await sent(played, "t", listsOf(1000))).ack.reasonCode, ReasonCode.success);
     assert.equal((await sent(played, "t", listsOf(20_000))).ack.reasonCode, ReasonCode.implementationSpecificError);
-    const problem = "expression evaluation took longer than 250 ms";
+    const problem = "the expression needs more than 5242880 steps; simplify it or, in a rule, raise max_text_bytes";
     assert.deepEqual(problems, [{ rule: "all", problem, restrictedDetail: problem }]);
-    // Each 16th time that the payload is read, the clock is looked at; nothing is read any more once it is too late.
-    assert.ok(milliseconds < 400, `${milliseconds} looks`);
   });
+
+  for (const [options, remaining] of [
+    [{ refuse_unless: "payload.celsius > -50 && payload.celsius < 500" }, 0],
+    [{ decode: "json", drop_unless: "has(payload.celsius)" }, 0],
+    [{ set: { checked: true }, topic: "'out/' + topic" }, 0],
+    [{ refuse_unless: "payload.celsius < 500 && clientId == 'p'" }, 1],
+    [{ refuse_unless: "size > 0 && payload.celsius < 500" }, 1],
+  ] as const) {
+    it(`${remaining === 0 ? "allows" : "refuses"} clearing a retained message: ${JSON.stringify(options)}`, async (t) => {
+      const played = await brokerWith(t, options);
+      const { broker, publisher } = played;
+      assert.deepEqual((await sent(played, "a", "")).got, []);
+      publisher.publish("a", '{"celsius":20}', { retain: true });
+      await broker.settled();
+      const other = broker.stream();
+      other.connect("other");
+      other.publish("a", "", { qos: 1, retain: true });
+      other.subscribe("#");
+      await broker.settled();
+      assert.equal(other.take().filter(({ type }) => type === "publish").length, remaining);
+    });
+  }
 
   it("is loaded from a configuration", async () => {
     const options = { filter: "a", refuse_unless: "payload.x > 1" };

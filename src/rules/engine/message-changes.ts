@@ -4,6 +4,7 @@ import { payloadOf, plainValue } from "../expressions/plain-value.ts";
 import { setMembers } from "../expressions/set-members.ts";
 import { HookMessage, type Message } from "../../hooks/mod.ts";
 import type { CompiledRule, ExpressionMap } from "./compile-rule.ts";
+import { isClearing } from "./expression-failure.ts";
 
 /** Borrowed bytes, which are valid only until their owner runs again. */
 export interface LentBytes {
@@ -24,10 +25,12 @@ export interface Changes {
 /** Evaluates a rule's changes for a message. @throws Error if an expression fails */
 export function changesOf(rule: CompiledRule, names: MessageNames, message: Message): Changes {
   const changes: Changes = {};
-  if (rule.select !== null) {
-    changes.payload = payloadOf("text" in rule.select ? rule.select.evaluate(names) : valuesOf(rule.select, names));
+  try {
+    addContent(changes, rule, names, message);
+  } catch (error) {
+    // The new topic still applies, because the retained message is stored there.
+    if (!isClearing(error, names)) throw error;
   }
-  if (rule.set !== null) changes.payload = payloadWith(rule.set, names);
   if (rule.topic !== null) {
     const topic = rule.topic.evaluate(names);
     if (typeof topic !== "string" || !isTopicName(topic)) throw new TypeError(`not a topic name: ${String(topic)}`);
@@ -43,6 +46,14 @@ export function changesOf(rule: CompiledRule, names: MessageNames, message: Mess
     if (typeof retain !== "boolean") throw new TypeError("retain must be a boolean");
     changes.retain = retain;
   }
+  return changes;
+}
+
+function addContent(changes: Changes, rule: CompiledRule, names: MessageNames, message: Message): void {
+  if (rule.select !== null) {
+    changes.payload = payloadOf("text" in rule.select ? rule.select.evaluate(names) : valuesOf(rule.select, names));
+  }
+  if (rule.set !== null) changes.payload = payloadWith(rule.set, names);
   if (rule.userProperties !== null) {
     const given = rule.userProperties.map(([key, value]) => [key, propertyText(value.evaluate(names))] as const);
     const replaced = new Set(given.map(([key]) => key));
@@ -50,7 +61,6 @@ export function changesOf(rule: CompiledRule, names: MessageNames, message: Mess
     const userProperties = [...before.filter(([key]) => !replaced.has(key)), ...given];
     changes.properties = { ...message.properties, userProperties };
   }
-  return changes;
 }
 
 /** @throws Error if a property is too long, in which case the message is unchanged */

@@ -48,7 +48,7 @@ import { type ExpressionsFile, expressionsFileOf, readExpressions, readExpressio
 import { RuleNotes } from "./rule-notes.ts";
 import { clientControlOf, predictRuleTopic } from "./rule-topic.ts";
 import { ShadowGuest } from "./shadow-guest.ts";
-import { isDataAbsent } from "./where-failure.ts";
+import { isClearing, isDataAbsent } from "./expression-failure.ts";
 
 /** One in this many messages is timed. A power of two. */
 const timedEvery = 64;
@@ -274,7 +274,8 @@ export class RuleHooks implements CountingHooks {
   #evaluate(rule: CompiledRule, message: Message, broker: HookBroker): Refused | Dropped | null {
     const gate = this.#gate;
     if (gate !== null && !rule.hasCondition) return this.#runModule(gate, message, broker);
-    if (rule.decoder !== null) return this.#decodeAndApply(rule, rule.decoder, message, broker);
+    const clearsRetained = message.retain && message.payloadBytes === 0;
+    if (rule.decoder !== null && !clearsRetained) return this.#decodeAndApply(rule, rule.decoder, message, broker);
     return this.#apply(rule, new ClientMessageNames(message, rule.origin, broker.clock), message, broker);
   }
 
@@ -391,6 +392,7 @@ export class RuleHooks implements CountingHooks {
     try {
       return resultOf(where, names) ? "apply" : "skip";
     } catch (error) {
+      if (isClearing(error, names)) return "skip";
       this.#report(error, broker);
       return onWhereError === "skip" || isDataAbsent(error, where, names) ? "skip" : onWhereError;
     }
@@ -401,6 +403,7 @@ export class RuleHooks implements CountingHooks {
     try {
       return resultOf(condition, names);
     } catch (error) {
+      if (isClearing(error, names)) return true;
       this.#report(error, broker);
       return false;
     }

@@ -5,28 +5,39 @@ import { Duration } from "@marcbachmann/cel-js/evaluator";
 import { noSuchOperator } from "./evaluation-error.ts";
 import { findMember } from "./members.ts";
 import { compareNumbers, isNumeric } from "./numbers.ts";
+import { type StepBudget, stepsPerKey, stepsToScan } from "./step-budget.ts";
 import { nanosecondsOf } from "./time-arithmetic.ts";
 import { isMap, kindOf, type MapValue, TypeValue } from "./value-kinds.ts";
 
 /** Values of different types are unequal, except numbers. */
-export function isEqual(left: unknown, right: unknown): boolean {
+export function isEqual(left: unknown, right: unknown, budget: StepBudget): boolean {
+  budget.spend(1);
+  if (typeof left === "number" && typeof right === "number") return left === right;
+  if (typeof left === "string" && typeof right === "string" && left.length === right.length)
+    budget.spend(left.length >> 4);
   if (typeof left === "string" || typeof left === "boolean" || left === null) return left === right;
   if (Array.isArray(left)) {
-    return Array.isArray(right) && left.length === right.length && left.every((one, at) => isEqual(one, right[at]));
+    return (
+      Array.isArray(right) && left.length === right.length && left.every((one, at) => isEqual(one, right[at], budget))
+    );
   }
-  if (isMap(left)) return isMap(right) && hasEqualEntries(left, right);
+  if (isMap(left)) return isMap(right) && hasEqualEntries(left, right, budget);
   if (left instanceof TypeValue) return right instanceof TypeValue && left.name === right.name;
   if (left instanceof Optional) {
     if (!(right instanceof Optional) || left.hasValue() !== right.hasValue()) return false;
-    return !left.hasValue() || isEqual(left.value(), right.value());
+    return !left.hasValue() || isEqual(left.value(), right.value(), budget);
   }
+  if (typeof right === "string" || Array.isArray(right) || isMap(right)) return false;
+  budget.spend(stepsToScan(left) + stepsToScan(right));
   return orderOf(left, right) === 0;
 }
 
-function hasEqualEntries(left: MapValue, right: MapValue): boolean {
+function hasEqualEntries(left: MapValue, right: MapValue, budget: StepBudget): boolean {
   const keys = Object.keys(left);
-  if (keys.length !== Object.keys(right).length) return false;
-  return keys.every((key) => Object.hasOwn(right, key) && isEqual(left[key], right[key]));
+  const rightCount = Object.keys(right).length;
+  budget.spend((keys.length + rightCount) * stepsPerKey);
+  if (keys.length !== rightCount) return false;
+  return keys.every((key) => Object.hasOwn(right, key) && isEqual(left[key], right[key], budget));
 }
 
 /** Negative if `left` is less, zero if it is equal, NaN for NaN. @throws EvaluationError if the types have no order */
@@ -55,8 +66,9 @@ function compareCodePoints(left: string, right: string): number {
 }
 
 /** Implements `value in container`. */
-export function isIn(value: unknown, container: unknown): boolean {
-  if (Array.isArray(container)) return container.some((element) => isEqual(value, element));
+export function isIn(value: unknown, container: unknown, budget: StepBudget): boolean {
+  if (Array.isArray(container)) return container.some((element) => isEqual(value, element, budget));
+  budget.spend(stepsToScan(value));
   if (isMap(container)) return findMember(container, value) !== undefined;
   throw noSuchOperator(`${kindOf(value)} in ${kindOf(container)}`);
 }

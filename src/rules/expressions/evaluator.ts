@@ -5,6 +5,7 @@
 import { type ASTNode, type BinaryOperator, Optional } from "@marcbachmann/cel-js";
 
 import { calculate, negated } from "./arithmetic.ts";
+import { callStepsOf } from "./call-steps.ts";
 import { compare, isEqual, isIn } from "./comparisons.ts";
 import { evaluationError } from "./evaluation-error.ts";
 import type { CallForm, FunctionTable } from "./function-table.ts";
@@ -12,24 +13,54 @@ import { literalOf } from "./literals.ts";
 import { booleanOf, type Evaluate, type Local, logical, loops } from "./logic.ts";
 import { mapOf, member, optionalMember } from "./members.ts";
 import type { MessageNames } from "./message-names.ts";
+import { type StepBudget, stepsToScan } from "./step-budget.ts";
+import { nodesOf } from "./syntax-tree.ts";
 import { durationKind, kindOf, timestampKind, typeOf, TypeValue } from "./value-kinds.ts";
 
-const operators: Readonly<Record<BinaryOperator | "[]" | "[?]", (left: unknown, right: unknown) => unknown>> = {
+type Operator = (left: unknown, right: unknown, budget: StepBudget) => unknown;
+
+/** An operator that passes over both operands. */
+function scanning(operate: (left: unknown, right: unknown) => unknown): Operator {
+  return (left, right, budget) => {
+    budget.spend(stepsToScan(left) + stepsToScan(right));
+    return operate(left, right);
+  };
+}
+
+/** An operator that passes only over its right operand, the key. */
+function indexing(read: (owner: unknown, key: unknown) => unknown): Operator {
+  return (owner, key, budget) => {
+    budget.spend(stepsToScan(key));
+    return read(owner, key);
+  };
+}
+
+const operators: Readonly<Record<BinaryOperator | "[]" | "[?]", Operator>> = {
   "==": isEqual,
-  "!=": (left, right) => !isEqual(left, right),
-  "<": (left, right) => compare(left, "<", right) < 0,
-  "<=": (left, right) => compare(left, "<=", right) <= 0,
-  ">": (left, right) => compare(left, ">", right) > 0,
-  ">=": (left, right) => compare(left, ">=", right) >= 0,
+  "!=": (left, right, budget) => !isEqual(left, right, budget),
+  "<": scanning((left, right) => compare(left, "<", right) < 0),
+  "<=": scanning((left, right) => compare(left, "<=", right) <= 0),
+  ">": scanning((left, right) => compare(left, ">", right) > 0),
+  ">=": scanning((left, right) => compare(left, ">=", right) >= 0),
   in: isIn,
-  "+": (left, right) => calculate(left, "+", right),
-  "-": (left, right) => calculate(left, "-", right),
-  "*": (left, right) => calculate(left, "*", right),
-  "/": (left, right) => calculate(left, "/", right),
-  "%": (left, right) => calculate(left, "%", right),
-  "[]": member,
-  "[?]": optionalMember,
+  "+": scanning((left, right) => calculate(left, "+", right)),
+  "-": scanning((left, right) => calculate(left, "-", right)),
+  "*": scanning((left, right) => calculate(left, "*", right)),
+  "/": scanning((left, right) => calculate(left, "/", right)),
+  "%": scanning((left, right) => calculate(left, "%", right)),
+  "[]": indexing(member),
+  "[?]": indexing(optionalMember),
 };
+
+/** The steps for each node in the body of a loop, and for choosing the overload of a function. */
+const [stepsPerNode, stepsPerCall] = [2, 8];
+
+/** The variables that a subexpression sees, besides the constants. */
+interface Scope {
+  readonly locals: ReadonlyMap<string, Local>;
+  /** In a loop: the message variables that it has read. Some, such as `levels`, are computed on every read. */
+  readonly reads: Map<string, unknown> | null;
+}
 
 const constants: ReadonlyMap<string, unknown> = new Map<string, unknown>([
   ..."bool bytes double int list map null_type string type uint"
@@ -41,11 +72,13 @@ const constants: ReadonlyMap<string, unknown> = new Map<string, unknown>([
 /** Compiles the subexpressions of one scope. */
 export class Evaluator {
   readonly #functions: FunctionTable;
-  readonly #locals: ReadonlyMap<string, Local>;
+  readonly #budget: StepBudget;
+  readonly #scope: Scope;
 
-  constructor(functions: FunctionTable, locals: ReadonlyMap<string, Local> = new Map()) {
+  constructor(functions: FunctionTable, budget: StepBudget, scope: Scope = { locals: new Map(), reads: null }) {
     this.#functions = functions;
-    this.#locals = locals;
+    this.#budget = budget;
+    this.#scope = scope;
   }
 
   compile(node: ASTNode): Evaluate {
@@ -68,7 +101,7 @@ export class Evaluator {
       case "list":
         return this.#list(node.args);
       case "map": {
-        const entries = node.args.map(([key, value]) => [this.compile(key), this.compile(value)] as const);
+        const entries = node.args.map(([key, value]) => [this.#scanned(key), this.compile(value)] as const);
         return (names) => mapOf(entries.map(([key, value]) => [key(names), value(names)]));
       }
       case "?:": {
@@ -78,25 +111,26 @@ export class Evaluator {
       }
       case "&&":
       case "||":
-        return logical(this.compile(node.args[0]), node.op, this.compile(node.args[1]));
+        return logical(this.compile(node.args[0]), node.op, this.compile(node.args[1]), this.#budget);
       case "call":
         return this.#function(...node.args);
       case "rcall":
         return this.#method(...node.args);
       default: {
         const [left, operate, right] = [this.compile(node.args[0]), operators[node.op], this.compile(node.args[1])];
-        return (names) => operate(left(names), right(names));
+        return (names) => operate(left(names), right(names), this.#budget);
       }
     }
   }
 
   #variable(name: string): Evaluate {
-    const local = this.#locals.get(name);
+    const { locals, reads } = this.#scope;
+    const local = locals.get(name);
     if (local !== undefined) return () => local.value;
     const constant = constants.get(name);
     if (constant !== undefined) return () => constant;
     return (names) => {
-      const value: unknown = Reflect.get(names, name);
+      const value: unknown = reads === null ? Reflect.get(names, name) : readOnce(names, name, reads);
       if (value === undefined) throw evaluationError("unknown_variable", `Unknown variable: ${name}`);
       return value;
     };
@@ -105,6 +139,22 @@ export class Evaluator {
   #unary(node: ASTNode, operate: (value: unknown) => unknown): Evaluate {
     const operand = this.compile(node);
     return (names) => operate(operand(names));
+  }
+
+  /** Pays for one pass over the value. */
+  #scanned(node: ASTNode): Evaluate {
+    return this.#unary(node, (value) => {
+      this.#budget.spend(stepsToScan(value));
+      return value;
+    });
+  }
+
+  #loopBody(node: ASTNode): Evaluate {
+    const [body, steps] = [this.compile(node), nodesOf(node).length * stepsPerNode];
+    return (names) => {
+      this.#budget.spend(steps);
+      return body(names);
+    };
   }
 
   #list(nodes: readonly ASTNode[]): (names: MessageNames) => unknown[] {
@@ -124,11 +174,13 @@ export class Evaluator {
     const [first, second, third] = parameters;
     if (first?.op === "id" && second !== undefined) {
       const local: Local = { value: null };
-      const inner = new Evaluator(this.#functions, new Map([...this.#locals, [first.args, local]]));
       const loop = loops.get(name);
+      const reads = loop === undefined ? this.#scope.reads : new Map<string, unknown>();
+      const locals = new Map([...this.#scope.locals, [first.args, local]]);
+      const inner = new Evaluator(this.#functions, this.#budget, { locals, reads });
       if (loop !== undefined) {
-        const parts = { first: inner.compile(second), second: third && inner.compile(third) };
-        return releasing(local, loop({ range: this.compile(receiver), local, ...parts }));
+        const parts = { first: inner.#loopBody(second), second: third && inner.#loopBody(third) };
+        return releasing(local, loop({ range: this.#scanned(receiver), local, budget: this.#budget, ...parts }), reads);
       }
       if (name === "bind" && third !== undefined) {
         const [value, body] = [this.compile(second), inner.compile(third)];
@@ -158,8 +210,28 @@ export class Evaluator {
 
   #call(form: CallForm, nodes: readonly ASTNode[]): Evaluate {
     const [call, values] = [this.#functions.callerOf(form, nodes.length), this.#list(nodes)];
-    return (names) => call(values(names));
+    const [stepsOf, budget] = [callStepsOf(form.name), this.#budget];
+    const mayExpand = form.name === "decode" || form.name === "replace";
+    return (names) => {
+      const given = values(names);
+      budget.spend(stepsPerCall + stepsOf(given));
+      const result = call(given);
+      if (mayExpand) budget.spendDeep(result);
+      return result;
+    };
   }
+}
+
+/** Also caches a failure, because `all` and `exists` continue after an error. */
+function readOnce(names: MessageNames, name: string, reads: Map<string, unknown>): unknown {
+  try {
+    if (!reads.has(name)) reads.set(name, Reflect.get(names, name));
+  } catch (error) {
+    reads.set(name, error);
+  }
+  const value = reads.get(name);
+  if (value instanceof Error) throw value;
+  return value;
 }
 
 function optionalOf(value: unknown): Optional {
@@ -167,13 +239,14 @@ function optionalOf(value: unknown): Optional {
   throw evaluationError("optional_expected", `expected an optional, such as payload.?key, got ${kindOf(value)}`);
 }
 
-/** Clears the variable afterwards, so that it does not keep a payload in memory. */
-function releasing(local: Local, evaluate: Evaluate): Evaluate {
+/** Clears the variables afterwards, so that they do not keep a payload in memory. */
+function releasing(local: Local, evaluate: Evaluate, reads: Scope["reads"] = null): Evaluate {
   return (names) => {
     try {
       return evaluate(names);
     } finally {
       local.value = null;
+      reads?.clear();
     }
   };
 }

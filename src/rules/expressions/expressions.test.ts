@@ -39,6 +39,10 @@ describe("an expression", () => {
     ["string(at)", "2026-01-02T03:00:00.000Z"],
     ["round(payload.celsius * 1.05, 1) + abs(-2)", 23.5],
     ["[round(payload.celsius), floor(payload.celsius), ceil(payload.celsius), round(7)]", [21, 20, 21, 7]],
+    ["[round(-2.5), round(-2.5, 0), round(2.5), round(-2.4)]", [-3, -3, 3, -2]],
+    ["[sum(payload.list), min(payload.list), max(payload.list), sum([]), sum([1, 0.5])]", [6, 1, 3, 0, 1.5]],
+    ["[payload.list.map(x, x * x).sum(), levels.min(), [1, 2.5].max()]", [14, "7", 2.5]],
+    ["sqrt(payload.count + 1) == 2 && sqrt(9) == 3", true],
     ["topic.replace('/', '.')", "plant.7.reading"],
     ["qos == 1 && !retain && id == 5", true],
     ["text.matches('^[{].*[}]$')", true],
@@ -109,6 +113,11 @@ describe("an expression", () => {
 
   it("fails if a calculation gives what JSON has no number for", () => {
     assert.throws(() => valueOf("payload.celsius / 0"), /Infinity/);
+  });
+
+  it("fails on the minimum of an empty list, and on the sum of strings", () => {
+    assert.throws(() => valueOf("min([])"), /the list is empty/);
+    assert.throws(() => valueOf("sum(levels)"), /only numbers/);
   });
 
   it("fails if replacements would fill the memory", () => {

@@ -1,4 +1,4 @@
-import { Environment } from "@marcbachmann/cel-js";
+import { type ASTNode, Environment } from "@marcbachmann/cel-js";
 
 import { ValueLimit } from "../decoders/value-limit.ts";
 import { addByteFunctions } from "./byte-functions.ts";
@@ -9,14 +9,16 @@ import { type CelError, ExpressionErrorFormatter } from "./expression-error.ts";
 import { checkShape } from "./expression-shape.ts";
 import { FunctionTable } from "./function-table.ts";
 import { checkIntegers } from "./literals.ts";
+import type { Evaluate } from "./logic.ts";
 import { type MessageNames, namesOfMessage } from "./message-names.ts";
 import { numberFunctions } from "./number-functions.ts";
 import { declareOperators } from "./operator-types.ts";
 import { Patterns } from "./patterns.ts";
 import { aliasOf, renameSelected, variableOf } from "./selected-names.ts";
 import { type Shortcut, shortcutFor } from "./shortcut.ts";
+import { StepBudget } from "./step-budget.ts";
 import { stringFunctions } from "./string-functions.ts";
-import { prefixOf, variablesOf } from "./syntax-tree.ts";
+import { nodesOf, prefixOf, variablesOf } from "./syntax-tree.ts";
 import { TimeCalls } from "./time-calls.ts";
 import { timeFunctions } from "./time-functions.ts";
 
@@ -53,6 +55,7 @@ export interface ExpressionsOptions {
 export class Expressions {
   readonly #environment: Environment;
   readonly #errors: ExpressionErrorFormatter;
+  readonly #budget = new StepBudget();
   readonly #patterns = new Patterns();
   readonly #names: readonly string[];
   readonly #evaluator: Evaluator;
@@ -76,9 +79,9 @@ export class Expressions {
     }
     addByteFunctions(functions, limit);
     this.#timeCalls = new TimeCalls(functions);
-    const matches = (text: string, pattern: string): boolean => this.#patterns.matches(text, pattern);
+    const matches = (text: string, pattern: string): boolean => this.#patterns.matches(text, pattern, this.#budget);
     functions.registerFunctions({ "matches(string, string): bool": matches, "string.matches(string): bool": matches });
-    this.#evaluator = new Evaluator(functions);
+    this.#evaluator = new Evaluator(functions, this.#budget);
     this.#environment = environment;
     this.#errors = new ExpressionErrorFormatter(
       environment,
@@ -105,13 +108,25 @@ export class Expressions {
       throw new TypeError(`expected an expression that returns ${typeDescriptions[type]}, got ${given}`);
     }
     const shortcut = shortcutFor(parsed.ast);
-    const run = this.#timeCalls.bind(parsed.ast, this.#evaluator.compile(parsed.ast));
+    const run = this.#timeCalls.bind(parsed.ast, this.#metered(parsed.ast));
     const shape = { variables: variablesOf(parsed.ast), prefix: prefixOf(parsed.ast) };
     return {
       text,
       type: given,
       ...shape,
       evaluate: shortcut === null ? run : (names) => withFastPath(shortcut, run, names),
+    };
+  }
+
+  #metered(root: ASTNode): Evaluate {
+    const [evaluate, budget] = [this.#evaluator.compile(root), this.#budget];
+    // The caller serializes the result, which these macros can make much larger than the payload.
+    const mayRepeat = nodesOf(root).some((node) => node.op === "rcall" && ["map", "bind"].includes(node.args[0]));
+    return (names) => {
+      budget.reset(names);
+      const result = evaluate(names);
+      if (mayRepeat) budget.spendDeep(result);
+      return result;
     };
   }
 

@@ -2,6 +2,7 @@
 import { evaluationError, MissingKey } from "./evaluation-error.ts";
 import { rangeOf } from "./members.ts";
 import { type MessageNames, UnreadablePayload } from "./message-names.ts";
+import { type StepBudget, TooManySteps } from "./step-budget.ts";
 import { kindOf } from "./value-kinds.ts";
 
 /** A compiled expression or subexpression. */
@@ -18,12 +19,16 @@ export function booleanOf(value: unknown): boolean {
   throw evaluationError("invalid_condition_type", `expected true or false, got ${kindOf(value)}`);
 }
 
-function attempt(condition: Evaluate, names: MessageNames): boolean | Error {
+/** Creating an error captures a stack trace. */
+const stepsPerError = 400;
+
+function attempt(condition: Evaluate, names: MessageNames, budget: StepBudget): boolean | Error {
   try {
     return booleanOf(condition(names));
   } catch (error) {
-    if (error instanceof Error) return error;
-    throw error;
+    if (!(error instanceof Error) || error instanceof TooManySteps) throw error;
+    budget.spend(stepsPerError);
+    return error;
   }
 }
 
@@ -37,12 +42,12 @@ function severityOf(error: Error): number {
   return error instanceof UnreadablePayload ? 1 : 2;
 }
 
-export function logical(left: Evaluate, sign: "&&" | "||", right: Evaluate): Evaluate {
+export function logical(left: Evaluate, sign: "&&" | "||", right: Evaluate, budget: StepBudget): Evaluate {
   const deciding = sign === "||";
   return (names) => {
-    const one = attempt(left, names);
+    const one = attempt(left, names, budget);
     if (one === deciding) return deciding;
-    const two = attempt(right, names);
+    const two = attempt(right, names, budget);
     if (two === deciding) return deciding;
     if (two instanceof Error) throw one instanceof Error ? moreSevere(two, one) : two;
     if (one instanceof Error) throw one;
@@ -56,14 +61,15 @@ export interface Loop {
   readonly local: Local;
   readonly first: Evaluate;
   readonly second: Evaluate | undefined;
+  readonly budget: StepBudget;
 }
 
-function quantifier({ range, local, first }: Loop, name: "all" | "exists"): Evaluate {
+function quantifier({ range, local, first, budget }: Loop, name: "all" | "exists"): Evaluate {
   const deciding = name === "exists";
   return (names) => {
     let error: Error | null = null;
     for (local.value of rangeOf(range(names))) {
-      const result = attempt(first, names);
+      const result = attempt(first, names, budget);
       if (result === deciding) return deciding;
       if (result instanceof Error) error = moreSevere(error, result);
     }

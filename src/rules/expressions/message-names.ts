@@ -110,6 +110,11 @@ export class MessageNames {
     if (origin.decoded?.isUnparsed === false) this.#payload = origin.decoded.value;
   }
 
+  /** The size of the largest payload that expressions read. Static, because a selected key can hide any member. */
+  static bytesMaxOf(names: MessageNames): number {
+    return names.#origin.textBytesMax ?? textBytesMax;
+  }
+
   get topic(): string {
     return this.#message.topic;
   }

@@ -1,6 +1,7 @@
 import type { RE2JS } from "re2js";
 
 import { compileRe2, errorDetail } from "../../base/mod.ts";
+import type { StepBudget } from "./step-budget.ts";
 
 /** Limits for patterns that are computed at run time, and that a client may therefore control. */
 const dynamicLimits = { cached: 16, characters: 1000, instructions: 10_000, steps: 10_000_000 } as const;
@@ -24,14 +25,14 @@ export class Patterns {
   }
 
   /** True if the pattern matches a part of the text. @throws Error a dynamic pattern is invalid or too expensive */
-  matches(text: string, pattern: string): boolean {
+  matches(text: string, pattern: string, budget?: StepBudget): boolean {
     const constant = this.#constant.get(pattern);
-    if (constant !== undefined) return constant.test(text);
-    const dynamic = this.#dynamic.get(pattern) ?? this.#addDynamic(pattern);
-    if (dynamic.programSize() * text.length > dynamicLimits.steps) {
+    const compiled = constant ?? this.#dynamic.get(pattern) ?? this.#addDynamic(pattern);
+    if (constant === undefined && compiled.programSize() * text.length > dynamicLimits.steps) {
       throw new RangeError("matches(): the computed pattern is too complex for a text of this length");
     }
-    return dynamic.test(text);
+    budget?.spend(text.length * (2 + (compiled.programSize() >> 5)));
+    return compiled.test(text);
   }
 
   #addDynamic(pattern: string): RE2JS {

@@ -1,0 +1,23 @@
+// Decides what an error in a rule's expression says about the message.
+import { MissingKey } from "../expressions/evaluation-error.ts";
+import type { Expression } from "../expressions/expressions.ts";
+import { type MessageNames, UnreadablePayload } from "../expressions/message-names.ts";
+
+/**
+ * True if the message does not have the data that the condition reads, so the rule does not apply to it. After any
+ * other error, such as an unexpected type or an exceeded limit, the condition might be true for a subscriber.
+ */
+export function isDataAbsent(error: unknown, where: Expression, names: MessageNames): boolean {
+  if (!(error instanceof UnreadablePayload)) return error instanceof MissingKey;
+  if (names.isText) return true;
+  // Most subscribers replace invalid UTF-8, and then read the text or the JSON object.
+  return !where.variables.includes("text") && !/^[\s[]*\{\s*"/.test(names.raw.toString());
+}
+
+/**
+ * True if an expression failed only because the message clears a retained message, and so has no payload to validate
+ * or transform. Conditions on the client, the topic or the size still decide, because they override such an error.
+ */
+export function isClearing(error: unknown, names: MessageNames): boolean {
+  return error instanceof UnreadablePayload && names.retain && names.size === 0n;
+}
