@@ -126,17 +126,23 @@ napi_value describe(napi_env env, napi_callback_info info) {
   return result;
 }
 
+std::vector<TlsSettings::Certificate> certificatesOf(napi_env env, napi_value list) {
+  std::vector<TlsSettings::Certificate> certificates;
+  uint32_t count = 0;
+  napi_get_array_length(env, list, &count);
+  for (uint32_t index = 0; index < count; index++) {
+    napi_value one = nullptr;
+    napi_get_element(env, list, index, &one);
+    certificates.push_back({js::text(env, js::property(env, one, "pem")), js::text(env, js::property(env, one, "key")),
+                            certificatesOf(env, js::property(env, one, "alternatives"))});
+  }
+  return certificates;
+}
+
 TlsSettings settingsOf(napi_env env, napi_value options) {
   const auto text = [&](napi_value object, const char* name) { return js::text(env, js::property(env, object, name)); };
   TlsSettings settings;
-  const napi_value certificates = js::property(env, options, "certificates");
-  uint32_t count = 0;
-  napi_get_array_length(env, certificates, &count);
-  for (uint32_t index = 0; index < count; index++) {
-    napi_value certificate = nullptr;
-    napi_get_element(env, certificates, index, &certificate);
-    settings.certificates.push_back({text(certificate, "pem"), text(certificate, "key")});
-  }
+  settings.certificates = certificatesOf(env, js::property(env, options, "certificates"));
   settings.authorities = text(options, "authorities");
   settings.revocations = text(options, "revocations");
   settings.ciphers = text(options, "ciphers");

@@ -137,6 +137,13 @@ TlsServer::Context TlsServer::newContext(const TlsSettings& settings, const TlsS
       (keys.empty() || SSL_CTX_set_tlsext_ticket_keys(all, const_cast<char*>(keys.data()), keys.size()) == 1);
   if (!taken) return none;
   completeChain(all);
+  X509* first = SSL_CTX_get0_certificate(all);
+  for (const auto& alternative : certificate.alternatives) {
+    if (!useCertificate(all, alternative)) return none;
+    completeChain(all);
+  }
+  // chooseCertificate compares host names with the current certificate.
+  SSL_CTX_select_current_cert(all, first);
   return context;
 }
 

@@ -17,6 +17,8 @@ struct TlsSettings {
   struct Certificate {
     std::string chain;
     std::string key;
+    // For the same names, with other key types.
+    std::vector<Certificate> alternatives;
   };
   // The first certificate is the default, for clients with no SNI name or an unknown one.
   std::vector<Certificate> certificates;

@@ -1,7 +1,8 @@
 import { constants, hkdfSync, type X509Certificate } from "node:crypto";
-import { createSecureContext, DEFAULT_CIPHERS, type SecureContext, type SecureContextOptions } from "node:tls";
+import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import { finishInSlices, finishNow, noUsersLine, type Steps, AkasaError } from "../base/mod.ts";
 import type { TlsServerSettings } from "../transport/mod.ts";
+import { choicesOf, defaultCiphersFor } from "./certificate-choice.ts";
 import { type CertificateCredential, digestOfKey, type TlsCredential, type TlsRecheck } from "./tls-credential.ts";
 import { type LoadedCertificate, type LoadedTlsFiles, loadTlsFiles, type TlsFiles } from "./tls-files.ts";
 
@@ -91,14 +92,15 @@ export class TlsMaterial {
 
   /** Returns the equivalent settings for the native addon. */
   nativeSettings({ verify, required }: Pick<TlsServerSettings, "verify" | "required">): TlsServerSettings {
-    const { certificates, authorities, revocations, digest } = this.#loaded;
+    const { authorities, revocations, digest } = this.#loaded;
+    const certificates = choicesOf(this.certificates);
     const { versionMin, ticketSecret } = this.#settings;
     return {
       certificates,
       authorities: authorities.join("\n"),
       revocations: revocations.join("\n"),
       // Node.js includes the TLS 1.3 suites in this list, but OpenSSL enables them separately by default.
-      ciphers: (this.#settings.ciphers ?? DEFAULT_CIPHERS)
+      ciphers: (this.#settings.ciphers ?? defaultCiphersFor(certificates))
         .split(":")
         .filter((name) => !name.startsWith("TLS_"))
         .join(":"),
@@ -168,7 +170,7 @@ export class TlsMaterial {
   /** Returns the context of the first certificate that matches the host name, or null to use the default. */
   contextFor(serverName: string): SecureContext | null {
     const index = this.certificates.findIndex(({ leaf }) => leaf.checkHost(serverName) !== undefined);
-    return this.#contexts[index] ?? null;
+    return index > 0 ? (this.#contexts[index] ?? null) : null;
   }
 }
 
@@ -193,10 +195,12 @@ function* contextsOf(loaded: LoadedTlsFiles, settings: TlsSettings): Steps<Conte
   // The keys depend on the files, so a reload invalidates earlier session tickets on all listeners.
   const ticketKeys =
     ticketSecret === null ? {} : { ticketKeys: ticketKeysOf(ticketSecret, loaded.digest, nodeTicketBytes) };
-  const options = loaded.certificates.map((certificate) => ({
-    ...optionsFor(certificate, loaded, versionMin),
+  const choices = choicesOf(loaded.certificates);
+  const options = choices.map((choice, index) => ({
+    // node:tls takes only one certificate from the context for a host name.
+    ...optionsFor(index === 0 ? [choice, ...choice.alternatives] : [choice], loaded, versionMin),
     ...ticketKeys,
-    ...(ciphers === null ? {} : { ciphers }),
+    ciphers: ciphers ?? defaultCiphersFor(choices),
   }));
   const all: SecureContext[] = [];
   for (const one of options) {
@@ -236,13 +240,13 @@ function ticketKeysOf(secret: string, digest: string, bytes: number): Buffer {
 }
 
 function optionsFor(
-  { pem, key }: LoadedCertificate,
+  certificates: readonly LoadedCertificate[],
   { authorities, revocations }: LoadedTlsFiles,
   minVersion: TlsSettings["versionMin"],
 ): SecureContextOptions {
   return {
-    cert: pem,
-    key,
+    cert: certificates.map(({ pem }) => pem),
+    key: certificates.map(({ key }) => key),
     minVersion,
     honorCipherOrder: true,
     ...(authorities.length === 0 ? {} : { ca: [...authorities] }),

@@ -44,7 +44,12 @@ export type NewTlsServer = new (settings: TlsServerSettings, memory: TlsMemory) 
 /** A listener's TLS settings. Certificates, keys and revocation lists are PEM. */
 export interface TlsServerSettings {
   /** The first certificate is the default, for clients with no SNI name or an unknown one. */
-  readonly certificates: readonly { readonly pem: string; readonly key: string }[];
+  readonly certificates: readonly {
+    readonly pem: string;
+    readonly key: string;
+    /** Certificates for the same names with other key types. */
+    readonly alternatives?: TlsServerSettings["certificates"];
+  }[];
   /** CAs for client certificates, and their revocation lists. */
   readonly authorities: string;
   readonly revocations: string;

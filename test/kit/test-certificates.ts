@@ -23,6 +23,8 @@ export interface TestCertificateOptions {
   readonly names?: string;
   /** Days until it expires; 30 if not given. */
   readonly days?: number;
+  /** Default: ECDSA. */
+  readonly isRsa?: boolean;
 }
 
 /** An authority of a test's own; its files go away with it. Nothing here is ever committed. */
@@ -50,12 +52,13 @@ export class TestAuthority implements Disposable {
   }
 
   /** A new certificate; `file` is the name of its files. */
-  issue(file: string, { subject, names, days = 30 }: TestCertificateOptions): TestCertificate {
+  issue(file: string, { subject, names, days = 30, isRsa = false }: TestCertificateOptions): TestCertificate {
     const serial = ++this.#serial;
     const signed = ["-CA", this.caFile, "-CAkey", this.#keyFile, "-set_serial", `${serial}`, "-days", `${days}`];
     const extensions = ["-addext", "basicConstraints=CA:FALSE"];
     if (names !== undefined) extensions.push("-addext", `subjectAltName=${names}`);
-    openssl(["req", "-x509", ...newKey, "-utf8", "-subj", subject, ...signed, ...extensions, ...this.#out(file)]);
+    const key = isRsa ? ["-newkey", "rsa:2048", "-nodes"] : newKey;
+    openssl(["req", "-x509", ...key, "-utf8", "-subj", subject, ...signed, ...extensions, ...this.#out(file)]);
     return { certFile: join(this.folder, `${file}.pem`), keyFile: join(this.folder, `${file}.key`), serial };
   }
 

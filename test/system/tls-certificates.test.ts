@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { connect, type ConnectionOptions } from "node:tls";
 import {
@@ -65,6 +66,38 @@ scenario("a server certificate without its chain is completed from the authoriti
   const sent = await mosquittoPub(["--cafile", root.caFile, ...port, "-t", "a", "-m", "x", "-q", "1"]).finished;
   assert.equal(sent.exitCode, 0, sent.errors);
 });
+
+// A list with a suite of TLS 1.3 selects node:tls on every transport.
+for (const ciphers of [null, "TLS_AES_128_GCM_SHA256:ECDHE+AESGCM:+aRSA"]) {
+  scenario(`each client gets the key type that it supports (ciphers: ${ciphers})`, async () => {
+    using authority = new TestAuthority();
+    const pair = (name: string, key: string): { cert_file: string; key_file: string } => {
+      const made = authority.issue(name + key, { subject: "/CN=a", names: `DNS:${name}`, isRsa: key === "rsa" });
+      return { cert_file: made.certFile, key_file: made.keyFile };
+    };
+    const certificates = [pair("b.test", "rsa"), pair("b.test", "ec"), pair("a.test", "rsa")];
+    const mqtts = { addr: "127.0.0.1:0", ...pair("a.test", "ec"), certificates, ciphers };
+    await using running = await startRunningBroker({ listeners: { mqtts } });
+    const where = { host: "127.0.0.1", port: portOf(running, "mqtts"), rejectUnauthorized: false };
+    const isNative = ciphers === null && running.broker.transport.name !== "node";
+    for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
+      for (const servername of ["", "a.test", ...(isNative ? ["b.test"] : [])]) {
+        const seen: string[] = [];
+        for (const sigalgs of ["RSA-PSS+SHA256", "ECDSA+SHA256", "RSA-PSS+SHA256:ECDSA+SHA256"]) {
+          const socket = connect({ ...where, maxVersion, servername, sigalgs });
+          await once(socket, "secureConnect");
+          const { subjectAltName, publicKey } = socket.getPeerX509Certificate() ?? assert.fail();
+          seen.push(`${subjectAltName} ${publicKey.asymmetricKeyType}`);
+          socket.destroy();
+        }
+        assert.deepEqual(
+          seen,
+          ["rsa", "ec", "ec"].map((type) => `DNS:${servername || "a.test"} ${type}`),
+        );
+      }
+    }
+  });
+}
 
 scenario("a listener that wants TLS 1.3 refuses older versions", async () => {
   if (!existsSync(openssl)) throw new SkipTest("openssl is not installed (Debian package openssl)");
