@@ -37,8 +37,8 @@ async function record(recording: Recording): Promise<void> {
   await site.stop(recording.signal);
   const archive = archiveOf(recording);
   const anonymous = ["--owner=0", "--group=0", "--numeric-owner", "--sort=name"];
-  // RESERVE only takes up space, and the site writes the configuration again with other ports.
-  const omitted = ["RESERVE", "akasa.yaml", "./flows"].map((name) => `--exclude=${name}`);
+  // RESERVE only takes up space, control.key has a local path, and the site writes its configuration again.
+  const omitted = ["RESERVE", "control.key", "akasa.yaml", "./flows"].map((name) => `--exclude=${name}`);
   execFileSync("tar", ["-czf", archive, ...anonymous, ...omitted, "."], { cwd: folder });
   process.stdout.write(`${archive}\n`);
 }
