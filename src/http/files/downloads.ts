@@ -39,8 +39,9 @@ async function* whileAuthorized<Chunk>(request: FastifyRequest, chunks: AsyncIte
 
 /**
  * Resets the connection. HTTP/1.0 clients, including many proxies, treat a normal close as the end of the response.
- * With TLS, the missing close_notify already signals the truncation.
+ * With TLS, the missing close_notify already signals the truncation. A local socket has no address family and cannot be
+ * reset; its HTTP/1.1 client notices the missing last chunk.
  */
 function abort({ headersSent, socket }: ServerResponse): void {
-  if (headersSent && !(socket instanceof TLSSocket)) socket?.resetAndDestroy();
+  if (headersSent && socket?.remoteFamily !== undefined && !(socket instanceof TLSSocket)) socket.resetAndDestroy();
 }
