@@ -7,6 +7,7 @@ import type { IClientOptions, MqttClient } from "mqtt";
 import { AkasaError } from "../base/mod.ts";
 import { brokerName, type ClientOptions, librarySettings, propertiesOf } from "./client-options.ts";
 import { logPackets } from "./output/packet-lines.ts";
+import { declineAll, declined, handleMessages, type MessageHandler } from "./received-messages.ts";
 import { exitCodeOf, SilentError } from "./report-error.ts";
 
 /**
@@ -14,11 +15,12 @@ import { exitCodeOf, SilentError } from "./report-error.ts";
  *
  * @throws AkasaError `broker_unreachable` if the broker is unreachable or refuses the connection.
  */
-export async function connectClient(options: ClientOptions): Promise<MqttClient> {
+export async function connectClient(options: ClientOptions, handle: MessageHandler = declineAll): Promise<MqttClient> {
   const settings = librarySettings(options);
   // Loaded only here: the client library is large, and no other command needs it.
   const mqtt = await import("mqtt");
   const client = connectFrom(mqtt, settings, options.bindAddress);
+  handleMessages(client, handle);
   if (options.debug === true) logPackets(client, (line) => void process.stderr.write(`${line}\n`));
   if (options.nodelay === true) client.on("connect", () => disableNagle(client));
   const { promise: connected, resolve } = Promise.withResolvers<void>();
@@ -63,7 +65,9 @@ const closedWithoutConnack =
 /** Rejects when the connection ends, with the reason that the broker gave. */
 export function connectionEnd(client: MqttClient, options: ClientOptions): Promise<never> {
   const { promise, reject } = Promise.withResolvers<never>();
-  client.on("error", (error) => reject(unreachable(options, error)));
+  client.on("error", (error) => {
+    if (error !== declined) reject(unreachable(options, error));
+  });
   let end = client.connected ? "the connection has ended" : closedWithoutConnack;
   client.on("disconnect", ({ reasonCode = 0, properties }) => {
     const reason = properties?.reasonString ?? `reason code 0x${reasonCode.toString(16).padStart(2, "0")}`;
@@ -91,7 +95,7 @@ export function reportReconnects(client: MqttClient, options: ClientOptions): vo
   });
   // Each failed attempt emits an error. Report only the first per outage.
   client.on("error", (error) => {
-    reason = describe(error);
+    if (error !== declined) reason = describe(error);
   });
   client.on("close", () => {
     if (!isOffline && !client.disconnecting) report(`the connection has ended${reason && `: ${reason}`}; reconnecting`);

@@ -1,10 +1,10 @@
 // `akasa sub`: an MQTT subscriber with the options of mosquitto_sub.
 
 import { type Command, InvalidArgumentError } from "commander";
-import type { IPublishPacket, MqttClient } from "mqtt";
+import type { MqttClient } from "mqtt";
 
 import { systemClock } from "../../base/mod.ts";
-import { isTopicFilter, topicMatches, topicName } from "../../protocol/mod.ts";
+import { isTopicFilter, type TopicFilter, topicMatches, topicName } from "../../protocol/mod.ts";
 import { addClientOptions, type ClientOptions, propertiesOf } from "../client-options.ts";
 import {
   connectClient,
@@ -16,6 +16,8 @@ import {
 } from "../client.ts";
 import { ExitCode } from "../exit-code.ts";
 import { messageFormat } from "../output/message-format.ts";
+import { outputWritten } from "../output/standard-output.ts";
+import type { MessageHandler, ReceivedMessage } from "../received-messages.ts";
 import { CommandError } from "../report-error.ts";
 
 interface SubscribeOptions extends ClientOptions {
@@ -76,7 +78,11 @@ export function addSubscribe(program: Command): void {
     .option("-E, --exit-after-subscribe", "exit when the broker has confirmed the subscriptions");
   addClientOptions(command)
     .addHelpText("after", more)
-    .action((options) => unlessQuiet(options, () => subscribe(options)));
+    .action((options: SubscribeOptions) => {
+      // At QoS 0, a queue deletes every job that it sends.
+      const qos = readsQueue(options) && command.getOptionValueSource("qos") === "default" ? 1 : options.qos;
+      return unlessQuiet(options, () => subscribe({ ...options, qos }));
+    });
 }
 
 function positive(text: string): number {
@@ -86,7 +92,7 @@ function positive(text: string): number {
 }
 
 async function subscribe(options: SubscribeOptions): Promise<void> {
-  const topics = options.topic ?? (options.url === undefined ? [] : [options.url.topic]);
+  const topics = filtersOf(options);
   const { unsubscribe = [] } = options;
   if (topics.length + unsubscribe.length === 0)
     throw new CommandError(ExitCode.usage, "a topic filter is required: -t FILTER");
@@ -94,14 +100,19 @@ async function subscribe(options: SubscribeOptions): Promise<void> {
   if (invalid !== undefined) {
     throw new CommandError(ExitCode.usage, `"${invalid}" is not a topic filter: + and # must occupy a whole level`);
   }
-  const client = await connectClient(options);
+  const printer = new MessagePrinter(options);
+  const client = await connectClient(options, printer.handle);
+  process.on("SIGINT", printer.stop).on("SIGTERM", printer.stop);
   try {
     // Set before subscribing: the library only restores subscriptions that were made while reconnecting was enabled.
     client.options.reconnectPeriod = reconnectMilliseconds;
-    const shown = showMessages(client, options);
-    await Promise.race([updateSubscriptions(client, topics, options), connectionEnd(client, options)]);
+    const timeout = timeoutOf(options);
+    await Promise.race([updateSubscriptions(client, topics, options), connectionEnd(client, options), timeout]);
     reportReconnects(client, options);
-    if (options.exitAfterSubscribe !== true) await shown;
+    if (options.exitAfterSubscribe !== true) await Promise.race([printer.ended, timeout]);
+    printer.stop();
+    // The acknowledgement of a message that is being written must precede the DISCONNECT.
+    await outputWritten();
     await disconnect(client, options);
   } catch (error) {
     // Close without waiting for the broker, because the connection itself may have failed.
@@ -136,26 +147,64 @@ async function updateSubscriptions(
   );
 }
 
-/** Resolves when the message count is reached or the user interrupts. Rejects on timeout. */
-function showMessages(client: MqttClient, options: SubscribeOptions): Promise<void> {
-  const { promise, resolve, reject } = Promise.withResolvers<void>();
-  const format = messageFormat(options);
-  const hidden = (options.filterOut ?? []).filter(isTopicFilter);
-  let remaining = options.count ?? Number.POSITIVE_INFINITY;
-  client.on("message", (topic, payload, packet: IPublishPacket) => {
-    if (remaining <= 0) return;
-    if (options.retainedOnly === true && !packet.retain) return resolve();
-    if (options.freshOnly === true && packet.retain) return;
-    if (hidden.some((filter) => topicMatches(filter, topicName(topic)))) return;
-    if (options.removeRetained === true && packet.retain) client.publish(topic, "", { retain: true, qos: 1 });
-    remaining--;
-    process.stdout.write(format({ topic, payload, packet }));
-    if (remaining === 0) resolve();
-  });
-  if (options.timeout !== undefined) {
-    systemClock.after(options.timeout * 1000, () => reject(new CommandError(ExitCode.timedOut, "timed out")));
+function filtersOf({ topic, url }: SubscribeOptions): readonly string[] {
+  return topic ?? (url === undefined ? [] : [url.topic]);
+}
+
+function readsQueue(options: SubscribeOptions): boolean {
+  return filtersOf(options).some((filter) => filter.startsWith("$queue/"));
+}
+
+/** Prints messages until the count is reached or {@link stop} is called, and declines all later messages. */
+class MessagePrinter {
+  readonly #options: SubscribeOptions;
+  readonly #format: ReturnType<typeof messageFormat>;
+  readonly #hidden: readonly TopicFilter[];
+  readonly #end = Promise.withResolvers<void>();
+  #remaining: number;
+
+  constructor(options: SubscribeOptions) {
+    this.#options = options;
+    this.#format = messageFormat(options);
+    this.#hidden = (options.filterOut ?? []).filter(isTopicFilter);
+    this.#remaining = options.count ?? Number.POSITIVE_INFINITY;
   }
-  process.on("SIGINT", () => resolve());
-  process.on("SIGTERM", () => resolve());
+
+  /** Resolves when no more messages will be printed. */
+  get ended(): Promise<void> {
+    return this.#end.promise;
+  }
+
+  readonly stop = (): void => {
+    this.#remaining = 0;
+    this.#end.resolve();
+  };
+
+  readonly handle: MessageHandler = (message, settle, client) => {
+    const { retainedOnly = false, removeRetained = false } = this.#options;
+    const { retain } = message.packet;
+    if (retainedOnly && !retain) this.stop();
+    if (this.#remaining === 0) return settle("decline");
+    // Another worker needs a hidden job. Other hidden messages would only fill the window of unacknowledged messages.
+    if (this.#isHidden(message)) return settle(readsQueue(this.#options) ? "decline" : "acknowledge");
+    const isLast = --this.#remaining === 0;
+    return void process.stdout.write(this.#format(message), (error) => {
+      if (!error && removeRetained && retain) client.publish(message.topic, "", { retain: true, qos: 1 });
+      settle(error ? "decline" : "acknowledge");
+      if (isLast) this.stop();
+    });
+  };
+
+  #isHidden({ topic, packet }: ReceivedMessage): boolean {
+    if (this.#options.freshOnly === true && packet.retain) return true;
+    return this.#hidden.some((filter) => topicMatches(filter, topicName(topic)));
+  }
+}
+
+/** Rejects when the time of --timeout has passed. */
+function timeoutOf({ timeout }: SubscribeOptions): Promise<never> {
+  const { promise, reject } = Promise.withResolvers<never>();
+  if (timeout !== undefined)
+    systemClock.after(timeout * 1000, () => reject(new CommandError(ExitCode.timedOut, "timed out")));
   return promise;
 }
