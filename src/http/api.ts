@@ -159,7 +159,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addClientRoutes(api, broker);
       addClientProblemRoutes(api, broker);
       addOfflineSessionRoutes(api, broker, clock);
-      addMessageRoutes(api, broker);
+      addMessageRoutes(api, broker, clock);
       addFlowRoutes(api, broker);
       await api.register((part) => addRuleRoutes(part, broker, control));
       await api.register((part) => addFlowFileRoutes(part, broker));

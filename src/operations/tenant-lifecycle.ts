@@ -1,8 +1,9 @@
 // The routing of the operations that suspend, resume and delete a tenant.
+import { noRates, type Rates } from "../admission/mod.ts";
 import { type OperationShard, onAllShards, onAnyShard, type Operation, type Single } from "./operation.ts";
 import type { DeletedData, OneTenantArgs, StepResult, TenantChange, TenantStep } from "./tenant-change-args.ts";
 import type * as Changes from "./tenant-changes.ts";
-import { admitTraffic, checkedTenant, type TenantState, type TenantTraffic } from "./tenants.ts";
+import { admitTraffic, checkedTenant, ratesOfTenant, type TenantState, type TenantTraffic } from "./tenants.ts";
 
 /** The operations on the lifecycle of a tenant. */
 export interface TenantOperations {
@@ -12,6 +13,8 @@ export interface TenantOperations {
   readonly suspendTenant: Single<OneTenantArgs & { readonly suspended: boolean }, TenantChange>;
   /** Deletes a tenant's sessions, messages, streams and queues. It does not change files with credentials. */
   readonly deleteTenant: Single<OneTenantArgs, TenantChange<DeletedData>>;
+  /** Internal: returns the rate limits of a tenant. */
+  readonly tenantRates: Single<OneTenantArgs, Rates>;
   /** Internal: counts messages towards a tenant's rates. Returns 0, or else the milliseconds to wait. */
   readonly admitTenantTraffic: Single<TenantTraffic, number>;
   /** Internal: runs one step of a change to a tenant on all shards. Returns null unless all have completed it. */
@@ -42,6 +45,7 @@ export const tenantOperations: TenantOperations = {
   deleteTenant: onAnyShard<OneTenantArgs, TenantChange<DeletedData>>(stopped, (shard, args) =>
     changes(args).then(({ deleteTenant }) => deleteTenant(shard, args.tenant)),
   ),
+  tenantRates: onAnyShard(noRates, ratesOfTenant),
   admitTenantTraffic: onAnyShard(0, admitTraffic),
   tenantStep: onAllShards<TenantStep, StepResult, readonly DeletedData[] | null>(
     null,

@@ -1,5 +1,5 @@
 // The `tenant` argument of operations, and the operation that lists tenants.
-import { noRates, Rate } from "../admission/mod.ts";
+import { noRates, Rate, type RateBuckets, type Rates } from "../admission/mod.ts";
 import { isTenantName } from "../base/mod.ts";
 import type { TenantChoice } from "../hooks/mod.ts";
 import {
@@ -173,16 +173,22 @@ export interface TenantTraffic {
   readonly payloadBytes: number;
 }
 
-/** Counts messages towards a tenant's rates, and returns 0. If a rate is exceeded, returns the milliseconds to wait. */
-export function admitTraffic(
-  { context }: OperationShard,
-  { tenant: name, messages, payloadBytes }: TenantTraffic,
-): number {
-  const { turn, dependencies } = context;
+/** Returns the rate limits that apply to a tenant now. */
+export function ratesOfTenant(shard: OperationShard, { tenant }: Pick<TenantTraffic, "tenant">): Rates {
+  return rateBucketsOf(shard, tenant)?.rates ?? noRates;
+}
+
+function rateBucketsOf({ context }: OperationShard, tenant: string): RateBuckets | null {
   const [listener] = context.listeners.values();
-  const tenant = context.statistics.tenants.named(name);
-  const rates = listener?.limits.tenantRates.get(name) ?? listener?.limits.otherTenantRates ?? noRates;
-  const buckets = dependencies.admission.rates.shared("tenant", name, rates);
+  const rates = listener?.limits.tenantRates.get(tenant) ?? listener?.limits.otherTenantRates ?? noRates;
+  return context.dependencies.admission.rates.shared("tenant", tenant, rates);
+}
+
+/** Counts messages towards a tenant's rates, and returns 0. If a rate is exceeded, returns the milliseconds to wait. */
+export function admitTraffic(shard: OperationShard, { tenant: name, messages, payloadBytes }: TenantTraffic): number {
+  const { turn, statistics } = shard.context;
+  const tenant = statistics.tenants.named(name);
+  const buckets = rateBucketsOf(shard, name);
   tenant.rateBuckets = buckets;
   turn.refreshNow();
   const take = (count: number, bytes: number): number =>

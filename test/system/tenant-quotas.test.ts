@@ -183,12 +183,20 @@ for (const shards of [1, 2]) {
       await until("it is a dead letter", async () => (await site.report("full")).deadLetters === 1);
     });
 
-    it("the API key of a tenant publishes within the tenant's rate", async () => {
+    it("the API refuses a whole batch that is far beyond its tenant's rate", async () => {
       const body = Array.from({ length: 500 }, () => ({ topic: "a" }));
-      assert.equal((await site.request("POST /messages", { tenant: "fast", body })).status, 200);
       assert.equal((await site.request("POST /messages", { tenant: "fast", body })).status, 429);
       assert.equal((await site.request("POST /messages", { body })).status, 200);
-      assert.equal((await site.report("fast")).messagesReceived, 500);
+      assert.equal((await site.report("fast")).messagesReceived, 0);
+    });
+
+    it("the API publishes a batch at its tenant's rate, and refuses further batches meanwhile", async () => {
+      const body = Array.from({ length: 4 }, () => ({ topic: "a" }));
+      const start = performance.now();
+      const responses = await Promise.all([1, 2].map(() => site.request("POST /messages", { tenant: "fast", body })));
+      assert.deepEqual(new Set(responses.map(({ status }) => status)), new Set([200, 429]));
+      assert.ok(performance.now() - start >= 3000);
+      assert.equal((await site.report("fast")).messagesReceived, 4);
     });
   });
 }

@@ -1,6 +1,6 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
-import { nextTurn } from "../../base/mod.ts";
+import { type Clock, nextTurn, pause } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import type { OutgoingMessage, PublishReport } from "../../hooks/mod.ts";
 import {
@@ -15,6 +15,7 @@ import { shownMessage } from "../schemas/message-schema.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { oneOf } from "../schemas/schema-types.ts";
 import { inTenant, type ScopedBroker, tenantOfRequest } from "../auth/tenant-scope.ts";
+import { chargeTenant } from "./tenant-rate.ts";
 
 /** Maximum number of messages and bytes per request. */
 const messagesMax = 1000;
@@ -90,7 +91,7 @@ const outcomes = Type.Object({
 });
 
 /** Registers the /messages route. */
-export function addMessageRoutes(api: FastifyInstance, broker: Broker): void {
+export function addMessageRoutes(api: FastifyInstance, broker: Broker, clock: Clock): void {
   api.addSchema(Message);
   api.post<{ Body: readonly Static<typeof Message>[] }>(
     "/messages",
@@ -112,27 +113,29 @@ export function addMessageRoutes(api: FastifyInstance, broker: Broker): void {
       // Validate all messages first, so that an invalid request publishes nothing.
       const messages = body.map((message, index) => messageOf(message, (field) => `body[${index}].${field}`));
       for (const [index, { topic }] of messages.entries()) checkLength(incoming, topic, `body[${index}].topic`);
-      await checkTenantRate(broker, incoming, messages);
-      return { items: await publishAll(inTenant(broker, incoming), messages) };
+      const delays = await chargeTenant(broker, incoming, messages);
+      return { items: await publishPaced(inTenant(broker, incoming), messages, delays, clock) };
     },
   );
 }
 
-/** @throws Problem if the account is limited to a tenant that has exceeded its rate */
-async function checkTenantRate(
-  broker: Broker,
-  { owner }: FastifyRequest,
+/** Publishes messages in order, none earlier than its delay in milliseconds. */
+async function publishPaced(
+  broker: ScopedBroker,
   messages: readonly OutgoingMessage[],
-): Promise<void> {
-  if (owner?.tenant === undefined) return;
-  const payloadBytes = messages.reduce((sum, { payload = "" }) => sum + Buffer.byteLength(payload), 0);
-  const wait = await broker.call("admitTenantTraffic", {
-    tenant: owner.tenant,
-    messages: messages.length,
-    payloadBytes,
-  });
-  const seconds = Math.ceil(wait / 1000);
-  if (seconds > 0) throw new Problem("tenant-rate", `try again in ${seconds} s`, { retryAfterSeconds: seconds });
+  delays: readonly number[],
+  clock: Clock,
+): Promise<PublishReport[]> {
+  const start = clock.now();
+  const reports: PublishReport[] = [];
+  while (reports.length < messages.length) {
+    const elapsed = clock.now() - start;
+    const firstLater = delays.findIndex((delay) => delay > elapsed);
+    const due = messages.slice(reports.length, firstLater < 0 ? messages.length : firstLater);
+    if (due.length > 0) reports.push(...(await publishAll(broker, due)));
+    else await pause(clock, Math.ceil((delays[firstLater] as number) - elapsed));
+  }
+  return reports;
 }
 
 /** Publishes messages in order, in batches. */
@@ -153,7 +156,7 @@ export function addOneRetainedRoutes(api: FastifyInstance, broker: Broker): void
   const set = async (request: FastifyRequest, message: OutgoingMessage): Promise<void> => {
     checkLength(request, message.topic, "path.topic");
     // Deleting is how a tenant gets back within its quotas.
-    if (request.method !== "DELETE") await checkTenantRate(broker, request, [message]);
+    if (request.method !== "DELETE") await chargeTenant(broker, request, [message]);
     const { outcome } = await inTenant(broker, request).publish(message);
     if (outcome === "refused")
       throw new Problem("store-refuses", "the retained message was not changed: a limit was reached");
