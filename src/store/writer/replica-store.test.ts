@@ -2,11 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { type Clock, silentLogger, systemClock } from "../../base/mod.ts";
+import { type TopicFilter, topicName } from "../../protocol/mod.ts";
 import { testFolder } from "../contract/journal-kind.ts";
 import { EventLog } from "../events/event-log.ts";
 import { KeySpace } from "../events/store-keys.ts";
 import { DiskStore } from "../folder/disk-store.ts";
-import { StoreWriter } from "./store-writer.ts";
+import { Publication } from "../publication.ts";
+import { SessionDirectory } from "./session-directory.ts";
+import { noListener, StoreWriter } from "./store-writer.ts";
 import { keysIn } from "../contract/stored-entries.ts";
 
 const hour = 3_600_000;
@@ -43,6 +46,45 @@ test("a replica that is closed while it applies a stream event logs no error", a
   read.reject(new Error("the database is not open"));
   await turn();
   assert.equal(logger.error.mock.callCount(), 0);
+});
+
+/** Fails a job's only attempt on a disk without free space, and returns the number of stored dead letters. */
+async function deadLettersOnFullDisk(directory: SessionDirectory | null): Promise<number> {
+  using folder = testFolder();
+  const store = await DiskStore.open(folder.path);
+  const writer = new StoreWriter(store, { storeBytesMax: 1e9 }, { pace: systemClock, logger: silentLogger });
+  writer.directory = directory;
+  await writer.restore();
+  const log = new EventLog(systemClock);
+  const commit = (): Promise<void> =>
+    new Promise((written) => {
+      writer.listener = { ...noListener, written };
+      writer.write([{ shardIndex: 0, events: log.seal().bytes }]);
+    });
+  const limits = { messagesMax: null, bytesMax: null, attemptsMax: 1, ackTimeoutSeconds: 60 };
+  const definition = { ...limits, kind: "queue", name: "q", filter: "#" as TopicFilter, whenFull: "refuse" } as const;
+  log.streamCommand({ kind: "define", definition }, "prompt");
+  const topic = { name: topicName("t"), bytes: Buffer.from("t") };
+  const content = { topic, payload: Buffer.from("job"), properties: Buffer.alloc(0), messageExpiryInterval: -1 };
+  log.appended([1], new Publication({ ...content, qos: 1, retain: false, receivedAt: 0, publisherId: "p" }));
+  const queue = { id: 1, now: systemClock.wallTime() };
+  log.streamCommand({ ...queue, kind: "claim", claim: 1, count: 1, offsets: [0] }, "prompt");
+  await commit();
+  Object.defineProperty(store.database, "roomBytes", { value: 0 });
+  const released = [{ offset: 0, claim: 1, failure: "rejected", worker: "w" }] as const;
+  log.streamCommand({ ...queue, kind: "settle", acknowledged: [], expired: [], released }, "prompt");
+  await commit();
+  const keys = await keysIn(store.database);
+  await writer.close();
+  return keys.filter(([space]) => space === KeySpace.deadLetter).length;
+}
+
+test("a replica creates a dead letter whatever its free space, so that all replicas stay identical", async () => {
+  assert.equal(await deadLettersOnFullDisk(new SessionDirectory()), 1);
+});
+
+test("a standalone store postpones a dead letter for which the disk has no space", async () => {
+  assert.equal(await deadLettersOnFullDisk(null), 0);
 });
 
 /** Opens a store on a machine whose wall clock is off by `error.milliseconds`. */
