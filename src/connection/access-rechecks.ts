@@ -3,10 +3,11 @@
 import { type AuthenticationResult, Credential, nobody, type Recheck } from "../auth/mod.ts";
 import { type Clock, coalesced, pause, type Timer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
-import { type ArmedWill, DeniedAction } from "../session/mod.ts";
+import { type ArmedWill, DeniedAction, type RemovedUserCheck } from "../session/mod.ts";
 import { closeConnection, ConnectRefused, guarded } from "./close.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
+import { DelayedSenders } from "./delayed-senders.ts";
 import { renewIdentity } from "./identity.ts";
 import { resolveTenant } from "./join-tenant.ts";
 import type { ListenerContext } from "./listener-context.ts";
@@ -48,14 +49,15 @@ const passwordChanged: Problem = { reason: "the password or key has changed", is
 /** A queued disconnect. `local` is checked again when it is due, so that correcting a file stops the disconnects. */
 type Disconnect = { readonly kind: "local" } | { readonly kind: "external"; readonly problem: Problem };
 
-/** An offline client whose will is not due yet. */
-interface DepartedClient {
+/** A client, possibly offline, whose will or delayed message is not due yet. */
+export interface DepartedClient {
   readonly connection: Connection;
   queued: Disconnect | undefined;
 }
 
 /** Checks the connected clients of a shard again, and disconnects those that have lost their access. */
 export class AccessRechecks {
+  readonly delayedSenders: DelayedSenders;
   readonly #context: ConnectionContext;
   readonly #settings: RecheckSettings;
   readonly #clock: Clock;
@@ -75,7 +77,8 @@ export class AccessRechecks {
 
   readonly #recheckAll = coalesced(() => this.#visitAll((connection) => this.recheck(connection)));
 
-  constructor(context: ConnectionContext, settings: RecheckSettings, clock: Clock) {
+  constructor(context: ConnectionContext, settings: RecheckSettings, clock: Clock, isRemoved: RemovedUserCheck) {
+    this.delayedSenders = new DelayedSenders(context, this, isRemoved);
     this.#context = context;
     this.#settings = settings;
     this.#clock = clock;
@@ -98,6 +101,7 @@ export class AccessRechecks {
     this.#settling?.timer.cancel();
     this.#settling = null;
     this.#disconnectLater();
+    this.delayedSenders.dropRevoked();
   }
 
   /** Call when a client leaves a will behind. The will is discarded if the client loses its access before it is due. */
@@ -105,11 +109,16 @@ export class AccessRechecks {
     const queued = this.#queue.get(connection);
     if (queued === undefined && will.delaySeconds === 0) return;
     const departed: DepartedClient = { connection, queued };
-    will.isRevoked = () => this.#problemFor(connection, departed.queued)?.isRevoked === true;
+    will.isRevoked = () => this.isRevoked(departed);
     if (credentialOf(connection)?.isExternal === true) (this.#departed ??= new WeakMap()).set(will, departed);
   }
 
-  /** Starts a round of lookups in each database and service that has connected clients or pending wills. */
+  /** Returns true if the data in memory or the last lookup shows that the client has lost its access. */
+  isRevoked({ connection, queued }: DepartedClient): boolean {
+    return this.#problemFor(connection, queued)?.isRevoked === true;
+  }
+
+  /** Starts a round of lookups in each database and service that has connected or departed clients. */
   async lookUpAll(): Promise<void> {
     const sources = new Set<object>();
     await this.#visitWithDeparted((connection) => {
@@ -175,6 +184,7 @@ export class AccessRechecks {
 
   async #visitWithDeparted(visit: (connection: Connection, departed?: DepartedClient) => void): Promise<void> {
     await this.#visitAll(visit);
+    for (const sender of this.delayedSenders.clients()) visit(sender.connection, sender);
     if (this.#departed === null || this.#isClosed) return;
     for (const { will } of this.#context.dependencies.sessions.clients()) {
       const departed = will === null ? undefined : this.#departed.get(will);
@@ -244,14 +254,15 @@ export class AccessRechecks {
         if (connection.isOver && departed === undefined) continue;
         const result = await credential.lookUp(principalOf(connection), round);
         if (result.kind === "unavailable") await pause(this.#clock, failurePauseMilliseconds);
-        else if (departed !== undefined) this.#applyToWill(departed, result);
+        else if (departed !== undefined) this.#applyToDeparted(departed, result);
         else if (result.kind !== "valid" || this.#queue.has(connection)) await this.#applyInTurn(connection, result);
       }
     };
     await Promise.all(Array.from({ length: lookupsMax }, work));
+    if (!this.#isClosed && this.#settling === null) this.delayedSenders.dropRevoked();
   }
 
-  #applyToWill(departed: DepartedClient, result: Recheck): void {
+  #applyToDeparted(departed: DepartedClient, result: Recheck): void {
     const problem = this.#problemIn(result);
     departed.queued = problem === null ? undefined : { kind: "external", problem };
   }

@@ -70,7 +70,9 @@ export function delayAndAcknowledge(
   const { delayed, journal } = connection.context.dependencies;
   journal.begin();
   const cannotStore = origin.qos === 2 && session.durable !== null && journal.refuses;
-  const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(publication, topic, delay.seconds, delay);
+  const kept = publication.keep();
+  connection.context.rechecks?.delayedSenders.record(connection, kept);
+  const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);
   if (outcome === DelayOutcome.full) {
     refusePublish(connection, origin, ReasonCode.quotaExceeded, "delayed message limit reached");
   } else if (outcome === DelayOutcome.storeRefused) refuseUnstored(connection, origin);

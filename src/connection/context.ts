@@ -17,6 +17,7 @@ import { type Journal, LivePublication, type RetainedStore } from "../store/mod.
 import type { Turn } from "../transport/mod.ts";
 import type { AccessRechecks } from "./access-rechecks.ts";
 import type { Connection } from "./connection.ts";
+import { WillChecks } from "./will-checks.ts";
 import { EndedConnections } from "./connection-record.ts";
 import { RefusedClients } from "./refused-clients.ts";
 import { Takeovers } from "./takeovers.ts";
@@ -95,6 +96,7 @@ export class ConnectionContext {
   readonly publishWriter: PublishWriter;
   readonly namespaces: Namespaces;
   readonly retainedAuthors: RetainedAuthors = new RetainedAuthors();
+  readonly willChecks: WillChecks = new WillChecks(this);
   /** The open listeners, by name. */
   readonly listeners: Map<string, ListenerContext> = new Map();
   /** Open connections. */

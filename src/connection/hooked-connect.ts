@@ -82,15 +82,17 @@ function refusedByHook({ reasonCode, reason }: Refused, otherwise: string): Conn
   return new ConnectRefused(failureIn(PacketType.connack, reasonCode), reason ?? otherwise);
 }
 
-/** Calls the `afterConnect` hooks. */
+/** Reports an accepted connection to the checks of its will and to the `afterConnect` hooks. */
 export function notifyConnected(connection: Connection, session: Session, sessionPresent: boolean): void {
   const { hooks } = connection.context.dependencies;
+  connection.context.willChecks.recordSender(connection, session);
   if (hooks.afterConnect === null) return;
   hooks.observe(hooks.afterConnect, { client: new ConnectedClient(session.clientId, connection), sessionPresent });
 }
 
 /** Reports the end of an accepted connection to flows and to the `disconnected` hooks. */
 export function notifyDisconnected(connection: Connection, session: Session, end: ConnectionEnd): void {
+  connection.context.willChecks.recordSender(connection, session);
   connection.context.events?.disconnected(connection, session, end);
   const { hooks } = connection.context.dependencies;
   if (hooks.disconnected === null) return;

@@ -65,8 +65,13 @@ export class HookMessage implements Message {
     return this.#topic === null ? this.#read.topic.name : qualified(this.tenant, this.#topic);
   }
 
+  /** The topic before any hook changed it. */
+  get sentTopic(): string {
+    return localName(this.#read.topic.name);
+  }
+
   get topic(): string {
-    return this.#topic ?? localName(this.#read.topic.name);
+    return this.#topic ?? this.sentTopic;
   }
 
   set topic(topic: string) {

@@ -23,7 +23,16 @@ import {
   type VerdictOf,
 } from "./hook-point.ts";
 import { isRuleHooks, type CountingHooks, HookStatistics, noRuleCounts } from "./hook-statistics.ts";
-import { type Accepted, type Allowed, type Delayed, type Dropped, refuse, type Refused } from "./hook-verdict.ts";
+import {
+  type Accepted,
+  type Allowed,
+  type Delayed,
+  type Dropped,
+  isPromise,
+  refuse,
+  type Refused,
+} from "./hook-verdict.ts";
+import { checkingDelayed, messageChecks } from "./message-checks.ts";
 
 /** Hooks that receive a payload or a password. Their error messages may quote it, as `JSON.parse` errors do. */
 const confidentialPoints: ReadonlySet<HookPointName> = new Set([
@@ -90,6 +99,8 @@ export class HookRunner {
   authorizePublish: HookPoint<"authorizePublish"> | null = null;
   authorizeSubscribe: HookPoint<"authorizeSubscribe"> | null = null;
   beforePublish: HookPoint<"beforePublish"> | null = null;
+  /** The `beforePublish` hooks that wills pass too: rules and built-in validators. */
+  messageChecks: HookPoint<"beforePublish"> | null = null;
   afterPublish: HookPoint<"afterPublish"> | null = null;
   /** True if any of the three points that a PUBLISH passes has hooks. */
   publishes = false;
@@ -212,7 +223,10 @@ export class HookRunner {
     this.disconnected = point("disconnected");
     this.authorizePublish = point("authorizePublish");
     this.authorizeSubscribe = point("authorizeSubscribe");
-    this.beforePublish = point("beforePublish");
+    const beforePublish = point("beforePublish");
+    this.messageChecks = beforePublish === null ? null : messageChecks(generation);
+    this.beforePublish =
+      beforePublish === null || this.messageChecks === null ? beforePublish : checkingDelayed(beforePublish);
     this.afterPublish = point("afterPublish");
     this.publishes = this.authorizePublish !== null || this.beforePublish !== null || this.afterPublish !== null;
     const publishing = modules.filter(({ hooks }) => publishPoints.some((name) => hooks[name] !== undefined));
@@ -405,8 +419,4 @@ function validateVerdict(result: unknown): Refused | Dropped | Delayed | Accepte
     );
   }
   return result as Refused | Dropped | Delayed | Accepted | Allowed;
-}
-
-function isPromise(result: unknown): result is Promise<unknown> {
-  return typeof result === "object" && result !== null && "then" in result && typeof result.then === "function";
 }

@@ -6,7 +6,7 @@ import type { Hooks } from "./hooks.ts";
 /** The topic under which a message is published. */
 export type TopicPrediction =
   | { readonly kind: "known"; readonly topic: string }
-  /** A delayed message skips later hooks, and its target is always checked against the access rules. */
+  /** The target of a delayed message is always checked against the access rules. */
   | { readonly kind: "delayed"; readonly topic: string }
   /** The topic depends on the content of the message, or on code. */
   | { readonly kind: "unknown" };

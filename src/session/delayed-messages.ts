@@ -31,6 +31,14 @@ export interface DelayLimits {
   readonly bytesMax: number;
 }
 
+/** Checks the sender of a due message. */
+export interface DelayGuard {
+  /** Returns false if the sender has lost its access. Never rejects. */
+  allows(message: Publication): boolean | Promise<boolean>;
+  /** Removes the data that only {@link allows} needs, before the message is published. */
+  release(message: Publication): void;
+}
+
 /** The result of scheduling a delayed message. */
 export const DelayOutcome = {
   /** Scheduled. For a durable message, the journal's ticket indicates when it is committed. */
@@ -62,6 +70,11 @@ export class DelayedMessages implements WheelEntry {
   readonly #dependencies: DelayedDependencies;
   readonly #queue = new DelayedQueue();
   readonly #withoutTenant = { delayedMessages: 0, delayedBytes: 0 };
+  #guard: DelayGuard | null = null;
+  /** Due messages that have left the queue until their sender is checked. */
+  readonly #checking = new Set<DelayedMessage>();
+  /** The last pending check of each publisher. Its later messages wait behind that check; other publishers do not. */
+  readonly #lastChecks = new Map<string, Promise<void>>();
   #lastOrder = 0;
   /** False until all sessions and subscriptions are restored. */
   #isStarted = false;
@@ -113,12 +126,30 @@ export class DelayedMessages implements WheelEntry {
 
   /** Deletes the messages of a tenant, and returns their number. */
   deleteTenant(tenant: string): number {
-    const removed = this.#queue.remove(({ publication }) => tenantOf(publication.topic.name) === tenant);
+    return this.#remove(({ topic }) => tenantOf(topic.name) === tenant).length;
+  }
+
+  /** Drops the messages whose senders have lost their access. */
+  deny(matches: (message: Publication) => boolean): void {
+    for (const { publication } of this.#remove(matches))
+      dropMessage(this.#dependencies, DropReason.denied, null, publication);
+  }
+
+  /** The messages that wait for their time. */
+  publications(): Publication[] {
+    return Array.from(this.#queue.values(), ({ publication }) => publication);
+  }
+
+  #remove(matches: (message: Publication) => boolean): DelayedMessage[] {
+    const removed = this.#queue.remove(({ publication }) => matches(publication));
+    for (const message of this.#checking) {
+      if (matches(message.publication) && this.#checking.delete(message)) removed.push(message);
+    }
     for (const { publication, stored } of removed) {
       this.#count(publication, -1);
       if (stored !== null) this.#dependencies.journal.log?.undelayed(stored);
     }
-    return removed.length;
+    return removed;
   }
 
   /** Restores a stored message at startup. @param due monotonic milliseconds */
@@ -129,7 +160,8 @@ export class DelayedMessages implements WheelEntry {
   }
 
   /** Starts publishing due messages. Call this once all sessions and subscriptions are restored. */
-  start(): void {
+  start(guard: DelayGuard | null = null): void {
+    this.#guard = guard;
     this.#isStarted = true;
     this.#schedule();
   }
@@ -188,16 +220,39 @@ export class DelayedMessages implements WheelEntry {
     return waits;
   }
 
+  /** Returns null if the message has to wait. It then returns to the queue with the result. */
+  #checkSender(message: DelayedMessage): boolean | null {
+    const { publisherId } = message.publication;
+    const result = this.#guard?.allows(message.publication) ?? true;
+    const earlier = this.#lastChecks.get(publisherId);
+    if (typeof result === "boolean" && earlier === undefined) return result;
+    const check = Promise.all([result, earlier]).then(([isAllowed]) => {
+      if (this.#lastChecks.get(publisherId) === check) this.#lastChecks.delete(publisherId);
+      if (this.#checking.delete(message)) this.#queue.add({ ...message, isAllowed });
+      this.#schedule();
+    });
+    this.#checking.add(message);
+    this.#lastChecks.set(publisherId, check);
+    return null;
+  }
+
   #publish(message: DelayedMessage, now: number): void {
     const { dispatcher, journal, router } = this.#dependencies;
     const { publication, stored } = message;
     if (stored !== null && this.#mustWait(message, now)) {
       // Neither the deliveries nor the removal can be recorded, so keep the message, as the store does.
-      this.#queue.add({ ...message, due: this.#retryAt });
+      this.#queue.add({ ...message, due: this.#retryAt, isAllowed: undefined });
       return;
     }
+    const isAllowed = message.isAllowed ?? this.#checkSender(message);
+    if (isAllowed === null) return;
     this.#count(publication, -1);
     if (stored !== null) journal.log?.undelayed(stored);
+    this.#guard?.release(publication);
+    if (!isAllowed) {
+      dropMessage(this.#dependencies, DropReason.denied, null, publication);
+      return;
+    }
     // [MQTT-3.3.2-5] The delay counts towards the message expiry.
     if (publication.secondsLeft(now) === 0) {
       dropMessage(this.#dependencies, DropReason.expired, null, publication);

@@ -9,6 +9,8 @@ export interface DelayedMessage {
   readonly order: number;
   /** Null if the message is not stored. */
   readonly stored: DelayedKey | null;
+  /** The result of a check of the sender for which the due message has waited. */
+  readonly isAllowed?: boolean | undefined;
 }
 
 /** A binary min-heap of messages, ordered by due time. */

@@ -1,6 +1,12 @@
 /** Client sessions, online or offline (QoS state, queue, will, expiry), and message delivery to them. */
 export { type ClaimingClient, ClaimOutcome, type SessionClaims } from "./claims.ts";
-export { DelayedMessages, type DelayedDependencies, type DelayLimits, DelayOutcome } from "./delayed-messages.ts";
+export {
+  DelayedMessages,
+  type DelayedDependencies,
+  type DelayGuard,
+  type DelayLimits,
+  DelayOutcome,
+} from "./delayed-messages.ts";
 export { type Appender, Dispatcher, type DispatcherDependencies, PublishOutcome } from "./dispatcher.ts";
 export { dropMessage, type DropReports, dropUnhandled } from "./drop-message.ts";
 export { FullQueues } from "./full-queues.ts";
@@ -54,3 +60,4 @@ export {
 export { shareLeft } from "./fair-share.ts";
 export { bytesOf as willBytesOf } from "./will.ts";
 export { isNewestValueTopic } from "./newest-values.ts";
+export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";

@@ -25,15 +25,24 @@ export interface WillPublisherDependencies {
 }
 
 /** Returns true if a user has been removed. Never rejects. `listener` is null if it is unknown. */
-type RemovedUserCheck = (
+export type RemovedUserCheck = (
   userName: string,
   tenant: string | undefined,
   listener: string | null,
 ) => boolean | Promise<boolean>;
 
+/** Applies the rule engine to due wills. */
+export interface WillCheck {
+  /**
+   * Returns the message to publish, or null to discard the will. Never rejects.
+   * @param lastConnection the encoded last connection of a restored will, otherwise empty
+   */
+  apply(will: Publication, lastConnection: string): Publication | null | Promise<Publication | null>;
+}
+
 /**
  * * `announced`: waits for objections from other shards.
- * * `authorizing`: waits for the user database or the access rules, which may have changed since the CONNECT.
+ * * `authorizing`: waits for the user database, the access rules or the rule engine, which may have changed.
  * * `held`: a QoS 2 will that waits until this node can commit again. Published now, it would reach subscribers
  *   although its removal from the store may never be committed, and the slot's next owner would publish it again.
  * * `ended`: published or discarded.
@@ -42,6 +51,10 @@ type WillState = "announced" | "authorizing" | "held" | "ended";
 
 interface PendingWill extends DueWill {
   state: WillState;
+  /** The message after the rule engine. */
+  publication: Publication;
+  /** The will as the client set it. A restored will passes the rule engine again, so this form is stored. */
+  readonly original: Publication;
   readonly permissions: Permissions | null;
   /** See `ArmedWill.isRevoked`. */
   readonly isRevoked: (() => boolean) | null;
@@ -69,6 +82,7 @@ export class WillPublisher {
   #current: DueWill | null = null;
   #isStopping = false;
   #isRemoved: RemovedUserCheck | null = null;
+  #check: WillCheck | null = null;
 
   constructor(dependencies: WillPublisherDependencies) {
     this.#dependencies = dependencies;
@@ -82,6 +96,11 @@ export class WillPublisher {
   /** Enables the check of wills from the store, whose clients' credentials are not in memory. */
   guardRestored(isRemoved: RemovedUserCheck): void {
     this.#isRemoved = isRemoved;
+  }
+
+  /** Enables the rule engine for wills. */
+  checkWith(check: WillCheck): void {
+    this.#check = check;
   }
 
   /** [MQTT-3.1.2-10] Removes the session's will, if it has one, and publishes it. */
@@ -113,6 +132,7 @@ export class WillPublisher {
       clientId,
       claimedAt,
       publication,
+      original: publication,
       state,
       permissions,
       isRevoked,
@@ -222,7 +242,22 @@ export class WillPublisher {
 
   #authorized(will: PendingWill, decision: Decision): void {
     if (will.state !== "authorizing") return;
-    if (decision.allowed) return this.#send(will);
+    if (!decision.allowed) return this.#checked(will, null);
+    const { original, restoredConnection } = will;
+    const result = this.#check === null ? original : this.#check.apply(original, restoredConnection ?? "");
+    if (!(result instanceof Promise)) return this.#checked(will, result);
+    this.#keepStored(will);
+    return void result.then((later) => {
+      if (!this.#isStopping) this.#checked(will, later);
+    });
+  }
+
+  #checked(will: PendingWill, result: Publication | null): void {
+    if (will.state !== "authorizing") return;
+    if (result !== null) {
+      will.publication = result;
+      return this.#send(will);
+    }
     const { denied } = this.#dependencies.statistics;
     denied[DeniedAction.will] = (denied[DeniedAction.will] as number) + 1;
     return this.#end(will, "discard");
@@ -247,7 +282,7 @@ export class WillPublisher {
     const { log } = this.#dependencies.journal;
     if (log === null) return;
     will.forget?.();
-    const key = log.lastWill(will.publication, 0);
+    const key = log.lastWill(will.original, 0);
     will.forget = () => log.lastWillGone(key);
   }
 

@@ -238,6 +238,7 @@ export class Shard {
       authorizer,
       logger,
     });
+    sessions.wills.checkWith(this.context.willChecks);
     this.#clock = clock;
     this.#random = random;
     this.#background = background;

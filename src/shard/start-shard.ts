@@ -61,7 +61,12 @@ import { settingsOf } from "./settings.ts";
 import type { ConsumeQueueOptions, QueueMessage, ReadStreamOptions, StreamMessage } from "./stream-iterators.ts";
 import { openSystemTopics } from "./system-topics.ts";
 import type { SystemStats } from "./system-values.ts";
-import { type LocalClient, type LocalClientOptions, placementsClientId } from "../session/mod.ts";
+import {
+  type LocalClient,
+  type LocalClientOptions,
+  placementsClientId,
+  type RemovedUserCheck,
+} from "../session/mod.ts";
 import { formatFile, StoreTime } from "../store/mod.ts";
 import { Shard } from "./shard.ts";
 import { warnOfUncheckedFlows, warnOfUncheckedRewrites } from "./unchecked-targets.ts";
@@ -258,10 +263,11 @@ export async function startShard(config: Config, services: OneShardDependencies 
   const settings = settingsOf(config, descriptors, services.localShards);
   const shard = new Shard(settings, { ...own, hooks, authorizer, journal, transport });
   const { actions } = shard;
-  shard.context.rechecks = rechecks = new AccessRechecks(shard.context, recheckSettingsOf(config, services), clock);
   shard.dispatcher.recordsUserNames = config.flows_dir !== null;
   let applied = config;
-  const hooksStarted = guardRestoredWills(shard, authenticators, () => applied);
+  const { hooksStarted, isRemoved } = guardRestoredWills(shard, authenticators, () => applied);
+  rechecks = new AccessRechecks(shard.context, recheckSettingsOf(config, services), clock, isRemoved);
+  shard.context.rechecks = rechecks;
   // All shards have the same configuration, so one of them logs its warnings. In a cluster, each node does.
   const warns = config.cluster !== null || shard.mesh === null || shard.mesh.shard % Number(config.shards) === 0;
   const hookSet = new HookSet(hooks, services.hooks, logger, () => {
@@ -310,8 +316,8 @@ export async function startShard(config: Config, services: OneShardDependencies 
     }
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
     const pending = shard.mesh?.pendingShards() ?? null;
-    if (pending === null) shard.delayed.start();
-    else void pending.then(() => shard.delayed.start());
+    if (pending === null) shard.delayed.start(rechecks.delayedSenders);
+    else void pending.then(() => shard.delayed.start(rechecks.delayedSenders));
     if (opened !== null) await listenerSet.start(opened);
     warnOfMemory(shard, settings.admission.overload.memoryBytesMax, logger);
   } catch (error) {
@@ -460,18 +466,20 @@ async function openFlows(
   return stop;
 }
 
-/** Returns a function to call once the hook modules are loaded. A will can be due before that. */
+/** Call `hooksStarted` once the hook modules are loaded. A will can be due before that. */
 function guardRestoredWills(
   shard: Shard,
   authenticators: Authenticators,
   config: () => Config,
-): (hooks: HookRunner) => void {
+): { readonly hooksStarted: (hooks: HookRunner) => void; readonly isRemoved: RemovedUserCheck } {
   const started = Promise.withResolvers<HookRunner>();
-  shard.sessions.wills.guardRestored((userName, tenant, listener) => {
+  const isRemoved: RemovedUserCheck = (userName, tenant, listener) => {
     const listeners = clientListeners(config().listeners).filter(({ name }) => listener === null || name === listener);
     const isUnknown = authenticators.lackUser(listeners, userName, tenant);
     // A hook may accept a user that no authenticator knows.
     return isUnknown !== false && started.promise.then((hooks) => hooks.authenticate === null && isUnknown);
-  });
-  return started.resolve;
+  };
+  shard.sessions.wills.guardRestored(isRemoved);
+  shard.context.willChecks.holdUntil(started.promise);
+  return { hooksStarted: started.resolve, isRemoved };
 }

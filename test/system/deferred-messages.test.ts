@@ -1,0 +1,144 @@
+// Wills and delayed messages are published after their client has sent them. Rules and revocations still apply.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { type ConfigOverrides, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
+import { startAkasaProcess } from "./akasa-process.ts";
+import { passwordLine } from "./password-file.ts";
+import { persistent } from "./persistent.ts";
+import { replace } from "./revocation-sources.ts";
+import { startRunningBroker } from "./running-broker.ts";
+import { scenario } from "./scenario.ts";
+
+const rule = (options: object) => ({ module: "akasa:rule", options: { filter: "heater/#", ...options } });
+const limit = rule({ refuse_unless: "payload.setpoint < 100" });
+const schema = { type: "object", properties: { setpoint: { type: "number", maximum: 99 } } };
+const bySchema = { module: "akasa:payload-schema", options: { schemas: [{ filter: "heater/#", schema }] } };
+const increment = rule({ set: { setpoint: "payload.setpoint + 1.0" } });
+const delayed = "akasa:delayed-publish";
+const setpoint = (value: number): string => JSON.stringify({ setpoint: value });
+
+function file(content: string, name = "file"): string {
+  const path = join(temporaryFolder("deferred"), name);
+  writeFileSync(path, content);
+  return path;
+}
+
+async function watch(broker: Target, login = {}): Promise<RawClient> {
+  const watcher = await RawClient.connected(broker, 5, { ...persistent(5, "watcher"), ...login });
+  await watcher.subscribe("#", { qos: 1 });
+  return watcher;
+}
+
+/** Each connection takes over the previous connection, so the wills are due in order. */
+async function leaveWills(broker: Target, payloads: readonly string[]): Promise<void> {
+  for (const payload of payloads)
+    await RawClient.connected(broker, 5, { clientId: "heater", will: { topic: "heater/1", payload, qos: 1 } });
+  await RawClient.connected(broker, 5, { clientId: "heater" });
+}
+
+for (const check of [limit, bySchema]) {
+  scenario(`${check.module} discards an invalid will`, async () => {
+    await using broker = await startRunningBroker({ hooks: [check] });
+    const watcher = await watch(broker);
+    await leaveWills(broker, [setpoint(900), setpoint(20)]);
+    assert.equal((await watcher.receive()).payload.toString(), setpoint(20));
+    assert.ok((await broker.logged()).some(({ message }) => message === "will denied"));
+  });
+}
+
+scenario("a rule changes the payload and the topic of a will", async () => {
+  await using broker = await startRunningBroker({ hooks: [increment, rule({ topic: '"gone/" + clientId' })] });
+  const watcher = await watch(broker);
+  await leaveWills(broker, [setpoint(20)]);
+  const { topic, payload } = await watcher.receive();
+  assert.deepEqual([topic, payload.toString()], ["gone/heater", setpoint(21)]);
+});
+
+scenario("check_rewritten_topics applies to the topic that a rule gives to a will", async () => {
+  const acl = { file: file("deny publish door\nallow all #\n"), check_rewritten_topics: true };
+  await using broker = await startRunningBroker({ acl, hooks: [rule({ topic: "text" })] });
+  const watcher = await watch(broker);
+  await leaveWills(broker, ["door", "lamp"]);
+  assert.equal((await watcher.receive()).topic, "lamp");
+});
+
+scenario("a will that is restored after a crash passes the rules of the new process", async () => {
+  const durable = ["env", "AKASA_DURABILITY=local", `AKASA_DATA_DIR=${join(temporaryFolder("deferred"), "data")}`];
+  await using first = await startAkasaProcess("", durable);
+  const target = { ...first, adopt: () => {} };
+  await (await watch(target)).disconnect();
+  for (const value of [900, 20]) {
+    const will = { topic: "heater/1", payload: setpoint(value), qos: 1 } as const;
+    await RawClient.connected(target, 5, { ...persistent(5, `heater-${value}`), will, keepAlive: 2 });
+  }
+  first.signal("SIGKILL");
+  await first.stop();
+  await using second = await startAkasaProcess(`hooks: ${JSON.stringify([limit, increment])}\n`, durable);
+  const watcher = await RawClient.connected({ ...second, adopt: () => {} }, 5, persistent(5, "watcher"));
+  assert.equal((await watcher.receive()).payload.toString(), setpoint(21));
+  await second.line(/will denied/);
+  await watcher.disconnect();
+});
+
+const verdict = '{ kind: "delayed", seconds: 0, messagesMax: 10, bytesMax: 10000 }';
+const delayingHook = file(`export default { beforePublish: async () => (${verdict}) };`, "delay.mjs");
+const chains = {
+  "rules after akasa:delayed-publish": [[delayed, limit, increment], "$delayed/0/heater/1"],
+  "rules before akasa:delayed-publish": [[limit, increment, delayed], "$delayed/0/heater/1"],
+  "a schema and a rule around akasa:delayed-publish": [[bySchema, delayed, increment], "$delayed/0/heater/1"],
+  "rules around a delaying hook": [[increment, delayingHook, limit], "heater/1"],
+} as const;
+
+for (const [name, [hooks, topic]] of Object.entries(chains)) {
+  scenario(`a delayed message passes ${name} once`, async () => {
+    await using broker = await startRunningBroker({ hooks: [...hooks] });
+    const watcher = await watch(broker);
+    const publisher = await RawClient.connected(broker, 5);
+    assert.ok(((await publisher.publishAcked(topic, setpoint(900))).reasonCode ?? 0) >= 0x80);
+    await publisher.publishAcked(topic, setpoint(20));
+    assert.equal((await watcher.receive()).payload.toString(), setpoint(21));
+  });
+}
+
+const login = (userName: string) => ({ userName, password: "pw" });
+const users = ["removed", "banned", "banned-id", "denied", "bystander"];
+const passwords = (names: readonly string[]): string =>
+  names.map((name) => `${passwordLine(name, "pw", "sha256")}\n`).join("");
+
+for (const change of ["a reload", "a restart"]) {
+  scenario(`after ${change}, only the delayed messages of clients that still have access are published`, async () => {
+    const [accounts, bans_file, rules] = [
+      file(passwords(users)),
+      file(""),
+      file("allow all #\nallow all $delayed/#\n"),
+    ];
+    const settings: ConfigOverrides = {
+      durability: "local",
+      data_dir: join(temporaryFolder("deferred"), "data"),
+      auth: { enable: true },
+      authenticators: [{ password_file: { file: accounts } }],
+      acl: { file: rules },
+      bans_file,
+      hooks: [delayed],
+    };
+    await using stack = new AsyncDisposableStack();
+    let broker = stack.use(await startRunningBroker(settings));
+    await (await watch(broker, login("bystander"))).disconnect();
+    for (const name of users) {
+      const client = await RawClient.connected(broker, 5, { ...login(name), clientId: `device-${name}` });
+      await client.publishAcked("$delayed/5/door/open", name);
+      await client.disconnect();
+    }
+    if (change === "a restart") await broker.broker.stop();
+    replace(accounts, passwords(users.slice(1)));
+    replace(bans_file, "user banned\nclient device-banned-id\n");
+    replace(rules, "deny publish door/# user=denied\nallow all #\n");
+    if (change === "a restart") broker = stack.use(await startRunningBroker(settings));
+    else await broker.broker.reload();
+    const watcher = await RawClient.connected(broker, 5, { ...persistent(5, "watcher"), ...login("bystander") });
+    assert.equal((await watcher.take("publish", { within: 20_000 })).payload.toString(), "bystander");
+    while ((await broker.broker.stats()).statistics.delayedMessages > 0) await watcher.ping();
+    await watcher.expectNothing();
+  });
+}
