@@ -31,6 +31,11 @@ const programs: readonly DebianProgram[] = [
     isInstalled: () => existsSync("/usr/bin/pebble") && existsSync("/usr/bin/pebble-challtestsrv"),
   },
   {
+    debianPackage: "prometheus",
+    usedFor: "tests of the alerting rules with promtool",
+    isInstalled: () => existsSync("/usr/bin/promtool"),
+  },
+  {
     debianPackage: "haproxy",
     usedFor: "tests behind a proxy that speaks the PROXY protocol",
     isInstalled: () => existsSync("/usr/sbin/haproxy"),

@@ -8,6 +8,7 @@ import { configDocs } from "./generate-config-docs.ts";
 import { embeddingDocs } from "./generate-embedding-docs.ts";
 import { hooksDocs } from "./generate-hooks-docs.ts";
 import { metricsDocs } from "./generate-metrics-docs.ts";
+import { problemDocs } from "./generate-problem-docs.ts";
 
 const root = join(import.meta.dirname, "..");
 
@@ -20,6 +21,7 @@ const generators: readonly (() => Map<string, string>)[] = [
   embeddingDocs,
   hooksDocs,
   metricsDocs,
+  problemDocs,
 ];
 
 /** The generated files that are out of date. */

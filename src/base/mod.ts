@@ -76,6 +76,7 @@ export {
 export { TimerWheel, type WheelEntry } from "./timer-wheel.ts";
 export { formatDuration, formatRate, formatSize } from "./units.ts";
 export { noUsersLine, TruncationGuard } from "./truncation.ts";
+export { type Fault, FaultLogger } from "./faults.ts";
 export { WatchedFile, type WatchedFileOptions, type WatchedFileDependencies } from "./watched-file.ts";
 export { AkasaError, type AkasaErrorCode } from "./akasa-error.ts";
 export { afterDeadline, DeadlineGuard } from "./standstill.ts";

@@ -1,5 +1,6 @@
 import type { Clock, Timer } from "./clock.ts";
 import { coalesced } from "./coalesced.ts";
+import { type Fault, FaultLogger } from "./faults.ts";
 import type { LogFields, Logger } from "./log.ts";
 import { fileSignature, pollFiles } from "./poll-files.ts";
 import { AkasaError } from "./akasa-error.ts";
@@ -27,7 +28,7 @@ export interface WatchedFileDependencies {
 
 /**
  * The parsed content of a file, which is polled once a second and reloaded when it changes. A failed reload is logged
- * once, and the previous content stays in use. An unreadable file is retried at each poll.
+ * once and reported as a fault, and the previous content stays in use. An unreadable file is retried at each poll.
  */
 export class WatchedFile<Content> {
   readonly #options: WatchedFileOptions<Content>;
@@ -82,18 +83,25 @@ export class WatchedFile<Content> {
       const loaded = await load(this.#options);
       this.#content = loaded.content;
       this.#signature = loaded.signature;
+      this.#report([]);
       this.#options.onChange?.();
       this.#services.logger.info(`${name} reloaded`, { file: path, ...fields(loaded.content) });
     } catch (error) {
       if (!(error instanceof AkasaError)) throw error;
+      this.#report([{ kind: "reloadFailed", subject: name }]);
       this.#needsRetry = error.code === "file_unreadable";
       if (!isChanged && this.#needsRetry) return;
       this.#services.logger.error(`${name} reload failed; keeping ${stays}`, { problem: error.message });
     }
   }
 
+  #report(faults: readonly Fault[]): void {
+    if (!this.#closed) FaultLogger.report(this.#services.logger, this, faults);
+  }
+
   /** Stops polling. */
   close(): void {
+    this.#report([]);
     this.#closed = true;
     this.#timer.cancel();
   }

@@ -1,4 +1,4 @@
-import { type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
+import { FaultLogger, type Logger, silentLogger, systemClock, withoutDetails, AkasaError } from "../base/mod.ts";
 import { type ChangedConfig, type Config, memoryWarning, completeConfig, createManagedFiles } from "../config/mod.ts";
 import {
   type Broker,
@@ -43,7 +43,7 @@ export async function startBroker(input: ChangedConfig, services: BrokerServices
   if (config.cluster !== null) return startNode({ ...config, cluster: config.cluster }, count, { ...services, logger });
   const certificates = new BrokerCertificates(config, { clock: services.clock ?? systemClock, logger });
   if (count === 1) {
-    const shard = await startShard(config, { ...services, logger, certificates });
+    const shard = await startShard(config, { ...services, logger: new FaultLogger(logger), certificates });
     await certificates.start(null);
     return shard;
   }

@@ -1,4 +1,4 @@
-import { AkasaError } from "../base/mod.ts";
+import { AkasaError, type Fault } from "../base/mod.ts";
 import type { Broker } from "../broker/mod.ts";
 import { type Config, type ConfigSource, inspectConfig, type LoadedConfig } from "../config/mod.ts";
 import type { ConfigChange, ConfigCheck, ConfigControl } from "../http/mod.ts";
@@ -29,6 +29,7 @@ export class ConfigReload implements ConfigControl {
   /** The last configuration that was read. A key that reverts to its startup value has also changed. */
   #last: ReadConfig | null = null;
   #current: Config;
+  #faults: readonly Fault[] = [];
   /** Serializes reloads, because each builds on the previous one. */
   #running: Promise<unknown> = Promise.resolve();
 
@@ -39,6 +40,10 @@ export class ConfigReload implements ConfigControl {
 
   get current(): Config {
     return this.#current;
+  }
+
+  get faults(): readonly Fault[] {
+    return this.#faults;
   }
 
   get file(): string | null {
@@ -62,7 +67,13 @@ export class ConfigReload implements ConfigControl {
 
   reload(): Promise<ConfigChange> {
     const change = this.#running.then(() => this.#reload());
-    this.#running = change.catch(() => {});
+    this.#running = change.then(
+      () => (this.#faults = []),
+      (error: unknown) => {
+        const isHook = error instanceof AkasaError && error.code === "hook_invalid";
+        this.#faults = [{ kind: "reloadFailed", subject: isHook ? "hook module" : "configuration" }];
+      },
+    );
     return change;
   }
 

@@ -27,7 +27,10 @@ export async function serveLocalCommands({
   let channel: Disposable | null = null;
   let own: Promise<LocalApi> | null = null;
   const startOwn = async (): Promise<LocalApi> =>
-    (await import("../http/mod.ts")).startLocalApi({ ...services, logger, nodeId, version: packageVersion() });
+    (await import("../http/mod.ts")).startLocalApi(
+      { ...services, logger, nodeId, version: packageVersion() },
+      admin?.read ?? null,
+    );
   const accept = async (socket: Socket): Promise<void> => {
     const serve = admin?.serveLocal ?? (await (own ??= startOwn())).serveLocal;
     serve(socket);

@@ -4,6 +4,8 @@ import type { FastifyInstance } from "fastify";
 import {
   assert,
   type Clock,
+  type Fault,
+  FaultLogger,
   type LogFeed,
   type Logger,
   pause,
@@ -32,7 +34,7 @@ import { type Health, healthOf } from "./health.ts";
 import { type HttpHandshakes, openHandshakes } from "./handshakes.ts";
 import { createHttpApp, headerBytesMax, type HttpAppDependencies } from "./http-app.ts";
 import { listen } from "./listen.ts";
-import { Metrics, read, type Reading } from "../telemetry/mod.ts";
+import { BrokerReader, Metrics, type Reading } from "../telemetry/mod.ts";
 import type { DashboardUsers } from "./auth/dashboard-users.ts";
 import { LocalCommands } from "./auth/local-commands.ts";
 import { isRebound } from "./auth/dns-rebinding.ts";
@@ -71,7 +73,7 @@ export interface JoiningAdminOptions extends Pick<
 }
 
 /** The routes of an HTTP listener. */
-interface Routes extends Pick<HttpAppDependencies, "health" | "metrics"> {
+interface Routes extends Pick<HttpAppDependencies, "health" | "metrics">, Pick<Admin, "read"> {
   /** Called only if the API is enabled. */
   readonly addApi: (
     server: FastifyInstance,
@@ -80,8 +82,16 @@ interface Routes extends Pick<HttpAppDependencies, "health" | "metrics"> {
   ) => Promise<void>;
 }
 
+/** What an HTTP listener adds to the statistics of its broker. */
+interface OwnState {
+  readonly listener: () => ListenerStats | null;
+  readonly faults: () => readonly Fault[];
+}
+
 /** The running HTTP listener of a broker. */
 export interface Admin {
+  /** Returns the metrics and problems that the listener reports. Null while a node joins its cluster. */
+  readonly read: (() => Promise<Reading>) | null;
   /** `host:port`. If port 0 was configured, this is the port that the operating system assigned. */
   readonly address: string;
   readonly port: number;
@@ -118,14 +128,24 @@ export function startAdmin(options: AdminOptions): Promise<Admin> {
 /** The API of a broker whose HTTP listener is missing or has no API. */
 export type LocalApi = Pick<Admin, "stop"> & { readonly serveLocal: NonNullable<Admin["serveLocal"]> };
 
-/** Starts the API for local commands only. Opens no listener. */
-export async function startLocalApi(options: Omit<AdminOptions, "listener">): Promise<LocalApi> {
+/**
+ * Starts the API for local commands only. Opens no listener.
+ * @param read the {@link Admin.read} of the HTTP listener, if there is a listener
+ */
+export async function startLocalApi(
+  options: Omit<AdminOptions, "listener">,
+  read: Admin["read"] = null,
+): Promise<LocalApi> {
   const { logger = silentLogger, clock = systemClock } = options;
   const { http: listener } = createConfig({
     listeners: { mqtt: { addr: "127.0.0.1:0" }, http: { addr: "127.0.0.1:0", prometheus: false } },
   }).listeners;
   assert(listener !== null, "the configuration has an HTTP listener");
-  const { health, metrics, addApi: addRoutes } = brokerRoutes({ ...options, listener })(() => null);
+  const {
+    health,
+    metrics,
+    addApi: addRoutes,
+  } = brokerRoutes({ ...options, listener }, read)({ listener: () => null, faults: () => [] });
   const local = new LocalCommands();
   const sessions = new BrowserSessions(clock, { secure: false, path: "/" });
   const callers = {
@@ -152,18 +172,20 @@ export async function startLocalApi(options: Omit<AdminOptions, "listener">): Pr
   return { serveLocal: (socket) => local.serve(socket, app.server, headerBytesMax), stop: () => app.close() };
 }
 
-function brokerRoutes(options: AdminOptions): (readListener: () => ListenerStats | null) => Routes {
+function brokerRoutes(options: AdminOptions, read: Admin["read"] = null): (own: OwnState) => Routes {
   const { listener, broker, version, nodeId, log = null, control = null, clock = systemClock } = options;
   const build = { version, nodeId };
   const startedAt = clock.now();
   const uptime = (): number => (clock.now() - startedAt) / 1000;
-  return (readListener) => {
-    const readNow = (): Promise<Reading> => read(broker, build, readListener());
+  return (own) => {
+    const faults = (): Fault[] => [...own.faults(), ...(control?.faults ?? [])];
+    const readNow = read ?? new BrokerReader({ broker, build, clock, listener: own.listener, faults }).read;
     const api = { broker, build, read: readNow, uptime, log, control, hasEmqxRoutes: listener.emqx_routes };
     const metrics = listener.prometheus ? new Metrics({ read: readNow, clock }) : null;
     const guardedMetrics = listener.metrics_require_key ? metrics : null;
     return {
-      health: () => healthOf(broker, build, uptime(), readListener()),
+      health: () => healthOf(broker, build, uptime(), readNow),
+      read: readNow,
       metrics,
       async addApi(server, callers, reloadAccounts) {
         await addApi(server, { ...api, ...callers, reloadAccounts, guardedMetrics, valuesMax: listener.max_values });
@@ -200,6 +222,7 @@ export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> 
   const listener = { ...options.listener, users_file: null };
   return serve({ ...options, listener }, () => ({
     health,
+    read: null,
     metrics: null,
     addApi: (server, callers, reloadKeys) =>
       addJoiningApi(server, node, callers, currentKeysGate(status, reloadKeys, clock)),
@@ -208,11 +231,13 @@ export function startJoiningAdmin(options: JoiningAdminOptions): Promise<Admin> 
 
 async function serve(
   options: Pick<AdminOptions, "listener" | "acme" | "logger" | "clock" | "offersLink" | "replaces" | "control">,
-  routesOf: (readListener: () => ListenerStats | null) => Routes,
+  routesOf: (own: OwnState) => Routes,
 ): Promise<Admin> {
-  const { listener, offersLink = false, logger = silentLogger, clock = systemClock, replaces = null } = options;
+  const { listener, offersLink = false, clock = systemClock, replaces = null } = options;
+  const logger = new FaultLogger(options.logger ?? silentLogger);
   let handshakes: HttpHandshakes | null = null;
-  const { health, metrics, ...routes } = routesOf(() => handshakes?.read() ?? null);
+  const own = { listener: () => handshakes?.read() ?? null, faults: () => logger.faults };
+  const { health, metrics, ...routes } = routesOf(own);
   const keys = await openKeys(listener, { clock, logger });
   const users = await openUsers(listener, { clock, logger }).catch((error: unknown) => {
     keys?.close();
@@ -283,6 +308,7 @@ async function serve(
     return {
       address,
       port,
+      read: routes.read,
       offerLink: () => (offersLink ? newLink() : null),
       serveLocal: hasApi ? (socket) => local.serve(socket, app.server, headerBytesMax) : null,
       reload: async () => handshakes?.reload(),

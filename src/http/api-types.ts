@@ -837,13 +837,15 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeAlmostFull" | "noLeader" | "nodeDown" | "messagesDropped" | "flowQueueFull" | "flowRetrying" | "flowInvalid" | "flowOrphaned" | "hookErrors" | "eventLoopLate" | "certificateExpiring" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "queueFull" | "noLeader" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;
     readonly since: string;
     readonly count?: number;
     readonly message: string;
+    readonly summary: string;
+    readonly remedy: string;
   };
   readonly Status: {
     readonly clients: number;

@@ -4,12 +4,21 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { freePort, temporaryFolder, TestAuthority } from "../../test/kit/mod.ts";
 import { ManualClock, silentLogger, systemClock } from "../base/mod.ts";
-import { BrokerCertificates, startBroker } from "../broker/mod.ts";
+import { BrokerCertificates, type CertificateStats, startBroker } from "../broker/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { startAdmin } from "./admin.ts";
-import { certificateWarnings } from "./certificate-warnings.ts";
+import { certificateProblems, type CertificateSnapshot } from "../telemetry/mod.ts";
 
 const dayMilliseconds = 86_400_000;
+
+function certificateWarnings(
+  listeners: CertificateSnapshot["gauges"]["listeners"],
+  certificates: CertificateStats,
+): string[] {
+  return certificateProblems.certificateExpiring
+    .find({ gauges: { listeners }, certificates }, 0)
+    .flatMap(({ warning }) => warning ?? []);
+}
 
 test("/health and /metrics report an expiring certificate of a listener, and no warning for its CA", async () => {
   using authority = new TestAuthority();

@@ -1,3 +1,4 @@
+import type { Fault } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 
 /** An error in a configuration, or a warning about a key that has no effect. */
@@ -30,6 +31,8 @@ export interface ConfigControl {
   readonly current: Config;
   /** The path of the configuration file, or null if there is none. */
   readonly file: string | null;
+  /** Not empty while the last reload has failed. */
+  readonly faults?: readonly Fault[];
   /** Returns the line of a key in the file as of startup, or null if the key is not in the file. */
   lineOf(path: readonly string[]): number | null;
   /** Validates `text` as if it were the configuration file. If `text` is null, validates the file itself. */

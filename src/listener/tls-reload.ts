@@ -2,6 +2,7 @@ import {
   AkasaError,
   type Clock,
   coalesced,
+  FaultLogger,
   fileSignature,
   type Logger,
   pollFiles,
@@ -66,7 +67,9 @@ export class TlsReload {
       material = await TlsMaterial.loadInSlices(settings);
       this.#checkTruncation(material);
       this.#access = "readable";
+      FaultLogger.report(logger, this, []);
     } catch (error) {
+      if (!this.#closed) FaultLogger.report(logger, this, [{ kind: "reloadFailed", subject: `TLS files of ${name}` }]);
       this.#access = error instanceof AkasaError && error.code === "file_unreadable" ? "unreadable" : "readable";
       if (isRetry && this.#access === "unreadable") return;
       const reason = error instanceof Error ? error.message : String(error);
@@ -94,6 +97,7 @@ export class TlsReload {
   }
 
   close(): void {
+    FaultLogger.report(this.#options.logger, this, []);
     this.#closed = true;
     this.#timer.cancel();
   }

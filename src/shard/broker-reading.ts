@@ -1,4 +1,5 @@
 import type { AuthenticationCounters } from "../auth/mod.ts";
+import type { Fault } from "../base/mod.ts";
 import type { FlowStatus } from "../flow/mod.ts";
 import type { HookStatistics } from "../hooks/mod.ts";
 import type { DestinationStats, StepStatsByName, TenantReport } from "../operations/mod.ts";
@@ -27,6 +28,8 @@ export interface BrokerGauges {
   readonly storeAlmostFull?: boolean;
   /** The broker-wide limits that refuse new connections now, or did in the last few seconds. */
   readonly refusals?: readonly string[];
+  /** Lasting errors, such as a file that failed to reload. Each shard reports its own. */
+  readonly faults?: readonly Fault[];
 }
 
 /** Authentication counters of a running broker. */

@@ -1,4 +1,4 @@
-import { AkasaError, type Clock, type Logger, pollFiles, randomToken, type Timer } from "../base/mod.ts";
+import { AkasaError, type Clock, FaultLogger, type Logger, pollFiles, randomToken, type Timer } from "../base/mod.ts";
 import { type Config, type HookReference, ruleFilesIn, ruleReferenceOf } from "../config/mod.ts";
 import {
   checkHooks,
@@ -96,6 +96,7 @@ export class HookSet {
         this.#logger.error("cannot load a rule from rules_dir; the rule is not active", { problem });
       }
       this.#ruleProblems = problems;
+      FaultLogger.report(this.#logger, this, problems.size > 0 ? [{ kind: "reloadFailed", subject: "rule file" }] : []);
     });
     return this.#last;
   }

@@ -1,5 +1,5 @@
 import type { RuleAuthorizer } from "../access/mod.ts";
-import { AkasaError, type Clock, type Logger } from "../base/mod.ts";
+import { AkasaError, type Clock, type Fault, FaultLogger, type Logger } from "../base/mod.ts";
 import { type AcmeFiles, type ClientListener, clientListeners, type Config } from "../config/mod.ts";
 import { type ClientIdRules, type ListenerContext, renewClientLimits, reserveConnectBytes } from "../connection/mod.ts";
 import type { Transport } from "../transport/mod.ts";
@@ -85,6 +85,10 @@ export class ListenerSet {
     for (const { name, settings } of wanted) this.#gates.get(name)?.renew(config, settings.limits, shard.turn.now);
     renewClientLimits(shard.context);
     for (const client of configured) if (!this.#entries.has(client.name)) await this.#openOrReport(client, config);
+    const faults = clientListeners(config.listeners)
+      .filter(({ name }) => !this.#entries.has(name) || attached.some((other) => other.name === name))
+      .map(({ name }): Fault => ({ kind: "listenerDown", subject: name }));
+    FaultLogger.report(this.#dependencies.logger, this, faults);
     shard.context.rechecks?.sourceChanged();
     shard.context.rechecks?.sourcesSettled();
   }

@@ -1,6 +1,6 @@
 import { performance } from "node:perf_hooks";
 import type { AuthenticationCounters } from "../auth/mod.ts";
-import type { Clock } from "../base/mod.ts";
+import { type Clock, FaultLogger } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import type { Journal } from "../store/mod.ts";
 import type { Transport } from "../transport/mod.ts";
@@ -63,7 +63,7 @@ export function readShard(sources: ShardDependencies, queued: QueuedTotals): Bro
 }
 
 /** Returns a shard's gauges. */
-export function gaugesOf({ shard, journal, listeners, clock }: ShardDependencies): BrokerGauges {
+export function gaugesOf({ shard, journal, listeners, clock, hooks: { logger } }: ShardDependencies): BrokerGauges {
   return {
     sessions: shard.sessions.size,
     subscriptions: shard.router.subscriptionCount,
@@ -75,6 +75,7 @@ export function gaugesOf({ shard, journal, listeners, clock }: ShardDependencies
     storeBytes: journal.statistics.storeBytes,
     storeRefuses: journal.refuses,
     storeAlmostFull: journal.isAlmostFull === true,
+    faults: logger instanceof FaultLogger ? logger.faults : [],
     refusals: shard.refusals.current,
     listeners: listeners.map((listener) => readListener(listener, clock.wallTime())),
   };

@@ -4,6 +4,7 @@ import { flowMetrics } from "./metrics/flow-metrics.ts";
 import type { ReadMetric } from "./metrics/metric.ts";
 import { processMetrics } from "./metrics/process-metrics.ts";
 import type { Reading } from "./snapshot.ts";
+import { problemMetrics } from "./metrics/problem-metrics.ts";
 import { shardMetrics } from "./metrics/shard-metrics.ts";
 import { storeMetrics } from "./metrics/store-metrics.ts";
 import { streamMetrics } from "./metrics/stream-metrics.ts";
@@ -15,6 +16,7 @@ export type MetricValues = Readonly<Record<string, number>>;
 /** All metrics that are read from a broker and its process, for scrapes and event streams. */
 export const readMetrics: readonly ReadMetric[] = [
   ...brokerMetrics,
+  ...problemMetrics,
   ...shardMetrics,
   ...storeMetrics,
   ...clusterMetrics,

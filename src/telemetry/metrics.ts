@@ -10,6 +10,7 @@ import { LoopDelaySampler } from "./loop-delay-sampler.ts";
 import type { Metric, ObservedMetric, ReadMetric } from "./metrics/metric.ts";
 import { readMetrics } from "./metric-values.ts";
 import { collectionDuration, eventLoopDelay, processMetrics } from "./metrics/process-metrics.ts";
+import { problemMetrics } from "./metrics/problem-metrics.ts";
 import { shardMetrics } from "./metrics/shard-metrics.ts";
 import type { Reading } from "./snapshot.ts";
 import { tenantMetrics } from "./metrics/tenant-metrics.ts";
@@ -17,6 +18,7 @@ import { tenantMetrics } from "./metrics/tenant-metrics.ts";
 /** All metrics in output order. This table defines both /metrics and docs/reference/metrics.md. */
 export const metricChapters: readonly { readonly title: string; readonly metrics: readonly Metric[] }[] = [
   { title: "Broker", metrics: brokerMetrics },
+  { title: "Problems", metrics: problemMetrics },
   { title: "Shards", metrics: shardMetrics },
   { title: "Durable store", metrics: storeMetrics },
   { title: "Cluster", metrics: clusterMetrics },

@@ -1,8 +1,16 @@
-import { performance } from "node:perf_hooks";
-import type { Broker, BrokerStats, CertificateStats, ListenerStats } from "../broker/mod.ts";
+import type { Broker, BrokerStats, CertificateStats } from "../broker/mod.ts";
+import type { CurrentProblem } from "./problems/tracker.ts";
 
-/** A snapshot of all values that one scrape reports. */
-export interface Reading extends BrokerStats {
+/** All values that one scrape reports. */
+export interface Reading extends Snapshot {
+  /** Most severe first. */
+  readonly problems: readonly CurrentProblem[];
+  /** The lines for `warnings` in /health. */
+  readonly warnings: readonly string[];
+}
+
+/** The state of a broker and its process at one moment. */
+export interface Snapshot extends BrokerStats {
   readonly certificates?: CertificateStats;
   readonly memory: NodeJS.MemoryUsage;
   /** CPU time since process start, in microseconds. */
@@ -18,23 +26,4 @@ export interface Reading extends BrokerStats {
 export interface Build {
   readonly version: string;
   readonly nodeId: string;
-}
-
-/**
- * Takes a snapshot of a broker and its process, without pausing the broker.
- * @param own the HTTP listener's handshake statistics, if it uses TLS or the PROXY protocol
- */
-export async function read(broker: Broker, build: Build, own: ListenerStats | null): Promise<Reading> {
-  const numbers = await broker.read();
-  const { gauges } = numbers;
-  return {
-    ...numbers,
-    gauges: own === null ? gauges : { ...gauges, listeners: [...gauges.listeners, own] },
-    memory: process.memoryUsage(),
-    cpu: process.cpuUsage(),
-    processStart: performance.timeOrigin / 1000,
-    build,
-    transport: broker.transport,
-    cluster: broker.cluster,
-  };
 }

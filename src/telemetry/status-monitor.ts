@@ -1,5 +1,5 @@
 import type { Clock } from "../base/mod.ts";
-import { type Alert, AlertDetector } from "./alerts.ts";
+import { type CurrentProblem, ProblemTracker } from "./problems/tracker.ts";
 import { type MetricValues, metricValues, sumOf } from "./metric-values.ts";
 import { tenantMetricValues } from "./metrics/tenant-metrics.ts";
 import type { Reading } from "./snapshot.ts";
@@ -13,7 +13,7 @@ export interface Status {
   /** Averages over the last 5 to 15 seconds. */
   readonly messagesInPerSecond: number;
   readonly messagesOutPerSecond: number;
-  readonly alerts: readonly Alert[];
+  readonly alerts: readonly CurrentProblem[];
 }
 
 interface Counts {
@@ -29,8 +29,9 @@ const rateMilliseconds = 5000;
 export class StatusMonitor {
   readonly #clock: Clock;
   readonly #read: () => Promise<Reading>;
-  readonly #broker = new Tracker();
-  #tenants = new Map<string, Tracker>();
+  readonly #broker = new LoadTracker();
+  #problems: readonly CurrentProblem[] = [];
+  #tenants = new Map<string, { readonly load: LoadTracker; readonly losses: ProblemTracker }>();
 
   constructor(clock: Clock, read: () => Promise<Reading>) {
     this.#clock = clock;
@@ -41,24 +42,28 @@ export class StatusMonitor {
   async sample(): Promise<Reading> {
     const reading = await this.#read();
     this.#broker.record(this.#clock, metricValues(reading));
+    this.#problems = reading.problems;
     const before = this.#tenants;
     this.#tenants = new Map();
     for (const report of reading.tenants?.reports ?? []) {
-      const tracker = before.get(report.tenant) ?? new Tracker();
-      tracker.record(this.#clock, { ...tenantMetricValues(report), akasa_messages_dropped_total: report.messagesLost });
-      this.#tenants.set(report.tenant, tracker);
+      const tenant = before.get(report.tenant) ?? { load: new LoadTracker(), losses: new ProblemTracker() };
+      tenant.load.record(this.#clock, tenantMetricValues(report));
+      tenant.losses.record(this.#clock.wallTime(), [{ kind: "messagesDropped", total: report.messagesLost }]);
+      this.#tenants.set(report.tenant, tenant);
     }
     return reading;
   }
 
   /** Returns the status of a tenant, or of the whole broker, as of the last snapshot. */
   status(tenant?: string): Status {
-    return (tenant === undefined ? this.#broker : (this.#tenants.get(tenant) ?? new Tracker())).status;
+    if (tenant === undefined) return { ...this.#broker.current, alerts: this.#problems };
+    const { load = new LoadTracker(), losses } = this.#tenants.get(tenant) ?? {};
+    const own = this.#problems.filter((problem) => problem.tenant === tenant);
+    return { ...load.current, alerts: [...(losses?.problems ?? []), ...own] };
   }
 }
 
-class Tracker {
-  readonly #detector = new AlertDetector();
+class LoadTracker {
   /** The oldest entry is the base of the rates. At most one entry per second is kept. */
   readonly #counts: Counts[] = [];
   #load: Omit<Status, "alerts"> = {
@@ -70,12 +75,11 @@ class Tracker {
     messagesOutPerSecond: 0,
   };
 
-  get status(): Status {
-    return { ...this.#load, alerts: this.#detector.alerts };
+  get current(): Omit<Status, "alerts"> {
+    return this.#load;
   }
 
   record(clock: Clock, values: MetricValues): void {
-    this.#detector.record(clock.wallTime(), values);
     const at = clock.now();
     const published = sumOf(values, "akasa_messages_received_total");
     const now = { at, published, delivered: sumOf(values, "akasa_messages_delivered_total") };

@@ -3,12 +3,15 @@ import type { Broker } from "../broker/mod.ts";
 import { Metrics } from "./metrics.ts";
 import { otlpMetrics } from "./otlp.ts";
 import { OtlpSender } from "./otlp-sender.ts";
-import { type Build, read } from "./snapshot.ts";
+import { BrokerReader } from "./broker-reader.ts";
+import type { Build, Reading } from "./snapshot.ts";
 
 /** Options of {@link Telemetry}. */
 export interface TelemetryOptions {
   readonly broker: Broker;
   readonly build: Build;
+  /** Lets the export report the same problems as the HTTP listener. Default: reads only the broker. */
+  readonly read?: () => Promise<Reading>;
   /** The metrics endpoint of an OpenTelemetry Collector. */
   readonly url: string;
   /** Additional request headers. Default: none. */
@@ -32,7 +35,7 @@ export class Telemetry {
     const { broker, build, url, headers = {}, logger, clock = systemClock } = options;
     this.#options = options;
     this.#clock = clock;
-    this.#metrics = new Metrics({ read: () => read(broker, build, null), clock });
+    this.#metrics = new Metrics({ read: options.read ?? new BrokerReader({ broker, build, clock }).read, clock });
     this.#sender = new OtlpSender({ url, headers, key: "otlp_url", what: "metrics", logger, clock });
     this.#startedAt = clock.wallTime();
     this.#scheduleExport();

@@ -1,5 +1,5 @@
 import type { MessagePort } from "node:worker_threads";
-import { type LogFields, type Logger, plainFields, AkasaError, type AkasaErrorCode } from "../base/mod.ts";
+import { type LogFields, type Logger, plainFields, AkasaError, type AkasaErrorCode, FaultLogger } from "../base/mod.ts";
 import type { Config } from "../config/mod.ts";
 import { PortCarrier } from "../mesh/mod.ts";
 import { type OneShardDependencies, startShard, sharedJournal, type StoreConnection } from "../shard/mod.ts";
@@ -56,7 +56,7 @@ export async function runShardThread(
       const broker = await startShard(config, {
         ...store(),
         ...services,
-        logger,
+        logger: new FaultLogger(logger),
         carrier,
         localShards,
         node: prepare.node,

@@ -131,14 +131,15 @@ function sumOfSteps(left: StepStatsByName, right: StepStatsByName): StepStatsByN
 const noSteps: StepStats = { longest: 0, long: 0 };
 
 function sumOfGauges(left: BrokerGauges, right: BrokerGauges): BrokerGauges {
-  const { listeners, storeRefuses, storeAlmostFull, refusals = [], ...numbers } = left;
+  const { listeners, storeRefuses, storeAlmostFull, refusals = [], faults = [], ...numbers } = left;
   const { listeners: more, storeRefuses: otherRefuses, storeAlmostFull: otherAlmostFull, ...rest } = right;
-  const { refusals: otherRefusals = [], ...others } = rest;
+  const { refusals: otherRefusals = [], faults: otherFaults = [], ...others } = rest;
   const names = new Set([...listeners, ...more].map(({ name }) => name));
   return {
     ...sum(numbers, others),
     storeRefuses: storeRefuses || otherRefuses,
     storeAlmostFull: storeAlmostFull === true || otherAlmostFull === true,
+    faults: [...faults, ...otherFaults],
     refusals: [...new Set([...refusals, ...otherRefusals])],
     listeners: Array.from(names, (name) => {
       const [first, second] = [listeners, more].map((list) => list.find((listener) => listener.name === name));

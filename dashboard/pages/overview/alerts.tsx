@@ -41,7 +41,7 @@ export function Alerts({ alerts }: { alerts: readonly Alert[] }) {
 function AlertItem({ alert }: { alert: Alert }) {
   const labels = texts();
   const { kind, subject, severity, since, count } = alert;
-  const [title, help] = labels.alerts[kind];
+  const [title, help] = labels.problem(alert);
   const isToday = Date.now() - Date.parse(since) < 43_200_000;
   const time = isToday ? clock(since) : dateTime(since);
   return (
@@ -54,8 +54,9 @@ function AlertItem({ alert }: { alert: Alert }) {
               (kind === "messagesDropped" ? labels.reason(dropText(subject)) : <Code isTruncated>{subject}</Code>)}{" "}
             {/* A screen reader would announce every new count. */}
             <span class="quiet" aria-live="off">
-              {subject !== "" && help !== "" && "· "}
-              {help} {count === undefined ? labels.since(time) : labels.counted(exact(count), time)}
+              {subject !== "" && "· "}
+              {help.split("`").map((part, index) => (index % 2 === 0 ? part : <Code key={part}>{part}</Code>))}{" "}
+              {count === undefined ? labels.since(time) : labels.counted(exact(count), time)}
             </span>
           </p>
           {causesOf(alert).map(([name, href]) => (
@@ -73,29 +74,26 @@ function AlertItem({ alert }: { alert: Alert }) {
 function causesOf({ kind, subject, tenant }: Alert): Cause[] {
   const { causes } = texts();
   const log: Cause = [causes.log, links.log({ level: "warn" })];
+  const owner = { tenant: isLimitedToTenant() ? null : tenant };
+  // The name of a problem begins with the kind of its subject.
+  if (kind.startsWith("flow")) return [[causes.flow, links.flow(subject)]];
+  if (kind.startsWith("queue")) return [[causes.queue, links.queue(subject, owner)]];
+  if (kind.startsWith("stream")) return [[causes.stream, links.stream(subject, owner)]];
+  if (/^(?:node|etcd|noLeader|noFaultTolerance)/.test(kind)) return [[causes.cluster, links.nodes()]];
   switch (kind) {
-    case "storeFailing":
-    case "storeAlmostFull":
-    case "hookErrors":
-      return [log];
-    case "noLeader":
-    case "nodeDown":
-      return [[causes.cluster, links.nodes()]];
     case "messagesDropped":
       return [[causes.drops, links.events({ kind: "dropped", reason: subject })], ...dropCauses(subject)];
-    case "flowQueueFull":
-    case "flowRetrying":
-    case "flowInvalid":
-    case "flowOrphaned":
-      return [[causes.flow, links.flow(subject)]];
     case "eventLoopLate":
       return [[causes.busiest, links.clients({ view: "busiest" })]];
+    case "certificateExpired":
     case "certificateExpiring":
       return [mayAdminister() ? [causes.certificate, links.settings({ q: "cert_file" })] : log];
     case "clientIdConflict":
-      return [[causes.conflict, links.clients({ view: "conflicts", tenant: isLimitedToTenant() ? null : tenant })]];
+      return [[causes.conflict, links.clients({ view: "conflicts", ...owner })]];
     case "connectionsRefused":
       return [[causes.refused, links.clients({ view: "refused" })]];
+    default:
+      return [log];
   }
 }
 

@@ -1,45 +1,8 @@
 import type { ApiSchemas } from "../../../src/http/api-types.ts";
 import { defineTexts } from "../../ui/i18n.ts";
+import { chineseProblems, type ProblemText } from "./chinese-problems.ts";
 
-/** What is wrong, and what to know or do. The subject of the alert follows the title. */
-type AlertTexts = Readonly<Record<ApiSchemas["Alert"]["kind"], readonly [title: string, help: string]>>;
-
-const englishAlerts: AlertTexts = {
-  storeFailing: ["The disk is full or failing.", "Durable writes are rejected. Free up space in data_dir."],
-  storeAlmostFull: ["The store is almost full.", "Delete messages, free up disk space or raise max_store_bytes."],
-  noLeader: ["The cluster has no leader.", "Durable writes are rejected until a quorum of etcd members is running."],
-  nodeDown: ["A cluster node is down:", ""],
-  messagesDropped: ["Messages are being dropped.", ""],
-  flowQueueFull: ["A flow's queue is almost full.", "Its sink is unavailable or too slow."],
-  flowRetrying: ["A flow cannot write to its sink:", "Its messages are queued."],
-  flowInvalid: ["A flow's file has an error:", ""],
-  flowOrphaned: ["A flow has an orphaned queue:", "Move or delete its messages."],
-  hookErrors: ["A hook is failing:", ""],
-  eventLoopLate: ["The event loop is delayed.", "Look for a flooding client or a slow hook, or add shards."],
-  certificateExpiring: [
-    "A certificate expires soon or has expired:",
-    "The broker reloads the file when you replace it. A cluster certificate needs a restart.",
-  ],
-  clientIdConflict: ["Several devices share a client identifier:", "They disconnect each other."],
-  connectionsRefused: ["Connections are being refused.", ""],
-};
-
-const chineseAlerts: AlertTexts = {
-  storeFailing: ["磁盘已满或出错。", "持久化写入会被拒绝，请释放 data_dir 所在磁盘的空间。"],
-  storeAlmostFull: ["存储即将写满。", "请删除消息、释放磁盘空间或调高 max_store_bytes。"],
-  noLeader: ["集群没有领导者。", "在多数 etcd 成员恢复运行之前，持久化写入会被拒绝。"],
-  nodeDown: ["集群节点已停止：", ""],
-  messagesDropped: ["消息正在被丢弃。", ""],
-  flowQueueFull: ["数据流的队列即将写满。", "目标系统不可用或太慢。"],
-  flowRetrying: ["数据流无法写入目标系统：", "消息正在排队。"],
-  flowInvalid: ["数据流的文件有误：", ""],
-  flowOrphaned: ["数据流存在孤立队列：", "请迁移或删除其中的消息。"],
-  hookErrors: ["钩子出错：", ""],
-  eventLoopLate: ["事件循环出现延迟。", "请检查发送过快的客户端或耗时的钩子，或增加分片。"],
-  certificateExpiring: ["证书即将过期或已过期：", "替换文件后，服务器会自动重新加载。集群证书需要重启才能生效。"],
-  clientIdConflict: ["多台设备使用同一个客户端标识符：", "它们会互相挤下线。"],
-  connectionsRefused: ["有连接被拒绝。", ""],
-};
+type Alert = ApiSchemas["Alert"];
 
 export const texts = defineTexts({
   en: {
@@ -48,7 +11,7 @@ export const texts = defineTexts({
     ranges: { "5m": "5 min", "1h": "1 h", "6h": "6 h", "24h": "24 h", "7d": "7 d" },
     historyBegins: (time: string) => `The history begins with the start of the broker: ${time}`,
     healthy: "All systems healthy.",
-    alerts: englishAlerts,
+    problem: ({ summary, remedy }: Alert): ProblemText => [summary, remedy],
     moreAlerts: (count: number) => `Show ${count} more`,
     reason: (reason: string) => `Reason: ${reason}.`,
     since: (time: string) => `(since ${time})`,
@@ -58,6 +21,8 @@ export const texts = defineTexts({
       cluster: "Open the cluster",
       drops: "Show the drops",
       flow: "Open the flow",
+      queue: "Open the queue",
+      stream: "Open the stream",
       busiest: "Show the busiest",
       certificate: "Find the file",
       conflict: "Show the devices",
@@ -118,7 +83,7 @@ export const texts = defineTexts({
     ranges: { "5m": "5 分钟", "1h": "1 小时", "6h": "6 小时", "24h": "24 小时", "7d": "7 天" },
     historyBegins: (time) => `历史数据从服务器启动时开始：${time}`,
     healthy: "一切正常。",
-    alerts: chineseAlerts,
+    problem: ({ kind }) => chineseProblems[kind],
     moreAlerts: (count) => `显示其余 ${count} 项`,
     reason: (reason) => `原因：${reason}。`,
     since: (time) => `（自 ${time} 起）`,
@@ -128,6 +93,8 @@ export const texts = defineTexts({
       cluster: "查看集群",
       drops: "查看丢弃记录",
       flow: "打开数据流",
+      queue: "打开队列",
+      stream: "打开消息流",
       busiest: "查看流量排行",
       certificate: "查找文件",
       conflict: "查看设备",

@@ -102,7 +102,7 @@ async function start(options: StartOptions, signals: BrokerSignals): Promise<voi
   if (admin !== null && config.managed_files && options.config !== undefined)
     logger.info("akasa dashboard prints a login link");
   await logAuthenticationStatus(loaded, options, logger);
-  const telemetry = await startTelemetry(loaded, broker, logger);
+  const telemetry = await startTelemetry(loaded, started, logger);
   serveSignals(signals, { broker, config: reload, logger, onReloaded: logLoginLink });
   const manager = serviceManager(broker, logger);
   await manager?.ready();
@@ -253,12 +253,17 @@ function serviceManager(broker: Broker, logger: Logger): ServiceManager | null {
 }
 
 /** Starts the OTLP exporters that are configured. */
-async function startTelemetry({ config }: LoadedConfig, broker: Broker, logger: Logger): Promise<{ stop(): void }> {
+async function startTelemetry(
+  { config }: LoadedConfig,
+  { broker, admin, reload }: Started,
+  logger: Logger,
+): Promise<{ stop(): void }> {
   const { otlp_url: url, otlp_traces_url: tracesUrl, otlp_interval_seconds: intervalSeconds, node_id: nodeId } = config;
   if (url === null && tracesUrl === null) return { stop: () => {} };
-  const { Telemetry, TraceExport } = await import("../../telemetry/mod.ts");
+  const { BrokerReader, Telemetry, TraceExport } = await import("../../telemetry/mod.ts");
   const options = { broker, build: { nodeId, version: packageVersion() }, headers: config.otlp_headers ?? {}, logger };
-  const metrics = url === null ? null : new Telemetry({ ...options, url, intervalSeconds });
+  const read = admin?.read ?? new BrokerReader({ ...options, clock: systemClock, faults: () => reload.faults }).read;
+  const metrics = url === null ? null : new Telemetry({ ...options, read, url, intervalSeconds });
   const traces = tracesUrl === null ? null : new TraceExport({ ...options, url: tracesUrl });
   return {
     stop() {

@@ -67,8 +67,13 @@ function statusRows({ alerts, ...load }: Status): Row[] {
     ["messages", `${formatRate(load.messagesInPerSecond)} in, ${formatRate(load.messagesOutPerSecond)} out`],
     ["queued", formatSize(load.queuedBytes)],
     ["problems", alerts.length === 0 ? "none" : String(alerts.length)],
-    ...alerts.map((alert): Row => [`  ${alert.severity}`, alertText(alert)]),
+    ...[...Map.groupBy(alerts, ({ kind }) => kind).values()].flatMap(problemRows),
   ];
+}
+
+/** The occurrences of one problem, and its remedy. Older brokers send no remedy. */
+function problemRows(alerts: Status["alerts"]): Row[] {
+  return [...alerts.map((alert): Row => [`  ${alert.severity}`, alertText(alert)]), ["", alerts[0]?.remedy ?? ""]];
 }
 
 function alertText({ message, since, count, tenant }: ApiSchemas["Alert"]): string {

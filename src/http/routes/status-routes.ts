@@ -1,21 +1,29 @@
 import type { FastifyInstance } from "fastify";
 import { type Static, Type } from "typebox";
 import type { Broker } from "../../broker/mod.ts";
-import { type Alert, type AlertKind, alertKinds, type StatusMonitor } from "../../telemetry/mod.ts";
+import {
+  type CurrentProblem,
+  problemMessage,
+  problemNames,
+  problemTable,
+  severities,
+  type StatusMonitor,
+} from "../../telemetry/mod.ts";
 import { oneOf, tenantField } from "../schemas/schema-types.ts";
 
 const AlertSchema = Type.Object(
   {
-    kind: oneOf(alertKinds),
-    severity: oneOf(["critical", "warning"]),
+    kind: oneOf(problemNames),
+    severity: oneOf(severities),
     subject: Type.String({
-      description:
-        "The affected flow, node, listener, hook point or client, or the reason of dropped messages. May be empty.",
+      description: "The affected flow, queue, node, listener, file, hook point or client, or a reason. May be empty.",
     }),
     tenant: tenantField,
     since: Type.String({ description: "When the problem was first detected, at most ten seconds after it began." }),
     count: Type.Optional(Type.Integer({ description: "Dropped messages, refused connections, errors or takeovers." })),
     message: Type.String({ description: "The problem in English." }),
+    summary: Type.String({ description: "The kind of problem as an English sentence, without the subject." }),
+    remedy: Type.String({ description: "What to do, in English. Commands and keys are in backticks." }),
   },
   { $id: "Alert" },
 );
@@ -34,31 +42,6 @@ const Status = Type.Object(
   },
   { $id: "Status" },
 );
-
-const critical: ReadonlySet<AlertKind> = new Set([
-  "storeFailing",
-  "noLeader",
-  "nodeDown",
-  "messagesDropped",
-  "flowQueueFull",
-]);
-
-const messages: Readonly<Record<AlertKind, (subject: string) => string>> = {
-  storeFailing: () => "the store is full or failing, so durable writes are rejected",
-  storeAlmostFull: () => "the store is near max_store_bytes, or its disk is almost full",
-  noLeader: () => "the cluster has no leader, so durable writes are rejected",
-  nodeDown: (node) => `the node ${node} is not running`,
-  messagesDropped: (reason) => `messages are being dropped${reason === "" ? "" : `: ${reason}`}`,
-  flowQueueFull: (flow) => `the queue of the flow ${flow} is almost full`,
-  flowRetrying: (flow) => `the flow ${flow} cannot write to its sink`,
-  flowInvalid: (flow) => `the flow ${flow} has an error in its file`,
-  flowOrphaned: (flow) => `the flow ${flow} has an orphaned queue`,
-  hookErrors: (point) => `a hook fails in ${point}`,
-  eventLoopLate: () => "the event loop is delayed by more than 100 ms",
-  certificateExpiring: (name) => `a certificate of ${name} has expired or expires within 14 days`,
-  clientIdConflict: (clientId) => `several devices use the client identifier ${clientId}`,
-  connectionsRefused: () => "connections are being refused",
-};
 
 /** Registers the /status route, which the dashboard and `akasa status` share. */
 export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor, broker: Broker): void {
@@ -81,8 +64,10 @@ export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor, br
       await monitor.sample();
       const { alerts, ...load } = monitor.status(owner?.tenant);
       const conflicts = await conflictAlerts(broker, owner?.tenant);
-      const sorted = [...alerts, ...conflicts].toSorted(
-        (one, other) => alertKinds.indexOf(one.kind) - alertKinds.indexOf(other.kind),
+      // The table only detects that there are conflicts. This route may also name the clients.
+      const others = alerts.filter(({ kind }) => kind !== "clientIdConflict");
+      const sorted = [...others, ...conflicts].toSorted(
+        (one, other) => problemNames.indexOf(one.kind) - problemNames.indexOf(other.kind),
       );
       return { ...load, alerts: sorted.map(shownAlert) };
     },
@@ -92,7 +77,7 @@ export function addStatusRoutes(api: FastifyInstance, monitor: StatusMonitor, br
 /** More conflicts would crowd out the other alerts. GET /client-conflicts lists all of them. */
 const conflictAlertsMax = 5;
 
-async function conflictAlerts(broker: Broker, ownTenant: string | undefined): Promise<Alert[]> {
+async function conflictAlerts(broker: Broker, ownTenant: string | undefined): Promise<CurrentProblem[]> {
   const { items } = await broker.call("clientConflicts", { tenant: ownTenant });
   return items.slice(0, conflictAlertsMax).map(({ clientId, tenant, firstAt, takeovers }) => ({
     kind: "clientIdConflict",
@@ -103,11 +88,14 @@ async function conflictAlerts(broker: Broker, ownTenant: string | undefined): Pr
   }));
 }
 
-function shownAlert(alert: Alert): Static<typeof AlertSchema> {
+function shownAlert(alert: CurrentProblem): Static<typeof AlertSchema> {
+  const { severity, summary, remedy } = problemTable[alert.kind];
   return {
     ...alert,
-    severity: critical.has(alert.kind) ? "critical" : "warning",
+    severity,
     since: new Date(alert.since).toISOString(),
-    message: messages[alert.kind](alert.subject),
+    message: problemMessage(alert.kind, alert.subject),
+    summary,
+    remedy,
   };
 }

@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { clusterWarnings } from "./cluster-warnings.ts";
+import type { ClusterStatus } from "../../broker/mod.ts";
+import { clusterProblems } from "./cluster-problems.ts";
+
+function clusterWarnings(cluster: ClusterStatus): string[] {
+  return Object.values(clusterProblems).flatMap(({ find }) =>
+    find({ cluster }, 0).flatMap(({ warning }) => warning ?? []),
+  );
+}
 
 test("/health names the nodes with which something is wrong, and no machines that are none", () => {
   const node = {

@@ -1,0 +1,76 @@
+import type { ApiSchemas } from "../../../src/http/api-types.ts";
+
+/** What is wrong, and what to do. Commands and keys are in backticks. */
+export type ProblemText = readonly [summary: string, remedy: string];
+
+/** Translates the table of problems. The English texts come from the broker. */
+export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], ProblemText>> = {
+  storeFailing: [
+    "存储已满或出错，持久化写入会被拒绝。",
+    "请删除消息、释放 `data_dir` 的空间或调高 `max_store_bytes`。磁盘错误见日志。",
+  ],
+  storeAlmostFull: ["存储即将写满。", "请删除消息、释放 `data_dir` 的空间或调高 `max_store_bytes`。"],
+  storeLostData: ["启动时发现已确认的数据丢失。", "请检查磁盘，必要时从备份恢复。重启后此提示消失。"],
+  queueFull: ["队列已满，发布会被拒绝。", "请增加消费者，或用 `akasa queues update` 调高上限。"],
+  queueDeadLetters: ["队列中有死信。", "请用 `akasa queues dead-letters` 查看，然后重试或删除。"],
+  streamReaderSkips: [
+    "消息流中的消息在被读取前已删除或损坏。",
+    "请用 `akasa streams readers` 查找慢的读取者，或调高上限。",
+  ],
+  streamDrift: ["各节点为消息流配置的上限不一致。", "请统一各节点的设置，然后运行 `akasa reload`。"],
+  noFaultTolerance: ["存储节点太少，集群无法容错。", "请至少运行三个存储节点。"],
+  noLeader: [
+    "集群没有领导者，持久化写入会被拒绝。",
+    "请启动多数 etcd 成员。若已永久丢失，请使用 `akasa cluster recover`。",
+  ],
+  nodeUnreachable: ["本节点无法连接某个集群节点。", "请检查节点之间的网络和防火墙。"],
+  nodeDown: ["集群节点已停止。", "请启动该节点并查看其日志，或用 `akasa cluster leave` 将其移除。"],
+  nodeNotReady: ["本节点尚未就绪。", "请排除 `akasa cluster status` 显示的原因。"],
+  nodeDraining: ["集群节点正在排空。", "维护结束后，请重启该节点或运行 `akasa cluster drain --cancel`。"],
+  nodeBehind: ["集群节点的复制延迟过高。", "请检查该节点的磁盘、CPU 和网络。"],
+  nodeClock: ["集群节点的时钟偏差超过一秒。", "请用 NTP 同步时钟。"],
+  nodeDrift: ["集群节点存在配置漂移。", "请修正 `akasa cluster status` 指出的文件。"],
+  nodeRefused: ["有机器未能加入集群。", "请排除 `akasa cluster status` 显示的原因。"],
+  etcdUnhealthy: ["etcd 成员状态异常。", "请用 `akasa cluster status` 找到该成员，并检查其磁盘和日志。"],
+  etcdRestarted: ["本节点的 etcd 成员意外退出。", "原因见日志。请检查节点的内存和磁盘。"],
+  storeReplaced: ["本节点的存储已损坏，并已由副本替换。", "请检查节点的磁盘。重启后此提示消失。"],
+  certificateMissing: ["自动 TLS 尚无证书，TLS 客户端无法连接。", "首次申请最多需要一分钟。若申请失败，原因见日志。"],
+  certificateExpired: ["服务器出示的证书已过期。", "请替换证书文件，服务器会自动重新加载。"],
+  certificateExpiring: [
+    "证书将在 14 天内过期或已过期。",
+    "请续期证书。指标 `akasa_certificate_expiring` 会给出文件名。",
+  ],
+  acmeOrderFailed: [
+    "上一次证书申请失败。",
+    "原因见日志。请检查 DNS 记录以及 CA 能否访问 `acme.addr`。1024 以下的端口需要 CAP_NET_BIND_SERVICE。",
+  ],
+  acmeSyncFailed: [
+    "自动 TLS 无法在本节点保存状态或响应验证。",
+    "原因见日志。请确认 `data_dir` 可写，且服务器能监听 `acme.addr`。",
+  ],
+  flowQueueFull: ["数据流的队列即将写满。", "请恢复或加快目标系统，或调高队列上限。"],
+  flowDeadLettersFull: [
+    "数据流的死信队列已满，被拒绝的消息会被丢弃。",
+    "请用 `akasa flows dead-letters` 查看，然后重试或删除。",
+  ],
+  flowPaused: ["数据流因错误而暂停。", "请修正 `akasa flows` 显示的错误，然后运行 `akasa flows resume`。"],
+  flowRetrying: ["数据流无法写入目标系统。", "请修正 `akasa flows` 显示的错误。消息仍在排队。"],
+  flowSlow: ["数据流落后超过两分钟。", "请加快目标系统，或增大批次。"],
+  flowStreamUnreadable: ["数据流无法读取消息流。", "请创建该消息流，或修正 `akasa flows` 显示的错误。"],
+  flowInvalid: ["数据流的文件或其连接文件有误。", "请修正 `akasa flows` 显示的错误。"],
+  flowOrphaned: ["数据流存在孤立队列。", "请恢复数据流的文件，或使用 `akasa flows move` 或 `akasa flows delete`。"],
+  flowMoving: ["队列迁移期间，数据流暂停写入。", "请等待迁移完成。若一直未完成，请查看日志。"],
+  messagesDropped: ["消息正在被丢弃。", "请调高相应的上限，或修复订阅者。`akasa explain receive` 可检查单个客户端。"],
+  listenerDown: ["监听器未能打开。", "错误见日志。请释放地址或修正监听器，然后运行 `akasa reload`。"],
+  connectionLimit: ["已达到全局上限，新连接会被拒绝。", "请调高 `akasa status` 指出的上限，或降低负载。"],
+  authenticatorDown: ["认证后端不可用。", "请恢复日志中指出的服务。依赖它的登录会被拒绝。"],
+  reloadFailed: [
+    "文件重新加载失败，修改尚未生效。",
+    "请修正日志中的错误，然后运行 `akasa reload`，否则下次启动可能失败。",
+  ],
+  shardCrashed: ["分片崩溃并已被替换。", "错误见日志。请检查阻塞或抛出异常的钩子，否则请报告缺陷。"],
+  hookErrors: ["钩子出错。", "首个错误见日志。请修正钩子，然后运行 `akasa reload`。"],
+  eventLoopLate: ["事件循环延迟超过 100 毫秒。", "请用 `akasa top` 查找发送过快的客户端，检查耗时的钩子，或增加分片。"],
+  clientIdConflict: ["多台设备使用同一个客户端标识符。", "它们会互相挤下线。请为每台设备分配独立的标识符。"],
+  connectionsRefused: ["有连接被拒绝。", "`akasa clients --refused` 会列出客户端和原因。"],
+};

@@ -1,0 +1,83 @@
+import { type Finding, type ProblemRows, when } from "./definition.ts";
+
+interface Destination {
+  readonly name: string;
+  readonly tenant?: string;
+}
+
+function inDestination({ name, tenant }: Destination, warningOf?: (name: string) => string): Finding {
+  return { subject: name, tenant: tenant || undefined, warning: warningOf?.(tenant ? "of a tenant" : name) };
+}
+
+type Name =
+  | "storeFailing"
+  | "storeAlmostFull"
+  | "storeLostData"
+  | "queueFull"
+  | "queueDeadLetters"
+  | "streamReaderSkips"
+  | "streamDrift";
+
+/** Problems of the store, and of its streams and queues. */
+export const storeProblems: ProblemRows<Name> = {
+  storeFailing: {
+    severity: "critical",
+    summary: "The store is full or failing, so durable writes are rejected.",
+    remedy: "Delete messages, free up space in `data_dir` or raise `max_store_bytes`. The log shows disk errors.",
+    find: ({ gauges }) => when(gauges.storeRefuses, { warning: "store: full or failing; durable writes are rejected" }),
+  },
+  storeAlmostFull: {
+    severity: "warning",
+    summary: "The store is almost full.",
+    remedy: "Delete messages, free up space in `data_dir` or raise `max_store_bytes`.",
+    message: () => "the store is near max_store_bytes, or its disk is almost full",
+    find: ({ gauges }) => when(!gauges.storeRefuses && gauges.storeAlmostFull, { warning: "store: almost full" }),
+  },
+  storeLostData: {
+    severity: "critical",
+    summary: "Acknowledged data was missing at startup.",
+    remedy: "Check the disk, and restore a backup if you need the data. A restart clears this report.",
+    find: ({ journal: { lostBytes = 0 } }) =>
+      when(lostBytes > 0, { warning: "store: acknowledged data was missing at startup" }),
+  },
+  queueFull: {
+    severity: "critical",
+    summary: "A queue is full and rejects publishes.",
+    remedy: "Add workers, or raise the queue's limits with `akasa queues update`.",
+    find: ({ destinations }) =>
+      (destinations?.queues ?? [])
+        .filter((queue) => queue.full && queue.source !== "removed" && queue.settings.when_full === "refuse")
+        .map((queue) => inDestination(queue, (name) => `queue ${name}: full; publishes are rejected`)),
+  },
+  queueDeadLetters: {
+    severity: "warning",
+    summary: "A queue has dead letters.",
+    remedy: "Inspect them with `akasa queues dead-letters`, then retry or delete them.",
+    alert: { expression: "max by (queue) (akasa_queue_dead_letters) > 0" },
+    find: ({ destinations }) =>
+      (destinations?.queues ?? []).filter(({ deadLetters }) => deadLetters > 0).map((queue) => inDestination(queue)),
+  },
+  streamReaderSkips: {
+    severity: "warning",
+    summary: "Messages of a stream were deleted or corrupt before a reader got them.",
+    remedy: "Find the slow reader with `akasa streams readers`, or raise the stream's limits.",
+    alert: { expression: "increase(akasa_stream_skipped_total[10m]) > 0" },
+    find: ({ destinations }) =>
+      Array.from(destinations?.streams ?? [], (stream) => ({ ...inDestination(stream), total: stream.skipped })),
+  },
+  streamDrift: {
+    severity: "warning",
+    summary: "The nodes configure different limits for a stream.",
+    remedy: "Give the stream the same settings on every node, then run `akasa reload`.",
+    alert: { forMinutes: 15 },
+    find: ({ destinations }) =>
+      (destinations?.streams ?? [])
+        .filter(({ driftingNodes }) => driftingNodes.length > 0)
+        .map((stream) =>
+          inDestination(
+            stream,
+            (name) => `stream ${name}: configuration drift; the lower limits of some nodes do not apply`,
+          ),
+        ),
+  },
+};

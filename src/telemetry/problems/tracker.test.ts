@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+import { ProblemTracker } from "./tracker.ts";
+
+const start = 1_700_000_000_000;
+const drops = { kind: "messagesDropped", subject: "queue_full" } as const;
+
+it("lost messages are a problem until a minute after the last loss", () => {
+  const tracker = new ProblemTracker();
+  tracker.record(start, [{ ...drops, total: 2 }]);
+  tracker.record(start + 50_000, [{ ...drops, total: 5 }]);
+  tracker.record(start + 100_000, [{ ...drops, total: 5 }]);
+  assert.deepEqual(tracker.problems, [{ ...drops, since: start, count: 5 }]);
+  tracker.record(start + 110_000, [{ ...drops, total: 5 }]);
+  assert.deepEqual(tracker.problems, []);
+});
+
+it("a counter that has not grown adds no warning to /health", () => {
+  const tracker = new ProblemTracker();
+  tracker.record(start, [{ ...drops, total: 0, warning: "drops" }]);
+  assert.deepEqual(tracker.warnings, []);
+});
+
+it("a condition keeps its start time however long it lasts, and ends with the first good sample", () => {
+  const tracker = new ProblemTracker();
+  for (let seconds = 0; seconds < 1000; seconds += 100)
+    tracker.record(start + seconds * 1000, [{ kind: "eventLoopLate" }]);
+  assert.deepEqual(tracker.problems, [{ kind: "eventLoopLate", subject: "", since: start }]);
+  tracker.record(start + 1_000_000, []);
+  assert.deepEqual(tracker.problems, []);
+});
+
+it("queues of the same name in two tenants are two problems", () => {
+  const tracker = new ProblemTracker();
+  tracker.record(
+    start,
+    ["acme", "zeta"].map((tenant) => ({ kind: "queueFull", subject: "jobs", tenant })),
+  );
+  assert.deepEqual(
+    tracker.problems.map(({ tenant }) => tenant),
+    ["acme", "zeta"],
+  );
+});
