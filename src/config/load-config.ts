@@ -13,6 +13,7 @@ import { type EnvironmentResult, variableOf, withEnvironment } from "./environme
 import { withAnonymousFile, withManagedFiles } from "./managed-files.ts";
 import { withBufferDefaults, withMemoryDefaults } from "./memory-defaults.ts";
 import { dotted, type Problem } from "./problem.ts";
+import { withPathsFrom } from "./relative-paths.ts";
 import { type ConfigUse, ruleProblems } from "./rules.ts";
 import { configSchema } from "./schema.ts";
 import { schemaProblems, valueAt } from "./validate.ts";
@@ -116,7 +117,12 @@ interface ReadSource {
 function readSource({ file, env, text, hasStartDefaults = false, embedded }: ConfigSource): ReadSource {
   const use = embedded === true ? "embedded" : "command";
   const yaml = readYaml(text ?? (file === undefined ? "" : readTextFile(file, { bytesMax })));
-  const overridden = withEnvironment(configSchema, yaml.values, env);
+  const written = withEnvironment(configSchema, yaml.values, env);
+  // Paths from the environment always start at the working directory.
+  const overridden =
+    file !== undefined && written.values["relative_paths"] === "config_file"
+      ? withEnvironment(configSchema, withPathsFrom(file, yaml.values), env)
+      : written;
   const isBare = hasStartDefaults && file === undefined && text === undefined;
   const merged = isBare ? { ...overridden, values: withStartDefaults(overridden.values) } : overridden;
   const problems = yaml.problems.length > 0 ? yaml.problems : [...merged.problems, ...problemsOf(merged.values, use)];

@@ -102,3 +102,4 @@ export { dotted } from "./problem.ts";
 export { chapters, configSchema } from "./schema.ts";
 export { installed, inWorkingDirectory, isPackagedFile } from "./default-paths.ts";
 export { keyPaths } from "./validate.ts";
+export { withPathsRelativeTo } from "./relative-paths.ts";

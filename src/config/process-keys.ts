@@ -51,6 +51,15 @@ export const processKeys = {
       "managed_files and acme use it.",
     ],
   },
+  relative_paths: {
+    type: "string",
+    enum: ["working_directory", "config_file"],
+    default: "working_directory",
+    description: [
+      "Where data_dir and the relative paths of files in this configuration start. config_file: at the folder of this",
+      "file instead of the working directory, so that the folder can be moved.",
+    ],
+  },
   managed_files: {
     type: "boolean",
     default: false,

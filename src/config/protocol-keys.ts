@@ -100,6 +100,14 @@ export const protocolKeys = {
     unit: "bytes",
     description: "Largest payload of a will. A client with a larger will is refused.",
   },
+  session_ownership: {
+    type: "boolean",
+    default: false,
+    description: [
+      "A session belongs to the user who connected to it last, and other users cannot connect with its client",
+      "identifier. false: any client can take over or discard any session.",
+    ],
+  },
   max_session_expiry_interval: {
     type: "integer",
     minimum: 0,

@@ -129,6 +129,25 @@ export function checkFlapping({ context }: Connection, clientId: string): void {
   throw new ConnectRefused(ReasonCode.banned, "the client connects too often; try again later");
 }
 
+/** Like {@link checkFlapping}, but does not count this connection. */
+export function checkFlappingBan(connection: Connection, clientId: string): void {
+  const { dependencies, turn } = connection.context;
+  if (dependencies.admission.banLeft("flapping", clientId, turn.now) > 0) checkFlapping(connection, clientId);
+}
+
+/** @throws ConnectRefused if the client's session is on this shard and belongs to another user */
+export function checkSessionUser({ context, identity }: Connection, clientId: string): void {
+  if (!context.settings.checksSessionUser) return;
+  const user = context.dependencies.sessions.userOf(clientId);
+  if (user !== null && user !== identity.userName) refuseForeignSession();
+}
+
+/** @throws ConnectRefused always */
+export function refuseForeignSession(): never {
+  const reason = "the client identifier belongs to another user";
+  throw new ConnectRefused(ReasonCode.notAuthorized, reason, `${reason}; see akasa sessions release`);
+}
+
 /** @throws ConnectRefused if the will would exceed the memory limit for all wills */
 export function checkWillSize({ context }: Connection, clientId: string, will: ArmedWill | null): void {
   if (will === null || context.dependencies.sessions.hasRoomFor(will, clientId)) return;

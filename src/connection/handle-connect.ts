@@ -7,14 +7,17 @@ import {
   checkBan,
   checkConnectRate,
   checkFlapping,
+  checkFlappingBan,
   checkLogin,
   checkSessionCount,
+  checkSessionUser,
   checkStore,
   checkUserBan,
   checkWillSize,
   isBanned,
   applyLimits,
   applyRates,
+  refuseForeignSession,
 } from "./admit.ts";
 import { ConnectRefused } from "./close.ts";
 import { makeConnack, sendConnack, sendConnackWhenStored } from "./connack.ts";
@@ -109,10 +112,14 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   // 5. Limits for authenticated clients. These checks run before the session is changed.
   const keyed = qualifiedTerms(connection, { ...terms, will });
   checkUserBan(connection);
-  checkFlapping(connection, keyed.clientId);
-  // The will that this client replaces may be on another shard.
-  const checksWillFirst = claims === null || connection.context.dependencies.sessions.get(keyed.clientId) !== null;
-  if (checksWillFirst) checkWill(connection, keyed);
+  checkSessionUser(connection, keyed.clientId);
+  // The session and the will that this client replaces may be on another shard.
+  const isSessionKnown = claims === null || connection.context.dependencies.sessions.get(keyed.clientId) !== null;
+  // Attempts of other users must not get the session's own user banned.
+  const mayBeForeign = !isSessionKnown && connection.context.settings.checksSessionUser;
+  if (mayBeForeign) checkFlappingBan(connection, keyed.clientId);
+  else checkFlapping(connection, keyed.clientId);
+  if (isSessionKnown) checkWill(connection, keyed);
   applyLimits(connection, identity);
   // A full store can still hand a session off, so the check then waits until the session is here.
   const { onlyDeletes = false } = connection.context.dependencies.journal;
@@ -123,13 +130,14 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   const claimStart = connection.context.turn.now;
   const { isOnOtherShard, claimedAt } =
     claims === null ? noClaim : yield* claimSession(connection, claims, keyed, wanted);
+  if (mayBeForeign) checkFlapping(connection, keyed.clientId);
   if (onlyDeletes) checkStore(connection, keyed);
   // The tenant may have been suspended during the claim.
   checkTenantLock(connection);
   const replaced = connection.context.dependencies.admission.takeovers.take(keyed.clientId, claimStart);
   checkSessionCount(connection, keyed.clientId, replaced);
   checkTenantQuotas(connection, keyed.clientId, replaced);
-  if (!checksWillFirst && willBytesOf(keyed.will) > replaced.willBytes) checkWill(connection, keyed);
+  if (!isSessionKnown && willBytesOf(keyed.will) > replaced.willBytes) checkWill(connection, keyed);
   applyRates(connection, identity);
 
   // 7. Open the session and send CONNACK.
@@ -216,10 +224,23 @@ function* claimSession(
   { clientId, cleanStart, expirySeconds }: ConnectParameters,
   packet: ConnectPacket,
 ): PacketSteps<Claimed> {
-  const client = { clientId, cleanStart, isPersistent: expirySeconds > 0, isAssigned: packet.clientId === "" };
+  const { checksSessionUser } = connection.context.settings;
+  const userName = checksSessionUser ? connection.identity.userName : undefined;
+  const client = {
+    clientId,
+    userName,
+    cleanStart,
+    isPersistent: expirySeconds > 0,
+    isAssigned: packet.clientId === "",
+  };
   const [outcome, claimedAt = 0] = yield* awaitResult<[ClaimOutcome, number | undefined]>((resume) =>
     claims.claim(client, (result, timestamp) => resume([result, timestamp])),
   );
+  if (outcome === ClaimOutcome.foreign) refuseForeignSession();
+  // A superseded claim has not learned whose session it is.
+  if (outcome === ClaimOutcome.superseded && checksSessionUser) {
+    throw new ConnectRefused(ReasonCode.serverUnavailable, "a newer connection uses the same client identifier");
+  }
   if (outcome === ClaimOutcome.unavailable) {
     throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session is temporarily unavailable");
   }

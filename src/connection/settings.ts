@@ -24,6 +24,8 @@ export interface ConnectionSettings {
   readonly strictDollarTopics: boolean;
   /** Accept a client without its will if the access rules deny the will. */
   readonly dropsDeniedWills: boolean;
+  /** True if a client is refused when its session belongs to another user. */
+  readonly checksSessionUser: boolean;
   readonly willPayloadBytesMax: number;
   /** Replay a retained message only while its publisher may publish to its topic. */
   readonly checksRetainedSource: boolean;

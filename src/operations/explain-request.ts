@@ -244,6 +244,10 @@ async function explainConnect(
   if (userName !== null && admission.kept?.hasInTenant("user", qualified(joined.tenant, userName)) === true) {
     return denied("banned", `the user ${userName} is banned; see bans_file`, { who: userName });
   }
+  if (context.settings.checksSessionUser && (sessions.userOf(clientId) ?? userName) !== userName) {
+    const reason = "the client identifier belongs to another user (session_ownership); see akasa sessions release";
+    return denied("clientId", reason, { reason });
+  }
   const banned = admission.banLeft("flapping", clientId, context.turn.now);
   if (banned > 0) {
     const seconds = secondsIn(banned);

@@ -1,6 +1,6 @@
 import { disconnectClient } from "../connection/mod.ts";
 import { ReasonCode, filterText, parseFilter, qualified } from "../protocol/mod.ts";
-import { LocalSession, OutState } from "../session/mod.ts";
+import { LocalSession, OutState, releaseSession, type Session } from "../session/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import { type MessageReport, messageReport, payloadBytesMax } from "./retained.ts";
@@ -60,6 +60,32 @@ export function endSession(shard: OperationShard, args: ClientArgs): Promise<tru
     disconnectClient(context, clientId, ReasonCode.administrativeAction, "the session was ended");
     const session = sessions.get(clientId);
     if (session !== null) sessions.end(session);
+    return true;
+  });
+}
+
+/** A session, and the user who gets it. Default: the next user who connects with its client identifier. */
+export interface ReleaseArgs extends ClientArgs {
+  readonly to?: string | undefined;
+}
+
+/**
+ * Disconnects a client, and lets another user have its session with its subscriptions and queue. Returns null if the
+ * session is not on this shard or belongs to an in-process client.
+ */
+export function release(shard: OperationShard, args: ReleaseArgs): Promise<true | null> {
+  const clientId = sessionKeyOf(args);
+  const { to = null } = args;
+  if (to !== null && (typeof to !== "string" || to === "")) throw new TypeError("to must be a user name");
+  const { sessions, journal, loop } = shard.context.dependencies;
+  const find = (): Session | null => sessions.get(clientId) ?? sessions.awaited.get(clientId);
+  return shard.act(null, async () => {
+    if (find() === null || find() instanceof LocalSession) return null;
+    journal.begin();
+    disconnectClient(shard.context, clientId, ReasonCode.administrativeAction, "the session was released");
+    const session = find();
+    if (session !== null) releaseSession(session, to, loop.now());
+    if (!journal.refuses) await journal.attempted();
     return true;
   });
 }

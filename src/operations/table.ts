@@ -92,7 +92,15 @@ import { inPages, type Listing, noItems, type Page, type PagePart, type PageArgs
 import { joinRates, listRates, type RatesReport, type RatesArgs, setRates } from "./rates.ts";
 import { listRetained, type MessageReport, type RetainedArgs } from "./retained.ts";
 import type { FilePlan, PlanFlowArgs } from "./file-plan.ts";
-import { endSession, type QueueReport, type QueueArgs, showQueue, unsubscribeOffline } from "./sessions.ts";
+import {
+  endSession,
+  type QueueReport,
+  type QueueArgs,
+  release,
+  type ReleaseArgs,
+  showQueue,
+  unsubscribeOffline,
+} from "./sessions.ts";
 import {
   changeRule,
   type ChangeRuleArgs,
@@ -229,6 +237,8 @@ export interface Operations extends TenantOperations {
   readonly mayPublish: Single<ClientTopicArgs, boolean | null>;
   /** Deletes a connected or offline client's session. Returns null if there is no session. */
   readonly endSession: Single<ClientArgs, true | null>;
+  /** Disconnects a client and lets another user have its session. Returns null if there is no such session. */
+  readonly releaseSession: Single<ReleaseArgs, true | null>;
   /** Lists a client's subscriptions. Returns null if the client has no session. */
   readonly clientSubscriptions: Single<ClientArgs & PageArgs, PagePart<SubscriptionReport> | null>;
   /** Peeks at a client's queue. Returns null if the client has no session. */
@@ -444,6 +454,7 @@ const operations: Operations = {
   unsubscribeOffline: onClientsShard(unsubscribeOffline),
   mayPublish: onClientsShard(isPublishAllowed),
   endSession: onClientsShard(endSession),
+  releaseSession: onClientsShard(release),
   clientSubscriptions: onClientsShard(listSubscriptions),
   clientQueue: onClientsShard(showQueue),
   topics: inPages(listTopics),

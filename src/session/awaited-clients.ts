@@ -30,6 +30,11 @@ export class AwaitedClients {
     return this.#placeholders.size;
   }
 
+  /** Returns the placeholder session that holds the client's will, or null. */
+  get(clientId: string): Session | null {
+    return this.#placeholders.get(clientId) ?? null;
+  }
+
   clientIds(): Iterable<string> {
     return this.#placeholders.keys();
   }

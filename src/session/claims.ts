@@ -7,6 +7,8 @@ export interface ClaimingClient {
   readonly isPersistent: boolean;
   /** True if the broker has just generated the client identifier, so that no other shard can know it. */
   readonly isAssigned: boolean;
+  /** Present if the client may not have the session of another user. Null for an anonymous client. */
+  readonly userName?: string | null | undefined;
 }
 
 /** The result of a session claim. */
@@ -17,6 +19,8 @@ export const ClaimOutcome = {
   superseded: 1,
   /** The session could not be located in time, and must not be lost. */
   unavailable: 2,
+  /** The session belongs to another user, and is unchanged. */
+  foreign: 3,
 } as const;
 
 /** One of {@link ClaimOutcome}'s values. */

@@ -15,6 +15,8 @@ export type SendResult = (typeof SendResult)[keyof typeof SendResult];
 
 /** A session's interface to the connection that currently serves its client. */
 export interface ClientWriter {
+  /** The result of authentication. Absent for an in-process client. */
+  readonly identity?: { readonly userName: string | null };
   /** Maximum number of QoS 1 and 2 messages in flight: the lower of the client's Receive Maximum and our limit. */
   readonly sendQuota: number;
   /** True while the output backlog is too large to add more. */

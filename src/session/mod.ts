@@ -61,3 +61,4 @@ export { shareLeft } from "./fair-share.ts";
 export { bytesOf as willBytesOf } from "./will.ts";
 export { isNewestValueTopic } from "./newest-values.ts";
 export type { RemovedUserCheck, WillCheck } from "./will-publisher.ts";
+export { releaseSession, sessionUser } from "./session-user.ts";

@@ -13,6 +13,7 @@ import { ReadAhead } from "./read-ahead.ts";
 import { Session } from "./session.ts";
 import type { SessionContext } from "./session-context.ts";
 import { recordExpiry, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
+import { sessionUser } from "./session-user.ts";
 import { StalledMembers } from "./stalled-members.ts";
 import { handOverStored } from "./stored-handover.ts";
 import { neverExpires, type SessionSettings } from "./settings.ts";
@@ -138,6 +139,12 @@ export class SessionRegistry {
 
   get(clientId: string): Session | null {
     return this.#sessions.get(clientId) ?? null;
+  }
+
+  /** Returns the user to whom the client's session or stored will on this shard belongs, or null. */
+  userOf(clientId: string): string | null {
+    const session = this.get(clientId) ?? this.awaited.get(clientId);
+    return session === null ? null : sessionUser(session);
   }
 
   /** Returns false if the client's new will would exceed the memory limit for all wills. */

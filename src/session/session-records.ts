@@ -57,14 +57,14 @@ function recordLastWill(will: ArmedWill, log: EventLog, keepAliveSeconds: number
   will.forget = () => log.lastWillGone(key);
 }
 
-/** Records that the session's client has disconnected. */
-export function recordLeave(session: Session): void {
+/** Records that the session's client has disconnected. @param since monotonic milliseconds; default: now */
+export function recordLeave(session: Session, since?: number): void {
   const { durable } = session;
   if (durable === null) return;
   recordExpiry(session);
   const { log, usedTo: sentTo, unsureCount: quota } = durable;
   log.presenceOf(durable.session, {
-    offlineSince: log.time.now(),
+    offlineSince: since === undefined ? log.time.now() : log.time.storedOf(since),
     sentTo,
     quota,
     lastConnection: session.lastConnection,

@@ -12,6 +12,7 @@ const connectionKeys = {
   strict_keep_alive: "strictKeepAlive",
   strict_inflight_server: "strictInflight",
   strict_dollar_topics: "strictDollarTopics",
+  session_ownership: "checksSessionUser",
   drop_denied_wills: "dropsDeniedWills",
   max_will_payload_bytes: "willPayloadBytesMax",
   max_session_expiry_interval: "sessionExpirySecondsMax",

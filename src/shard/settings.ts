@@ -62,6 +62,7 @@ export function settingsOf(
       strictKeepAlive: config.strict_keep_alive,
       strictInflight: config.strict_inflight_server,
       strictDollarTopics: config.strict_dollar_topics,
+      checksSessionUser: config.session_ownership,
       dropsDeniedWills: config.drop_denied_wills,
       willPayloadBytesMax: config.max_will_payload_bytes,
       checksRetainedSource: config.acl.check_retained_source,

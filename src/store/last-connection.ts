@@ -37,6 +37,8 @@ export interface LastConnection {
   readonly bytesIn: number;
   readonly messagesOut: number;
   readonly bytesOut: number;
+  /** Present if an operator has released the session since: its new user, or empty for any user. */
+  readonly releasedTo?: string;
 }
 
 /** The last connection of a session that an older version stored, or that was imported. */
@@ -79,6 +81,7 @@ export function encodeLastConnection(last: LastConnection): string {
     last.bytesIn,
     last.messagesOut,
     last.bytesOut,
+    ...(last.releasedTo === undefined ? [] : [last.releasedTo]),
   ]);
 }
 
@@ -104,6 +107,7 @@ export function decodeLastConnection(encoded: string): LastConnection {
     bytesIn: number(12) ?? 0,
     messagesOut: number(13) ?? 0,
     bytesOut: number(14) ?? 0,
+    ...(typeof fields[15] === "string" ? { releasedTo: fields[15] } : {}),
   };
 }
 
@@ -111,7 +115,7 @@ function parsed(encoded: string): unknown {
   try {
     return JSON.parse(encoded);
   } catch {
-    // The record is only informational, so the session stays usable without it.
+    // The session stays usable without the record.
     return null;
   }
 }

@@ -51,12 +51,26 @@ export function addSessions(program: Command): void {
     await callApi(options, `/clients/${nameInProxiedPath(clientId)}?session=true`, { method: "DELETE" });
     if (options.json !== true) process.stdout.write(`the session of ${safeText(clientId)} has ended\n`);
   });
+  const release = sessions
+    .command("release")
+    .description("Disconnect a client, and let another user have its session with its queued messages.")
+    .argument("<client>", "client identifier")
+    .option("--to <user>", "the session's new user (default: the next user who connects to it)");
+  addTenantOptions(release).action(releaseSession);
   const prune = sessions
     .command("prune")
     .description("Count or end the offline sessions that match all filters. Connected clients are not affected.")
     .option("--all", "select all offline sessions")
     .option("--yes", "end the sessions instead of counting them");
   addTenantOptions(addClientFilters(prune)).action(pruneSessions);
+}
+
+async function releaseSession(clientId: string, options: ApiOptions & { readonly to?: string }): Promise<void> {
+  const { to, json } = options;
+  const query = to === undefined ? "" : `?to=${encodeURIComponent(to)}`;
+  await callApi(options, `/clients/${nameInProxiedPath(clientId)}/release${query}`, { method: "POST" });
+  const user = to === undefined ? "the next user who connects to it" : safeText(to);
+  if (json !== true) process.stdout.write(`the session of ${safeText(clientId)} is released to ${user}\n`);
 }
 
 type PruneOptions = ApiOptions & FilterOptions & { readonly all?: true; readonly yes?: true };

@@ -16,6 +16,9 @@ import {
   isPackagedFile,
   loadConfig,
   managedFolder,
+  patchYaml,
+  readYaml,
+  withPathsRelativeTo,
 } from "../../config/mod.ts";
 import { listAccounts } from "../../http/mod.ts";
 import { asConfigError } from "../config-error.ts";
@@ -79,7 +82,7 @@ export async function initialize(options: InitOptions, configFile: string): Prom
   const config = parsed(text);
   using undo = new DisposableStack();
   if (service === true && isPackagedFile(configFile)) moveAside(configFile, undo);
-  createFile(configFile, text, 0o644, undo);
+  createFile(configFile, patchYaml(text, withPathsRelativeTo(configFile, readYaml(text).values)), 0o644, undo);
   const caFile = local === null ? null : freePath(join(dirname(configFile), "akasa-ca"), ".crt");
   if (local !== null && caFile !== null) createFile(caFile, local.ca, 0o644, undo);
   const fillDataDirectory = async (): Promise<ReturnType<typeof createAccounts>> => {

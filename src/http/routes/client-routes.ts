@@ -42,6 +42,15 @@ const clientPage = Type.Object({
   total: Type.Optional(Type.Integer({ description: "With sort: the number of matching clients on all pages." })),
 });
 
+const releaseQuery = Type.Object(
+  {
+    to: Type.Optional(
+      Type.String({ minLength: 1, description: "The session's new user. Default: the next user who connects to it." }),
+    ),
+  },
+  { additionalProperties: false },
+);
+
 const disconnectQuery = Type.Object(
   {
     reason: Type.Optional(
@@ -109,6 +118,27 @@ export function addClientRoutes(api: FastifyInstance, broker: Broker): void {
       }
       const done = await inTenant(broker, request).call("disconnectClient", { ...options, clientId });
       if (done === null) throw new Problem("client-not-connected", `no client is connected as ${clientId}`);
+      return reply.code(204).send();
+    },
+  );
+  api.post<{ Params: Static<typeof clientIdParameter>; Querystring: Static<typeof releaseQuery> }>(
+    "/clients/:clientId/release",
+    {
+      config: { role: "operator", tenants: "scoped" },
+      schema: {
+        summary: "Release a session from its user",
+        description:
+          "Disconnects the client, and lets another user connect to its session despite session_ownership. " +
+          "The subscriptions and queued messages are kept.",
+        params: clientIdParameter,
+        querystring: releaseQuery,
+        response: { 204: Type.Null({ description: "Released." }) },
+      },
+    },
+    async (request, reply) => {
+      const { clientId } = request.params;
+      const done = await inTenant(broker, request).call("releaseSession", { clientId, to: request.query.to });
+      if (done === null) throw new Problem("client-not-found", `no session has the identifier ${clientId}`);
       return reply.code(204).send();
     },
   );

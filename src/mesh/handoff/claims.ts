@@ -1,15 +1,24 @@
-import type { ClaimingClient } from "../../session/mod.ts";
+import { assert } from "../../base/mod.ts";
+import { type ClaimingClient, ClaimOutcome } from "../../session/mod.ts";
 import type { ForwardedMessage } from "../../store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
 import { ForwardedKind, readHeld } from "../routing/durable-forwarding.ts";
 import type { Arrival } from "./arrival.ts";
+import { type Claimant, claimantOf, isForeign } from "./claimant.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import { Departure } from "./departure.ts";
 import { beginEntry, openEntry, readOffer, readRequest } from "./handoff-entry.ts";
 import { type ClaimRequest, grant, OwnClaim } from "./own-claim.ts";
 import type { ClaimName } from "./peers.ts";
+import { RecentTakeovers } from "./recent-takeovers.ts";
 import { readState } from "./state-record.ts";
+
+/** A claim from another shard. */
+interface RemoteClaim extends ClaimName {
+  readonly cleanStart: boolean;
+  readonly claimant: Claimant;
+}
 
 /**
  * Ensures that a client's session exists on one shard only, and moves it to the shard that the client connects to.
@@ -29,6 +38,7 @@ export class Claims {
   readonly #requested = new Map<number, OwnClaim>();
   /** Departures in the state `transferred`, by client. */
   readonly #transferred = new Map<string, Departure>();
+  readonly #takeovers = new RecentTakeovers();
 
   constructor(dependencies: ClaimsDependencies) {
     this.#dependencies = dependencies;
@@ -37,10 +47,15 @@ export class Claims {
   /** See `SessionClaims.claim`. */
   claim(client: ClaimingClient, done: ClaimRequest["done"]): void {
     const { clock, sessions } = this.#dependencies;
-    const { clientId } = client;
+    const { clientId, userName } = client;
+    const claimant = userName === undefined ? null : claimantOf(userName);
+    if (this.#isForeign(clientId, claimant)) {
+      done(ClaimOutcome.foreign);
+      return;
+    }
     const { quiet } = clock;
     // A claim is timestamped when the client connects, no matter how long it has to wait.
-    const request: ClaimRequest = { ...client, timestamp: clock.tick(), quiet, done };
+    const request: ClaimRequest = { ...client, timestamp: clock.tick(), quiet, claimant, done };
     // A client could publish messages that this shard would not route to all subscribers yet.
     const pending = this.#dependencies.pendingShards();
     const mustWait = pending !== null || this.#active.has(clientId);
@@ -76,7 +91,12 @@ export class Claims {
 
   #whenIdle(clientId: string, run: () => void): void {
     const active = this.#active.get(clientId);
-    if (active === undefined) return run();
+    return active === undefined ? run() : this.#after(active, () => this.#whenIdle(clientId, run));
+  }
+
+  /** Calls `run` when a claim or departure has ended. The next claim of the client may be active by then. */
+  #after(active: OwnClaim | Departure, run: () => void): void {
+    const { clientId } = active;
     const queued = this.#queued.get(clientId);
     if (queued !== undefined) return void queued.push(run);
     this.#queued.set(clientId, [run]);
@@ -90,7 +110,17 @@ export class Claims {
     this.#requested.delete(machine.timestamp);
     const queued = this.#queued.get(clientId) ?? [];
     this.#queued.delete(clientId);
-    for (const run of queued) this.#whenIdle(clientId, run);
+    for (const run of queued) run();
+  }
+
+  /** True if this shard has a session or stored will of the client that the claimant may not take. */
+  #isForeign(clientId: string, claimant: Claimant): boolean {
+    if (claimant === null) return false;
+    const active = this.#active.get(clientId);
+    return isForeign(
+      claimant,
+      active instanceof Departure ? active.user : this.#dependencies.sessions.userOf(clientId),
+    );
   }
 
   #own({ clientId, timestamp }: ClaimName): OwnClaim | null {
@@ -103,15 +133,18 @@ export class Claims {
     return active instanceof Departure && active.timestamp === timestamp ? active : null;
   }
 
-  /** Handles a mesh record that concerns a claim. */
-  receive(record: Record, from: number, reader: BatchReader): void {
+  /** Handles a mesh record that concerns a claim. @param claimant from the preceding record */
+  receive(record: Record, from: number, reader: BatchReader, claimant: Claimant = null): void {
     const { clock, unswitched, messages, loop, peers, wills } = this.#dependencies;
     const claim = { clientId: reader.text(), timestamp: reader.number() };
     clock.saw(claim.timestamp);
     switch (record) {
+      case Record.claimant:
+        assert(reader.byte() === Record.claim, "a claim follows its claimant");
+        return this.receive(Record.claim, from, reader, claim.clientId);
       case Record.claim:
-        wills.unanswered.claimed(claim);
-        return this.#claimed(from, claim, reader.byte() === 1);
+        if (!this.#isForeign(claim.clientId, claimant)) wills.unanswered.claimed(claim);
+        return this.#claimed(from, { ...claim, cleanStart: reader.byte() === 1, claimant });
       case Record.answer:
         return this.#answered(from, claim, reader);
       case Record.moving:
@@ -160,20 +193,33 @@ export class Claims {
   }
 
   /** Handles a claim from another shard. */
-  #claimed(from: number, claim: ClaimName, cleanStart: boolean): void {
-    const { sessions, links, pauses } = this.#dependencies;
-    const { clientId, timestamp } = claim;
+  #claimed(from: number, claim: RemoteClaim): void {
+    const { sessions, links, pauses, loop } = this.#dependencies;
+    const { clientId, timestamp, cleanStart, claimant } = claim;
     // The claiming shard may have crashed while its claim was queued here.
     if (!links.has(from)) return;
+    if (this.#isForeign(clientId, claimant)) return this.#answer(from, claim, ClaimAnswer.foreign);
+    if (claimant !== null && this.#takeovers.latest(clientId, loop.now()) > timestamp) {
+      return this.#answer(from, claim, ClaimAnswer.superseded);
+    }
     const active = this.#active.get(clientId);
+    const retry = (): void => this.#claimed(from, claim);
+    // Either of two users may be the session's user, so neither supersedes the other. The earlier claim goes first.
+    if (active instanceof OwnClaim && claimant !== null && (active.claimant ?? claimant) !== claimant) {
+      if (active.timestamp < timestamp) return this.#after(active, retry);
+      if (active.yieldTo(from)) return this.#answerNone(from, claim);
+    }
     const session = sessions.get(clientId);
     const latest = active?.timestamp ?? session?.claimedAt ?? this.#transferred.get(clientId)?.timestamp ?? 0;
     if (latest > timestamp) return this.#answer(from, claim, ClaimAnswer.superseded);
     if (active !== undefined) {
-      this.#whenIdle(clientId, () => this.#claimed(from, claim, cleanStart));
+      // The next active claim may be of another user, and wait for this claim in turn.
+      if (claimant === null) this.#whenIdle(clientId, retry);
+      else this.#after(active, retry);
       return active instanceof OwnClaim ? active.supersede() : undefined;
     }
     if (pauses.isLate(from)) this.#dropRetainedWill(clientId);
+    if (claimant !== null && (session ?? sessions.awaited.get(clientId)) !== null) this.#takeovers.add(claim);
     const surrendered = sessions.surrender(clientId, cleanStart);
     if (surrendered === null) return this.#answerNone(from, claim);
     const departure: Departure = new Departure(surrendered, { to: from, timestamp }, this.#dependencies, () =>
@@ -214,6 +260,7 @@ export class Claims {
     const { sessions, peers } = this.#dependencies;
     const answer = reader.byte() as ClaimAnswer;
     const own = this.#own(claim);
+    if (answer === ClaimAnswer.foreign) return this.#refused(claim, own);
     if (answer !== ClaimAnswer.superseded) {
       const offer = answer === ClaimAnswer.offer ? readOffer(reader) : null;
       if (own?.answered(from, offer) !== true && offer !== null) peers.send(from, Record.declined, claim);
@@ -224,6 +271,23 @@ export class Claims {
     const session = sessions.get(claim.clientId);
     if (session?.claimedAt !== claim.timestamp || session.persistent) return undefined;
     this.#dropRetainedWill(claim.clientId);
+    return void sessions.surrender(claim.clientId, true);
+  }
+
+  /** Handles the response that a claim's session belongs to another user. */
+  #refused(claim: ClaimName, own: OwnClaim | null): void {
+    const { sessions, wills, links, shard } = this.#dependencies;
+    const unanswered = wills.unanswered.get(claim.clientId);
+    wills.unanswered.refused(claim);
+    if (own !== null) return own.foreign();
+    // The claim was granted without this response. Shards that have seen it publish would object to the user's will.
+    if (unanswered?.timestamp === claim.timestamp && unanswered.shard === shard && unanswered.hasPublished) {
+      for (const other of links.keys()) this.#answer(other, claim, ClaimAnswer.foreign);
+    }
+    const session = sessions.get(claim.clientId);
+    // A stored session may have acknowledged messages by now, which the other session cannot have.
+    if (session?.claimedAt !== claim.timestamp || session.persistent) return undefined;
+    sessions.wills.cancel(session);
     return void sessions.surrender(claim.clientId, true);
   }
 
@@ -257,7 +321,7 @@ export class Claims {
     }
     const { reader, ...claim } = openEntry(entry);
     // Before the removal, which ends the fence.
-    if (entry.what === ForwardedKind.willFence) this.#fenced(claim);
+    if (entry.what === ForwardedKind.willFence) this.#fenced(claim, reader.done ? null : reader.text());
     const isOwnRequest = entry.what === ForwardedKind.request && entry.from === entry.shardIndex;
     const own = this.#own(claim);
     if (isOwnRequest && own?.keep(entry) === true) return void this.#requested.set(own.timestamp, own);
@@ -272,9 +336,10 @@ export class Claims {
   }
 
   /** Discards the wills that are older than a claim whose connection has retained a message. */
-  #fenced({ clientId, timestamp }: ClaimName): void {
+  #fenced({ clientId, timestamp }: ClaimName, claimant: Claimant): void {
     const { sessions, clock } = this.#dependencies;
     clock.saw(timestamp);
+    if (this.#isForeign(clientId, claimant)) return;
     sessions.awaited.returned(clientId, timestamp);
     sessions.wills.discard(clientId, ({ claimedAt }) => claimedAt < timestamp);
     const session = sessions.get(clientId);

@@ -1,6 +1,13 @@
 import type { Timer } from "../../base/mod.ts";
 import type { CrossShardGroup, Subscription } from "../../router/mod.ts";
-import { type Receiver, saveSession, saveSubscription, type Session, type SessionState } from "../../session/mod.ts";
+import {
+  type Receiver,
+  saveSession,
+  saveSubscription,
+  type Session,
+  type SessionState,
+  sessionUser,
+} from "../../session/mod.ts";
 import type { Publication } from "../../store/mod.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
 import { ForwardedKind } from "../routing/durable-forwarding.ts";
@@ -96,6 +103,11 @@ export class Departure implements Receiver, ClaimName {
 
   get state(): DepartureState {
     return this.#state;
+  }
+
+  /** The user to whom the session belongs, or null. */
+  get user(): string | null {
+    return sessionUser(this.#session);
   }
 
   /** True while this shard owns the session. */

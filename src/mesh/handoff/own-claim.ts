@@ -4,6 +4,7 @@ import type { ForwardedMessage, SessionOwner } from "../../store/mod.ts";
 import { Record } from "../link/record.ts";
 import { ForwardedKind, type InboxKey } from "../routing/durable-forwarding.ts";
 import { Arrival } from "./arrival.ts";
+import { type Claimant, isForeign } from "./claimant.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import { type HandoffRequest, type SessionOffer, writeRequest } from "./handoff-entry.ts";
 import type { ClaimName } from "./peers.ts";
@@ -12,6 +13,7 @@ import type { ClaimName } from "./peers.ts";
 export interface ClaimRequest extends ClaimingClient, ClaimName {
   /** The timestamp to use if no other shard sees the claim, which then must not win against their later claims. */
   readonly quiet: number;
+  readonly claimant: Claimant;
   readonly done: (outcome: ClaimOutcome, claimedAt?: number) => void;
 }
 
@@ -60,6 +62,7 @@ const deadlineMilliseconds = 5000;
 export class OwnClaim implements ClaimName {
   readonly clientId: string;
   readonly timestamp: number;
+  readonly claimant: Claimant;
   #state: ClaimState = { name: "queued" };
   /** The client that waits for the outcome; null once it has the outcome. */
   #client: ClaimRequest | null;
@@ -73,6 +76,7 @@ export class OwnClaim implements ClaimName {
     this.clientId = claim.clientId;
     this.timestamp = claim.timestamp;
     this.#client = "done" in claim ? claim : null;
+    this.claimant = this.#client?.claimant ?? null;
     this.#dependencies = dependencies;
     this.#onEnd = onEnd;
   }
@@ -99,7 +103,26 @@ export class OwnClaim implements ClaimName {
   }
 
   #ask(shard: number): void {
-    this.#dependencies.peers.send(shard, Record.claim, this)?.byte(this.#client?.cleanStart === true ? 1 : 0);
+    const { peers } = this.#dependencies;
+    const { claimant, timestamp } = this;
+    if (claimant !== null) peers.send(shard, Record.claimant, { clientId: claimant, timestamp });
+    peers.send(shard, Record.claim, this)?.byte(this.#client?.cleanStart === true ? 1 : 0);
+  }
+
+  /** Handles the response that the session belongs to another user. A session that is already moving still arrives. */
+  foreign(): void {
+    if (this.#state.name === "searching") this.#end(ClaimOutcome.foreign);
+  }
+
+  /**
+   * Lets an earlier claim of another user go first, by waiting for a new response from that claim's shard. Returns
+   * false if this claim has already been offered the session.
+   */
+  yieldTo(shard: number): boolean {
+    const state = this.#state;
+    if (state.name !== "searching" || state.offer !== null) return false;
+    if (!state.silent.has(this.#dependencies.peers.slotOf(shard))) this.ready(shard);
+    return true;
   }
 
   /** Handles a response to the claim. Returns false if the claim does not accept the offer. */
@@ -141,8 +164,8 @@ export class OwnClaim implements ClaimName {
     this.#pollAfter(pollMilliseconds);
     state.polls++;
     // From now on, the claim can be granted although a silent slot has an older connection of the client.
-    const { clientId, timestamp } = this;
-    wills.unanswered.add({ clientId, timestamp, shard, hasPublished: false, unfenced: [...state.silent] });
+    const { clientId, timestamp, claimant } = this;
+    wills.unanswered.add({ clientId, timestamp, claimant, shard, hasPublished: false, unfenced: [...state.silent] });
     this.#decide(state);
     if (this.#state === state) this.#lookUp(state);
   }
@@ -304,7 +327,8 @@ export class OwnClaim implements ClaimName {
 /** Lets the client open its session, which is on this shard or does not exist. */
 export function grant(client: ClaimRequest, timestamp: number, dependencies: ClaimsDependencies): void {
   const { sessions, journal, isDistributed } = dependencies;
-  const { clientId, cleanStart } = client;
+  const { clientId, cleanStart, claimant } = client;
+  if (claimant !== null && isForeign(claimant, sessions.userOf(clientId))) return client.done(ClaimOutcome.foreign);
   // [MQTT-3.1.2-4] Unless the end of a stored session is committed, a failover would bring the session back.
   const cannotDiscard =
     journal.refuses &&

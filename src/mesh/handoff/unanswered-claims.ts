@@ -1,3 +1,4 @@
+import type { Claimant } from "./claimant.ts";
 import type { ClaimName } from "./peers.ts";
 
 /** A claim that proceeds without the responses of some slots. */
@@ -5,6 +6,8 @@ export interface UnansweredClaim extends ClaimName {
   /** The claiming shard. */
   readonly shard: number;
   hasPublished: boolean;
+  /** Known only on the claiming shard. */
+  readonly claimant?: Claimant;
   /** The slots that may have an older will, and to which this shard has not written a will fence yet. */
   unfenced: readonly number[];
 }
@@ -46,6 +49,11 @@ export class UnansweredClaims {
   /** Forgets the client's earlier claim. Stored wills have no timestamp, so it would also outdate the new will. */
   claimed({ clientId, timestamp }: ClaimName): void {
     if (timestamp > (this.#claims.get(clientId)?.timestamp ?? Infinity)) this.#delete(clientId);
+  }
+
+  /** Forgets a claim for the session of another user, so that the claim does not outdate that user's will. */
+  refused({ clientId, timestamp }: ClaimName): void {
+    if (this.#claims.get(clientId)?.timestamp === timestamp) this.#delete(clientId);
   }
 
   /** Forgets the claims of a shard that has ended, whose successor has their wills. */

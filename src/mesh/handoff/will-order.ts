@@ -101,7 +101,10 @@ export class WillOrder implements WillPeers {
     const claim = this.unanswered.get(clientId);
     if (claim === undefined || !claim.hasPublished || claim.unfenced.length === 0) return;
     const { forwarding, journal } = this.#dependencies;
-    if (journal.isReplicated === true) forwarding?.control(ForwardedKind.willFence, claim.unfenced, beginEntry(claim));
+    const entry = beginEntry(claim);
+    // Older nodes do not read this far.
+    if (typeof claim.claimant === "string") entry.text(claim.claimant);
+    if (journal.isReplicated === true) forwarding?.control(ForwardedKind.willFence, claim.unfenced, entry);
     claim.unfenced = [];
   }
 

@@ -77,6 +77,11 @@ export const Record = {
   willSettled: 41,
   /** client id, timestamp(8) of a claim that some slot has not responded to: its connection begins to publish. */
   published: 42,
+  /**
+   * `Claimant`, timestamp(8): the user of the {@link Record.claim} that follows directly. Nodes that do not know this
+   * record read it as `online` for a client that cannot exist.
+   */
+  claimant: 43,
 } as const;
 
 /** One of {@link Record}'s values. */
@@ -90,6 +95,8 @@ export const ClaimAnswer = {
   superseded: 1,
   /** It has the session and will hand it over. */
   offer: 2,
+  /** The session belongs to another user. Only for a claim with a {@link Record.claimant}. */
+  foreign: 3,
 } as const;
 
 /** One of {@link ClaimAnswer}'s values. */
