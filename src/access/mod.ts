@@ -9,3 +9,4 @@ export type { RuleSet } from "./rule-set.ts";
 export { noRules } from "./rule-text.ts";
 export { AddressSet, type Subject } from "./subject.ts";
 export { mayPublishAnything, type NewUser } from "./may-publish.ts";
+export { findHiddenRules, type HiddenRule, type HiddenRules } from "./hidden-rules.ts";

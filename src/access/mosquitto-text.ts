@@ -78,10 +78,10 @@ export function* parseMosquittoText(
   return rules.finish(hasPatterns ? [subscribeAll, wildcardNames] : [subscribeAll]);
 }
 
-/** Only per-user rules are parsed again on demand. */
 const reparseRule: ReadRule = ({ text, number }, heading) => {
-  const { rest } = splitKeyword(text);
-  const rule = mosquittoRule({ keyword: "topic", rest }, userOf(heading), { line: number, text });
+  const { keyword, rest } = splitKeyword(text);
+  const fields = { keyword: keyword === "pattern" ? keyword : "topic", rest } as const;
+  const rule = mosquittoRule(fields, userOf(heading), { line: number, text });
   assert(typeof rule !== "string", "only lines with rules are listed");
   return rule;
 };

@@ -54,7 +54,8 @@ export class RuleSet {
 
   /** Returns the rules that apply to the client, in evaluation order, without the shared rules. */
   bind(subject: Subject, applies?: (rule: Rule) => boolean): BoundRule[] {
-    const own = subject.userName === null ? [] : this.#userRules.of(subject.userName).map((index) => this.#rule(index));
+    const own =
+      subject.userName === null ? [] : this.#userRules.of(subject.userName).map((index) => this.ruleAt(index));
     const rules = own.length === 0 ? this.#globalRules : [...this.#globalRules, ...own].toSorted(inOrder);
     const bound: BoundRule[] = [];
     for (const rule of rules) {
@@ -76,7 +77,8 @@ export class RuleSet {
     return heading === null ? text : `${text}\n${heading}`;
   }
 
-  #rule(index: number): Rule {
+  /** The rule with this index, which may have to be parsed again. */
+  ruleAt(index: number): Rule {
     return this.#kept.get(index) ?? this.#read(this.lineOf(index), this.#lines.headingOf(index));
   }
 }

@@ -55,6 +55,7 @@ function isClient(wanted: string, clientId: string): boolean {
 /** IP addresses and networks (`192.0.2.0/24`, `2001:db8::/32`), and `unix` for clients on a Unix socket. */
 export class AddressSet {
   readonly #networks = new BlockList();
+  readonly #ranges: NonNullable<ReturnType<typeof parseAddressRange>>[] = [];
   #unix = false;
 
   /** Adds an address or network. Returns false if the text is neither. */
@@ -66,7 +67,21 @@ export class AddressSet {
     const range = parseAddressRange(text);
     if (range === null) return false;
     this.#networks.addSubnet(range.address, range.prefix, range.family);
+    this.#ranges.push(range);
     return true;
+  }
+
+  /** True if each network of the other set lies within one network of this set. */
+  covers(other: AddressSet): boolean {
+    if (other.#unix && !this.#unix) return false;
+    return other.#ranges.every((inner) => {
+      if (!this.has(inner.address)) return false;
+      const wider = new BlockList();
+      for (const { address, prefix, family } of this.#ranges) {
+        if (family === inner.family && prefix <= inner.prefix) wider.addSubnet(address, prefix, family);
+      }
+      return wider.check(inner.address, inner.family);
+    });
   }
 
   has(address: string): boolean {

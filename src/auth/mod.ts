@@ -33,26 +33,36 @@ export {
 export { Credential, type Recheck } from "./credential.ts";
 export { parseMosquittoLine } from "./mosquitto-line.ts";
 export { OpenAuthorizer } from "./open-authorizer.ts";
-export { type Digest, type PasswordEntry, type PasswordHashing, recommendedIterations } from "./password-entry.ts";
 export {
+  type Digest,
+  formatEntry,
+  type PasswordEntry,
+  type PasswordHashing,
+  recommendedIterations,
+} from "./password-entry.ts";
+export {
+  type AdditionResult,
   changeUsers,
   countUsers,
   type GeneratedUser,
   generateUsers,
   type GenerationResult,
+  type HashedUser,
+  importUsers,
   insertUser,
   type ListedUser,
   listUsers,
   type NewUser,
   putUser,
   removeUser,
+  type UserAddition,
   type WantedUser,
   wantedUsersProblem,
 } from "./password-file.ts";
 export { changeUserFile, type FileMode, type UserFile } from "./user-file.ts";
 export { userNameProblem } from "./password-line.ts";
 export { PasswordFileAuthenticator, type PasswordFileDependencies } from "./password-file-authenticator.ts";
-export { defaultHashing, hashPassword } from "./password-hash.ts";
+export { defaultHashing, hashPassword, hashPasswordInPool } from "./password-hash.ts";
 export type { ScramSource } from "./scram/authenticator.ts";
 export { credentialOf, iterationsMin, newCredential, type ScramCredential } from "./scram/credential.ts";
 export { insertScramUser, type NewScramUser, readScramFile } from "./scram/file.ts";

@@ -6,7 +6,7 @@ import {
   type TextFileOptions,
   AkasaError,
 } from "../base/mod.ts";
-import type { PasswordEntry } from "./password-entry.ts";
+import { parseEntry, type PasswordEntry } from "./password-entry.ts";
 import { generateSecret } from "./password-hash.ts";
 import { userNameProblem } from "./password-line.ts";
 import { parsePasswords, type PasswordFormat, withoutUser, withUsers, type WrittenUser } from "./password-text.ts";
@@ -165,18 +165,27 @@ export interface GeneratedUser extends WantedUser {
   readonly secret: string;
 }
 
-/** Arguments of {@link generateUsers}. */
-export interface UserGeneration {
-  readonly users: readonly WantedUser[];
-  /** False: if a user exists, nothing is changed. */
+/** A user with the hash of its password, as `formatEntry` writes it. */
+export interface HashedUser extends WantedUser {
+  readonly passwordHash: string;
+}
+
+/** Users to add. If a user exists and neither `overwrite` nor `skipExisting` is set, nothing is changed. */
+export interface UserAddition<User extends WantedUser = WantedUser> {
+  readonly users: readonly User[];
   readonly overwrite: boolean;
+  /** True: the users that exist stay as they are, and the other users are added. */
+  readonly skipExisting?: boolean;
   readonly mode: FileMode;
 }
 
-/** The new users, or the first user that already exists. */
-export type GenerationResult =
-  | { readonly ok: true; readonly users: readonly GeneratedUser[] }
+/** The users that were written, or the first user that already exists. */
+export type AdditionResult<User extends WantedUser = WantedUser> =
+  | { readonly ok: true; readonly users: readonly User[] }
   | { readonly ok: false; readonly existing: string };
+
+/** The result of {@link generateUsers}. */
+export type GenerationResult = AdditionResult<GeneratedUser>;
 
 /** Returns why the users cannot be added to a password file, or null. */
 export function wantedUsersProblem(users: readonly WantedUser[]): string | null {
@@ -198,31 +207,58 @@ export function wantedUsersProblem(users: readonly WantedUser[]): string | null 
  *
  * @throws AkasaError as {@link insertUser}.
  */
-export function generateUsers(path: string, { users, overwrite, mode }: UserGeneration): GenerationResult {
+export function generateUsers(path: string, addition: UserAddition): GenerationResult {
+  return addUsers(path, addition, () => {
+    const { secret, entry } = generateSecret();
+    return [entry, { secret }];
+  });
+}
+
+/**
+ * Adds users with existing passwords in one atomic change.
+ *
+ * @throws AkasaError `usage` for an invalid hash; otherwise as {@link insertUser}.
+ */
+export function importUsers(path: string, addition: UserAddition<HashedUser>): AdditionResult {
+  return addUsers(path, addition, ({ userName, passwordHash }) => {
+    const parsed = /\s/.test(passwordHash) ? { wrong: "a hash has no spaces" } : parseEntry(passwordHash);
+    if ("wrong" in parsed) throw new AkasaError("usage", `user ${JSON.stringify(userName)}: ${parsed.wrong}`);
+    return [parsed.entry, {}];
+  });
+}
+
+/** @param create returns a user's entry, and additional fields for the result */
+function addUsers<User extends WantedUser, Fields>(
+  path: string,
+  { users, overwrite, skipExisting = false, mode }: UserAddition<User>,
+  create: (user: User) => readonly [PasswordEntry, Fields],
+): AdditionResult<WantedUser & Fields> {
   const problem = wantedUsersProblem(users);
   if (problem !== null) throw new AkasaError("usage", problem);
-  const generated: GeneratedUser[] = [];
+  const added: (WantedUser & Fields)[] = [];
   let existing: string | undefined;
   changeUserFile({ path, mode, missing, keepsInvalidBytes: true }, (text) => {
     const known = finishNow(parsePasswords(text, path));
     const written = new Map<string, WrittenUser>();
-    for (const { userName, tenant: wanted } of users) {
-      const old = userToReplace(known, userName, wanted);
+    for (const user of users) {
+      const { userName } = user;
+      const old = userToReplace(known, userName, user.tenant);
+      if (old !== null && skipExisting) continue;
       if (old !== null && !overwrite) {
         existing = userName;
         return null;
       }
-      const { secret, entry } = generateSecret();
-      const tenant = wanted ?? old?.tenant;
+      const [entry, fields] = create(user);
+      const tenant = user.tenant ?? old?.tenant;
       const attributes = tenant === undefined ? {} : { tenant };
       const key = userKey(userName, tenant);
       if (written.has(key)) throw new AkasaError("usage", `user ${JSON.stringify(userName)}: the name occurs twice`);
       written.set(key, replacing(old, { userName, entry: { ...entry, ...attributes } }));
-      generated.push({ userName, secret, ...attributes });
+      added.push({ userName, ...fields, ...attributes });
     }
-    return withUsers(text, [...written.values()]);
+    return written.size === 0 ? null : withUsers(text, [...written.values()]);
   });
-  return existing === undefined ? { ok: true, users: generated } : { ok: false, existing };
+  return existing === undefined ? { ok: true, users: added } : { ok: false, existing };
 }
 
 /** A user of a password file, without its hash. */

@@ -1,5 +1,13 @@
 // A default import, so that old Node.js versions without this export can link and reach src/required-node.ts.
-import crypto, { createHash, pbkdf2Sync, randomBytes, scryptSync, timingSafeEqual } from "node:crypto";
+import crypto, {
+  createHash,
+  pbkdf2Sync,
+  randomBytes,
+  scrypt,
+  type ScryptOptions,
+  scryptSync,
+  timingSafeEqual,
+} from "node:crypto";
 
 import { assert } from "../base/mod.ts";
 import { hashBytes, type PasswordEntry, type PasswordHashing, saltBytes } from "./password-entry.ts";
@@ -13,13 +21,24 @@ export function hashPassword(password: Uint8Array, hashing: PasswordHashing): Pa
   return newEntry(password, hashing);
 }
 
+/** Like {@link hashPassword}, but runs scrypt in Node's thread pool, so that several calls use several cores. */
+export function hashPasswordInPool(password: Uint8Array, hashing: PasswordHashing): Promise<PasswordEntry> {
+  if (hashing.kind !== "scrypt") return Promise.resolve(hashPassword(password, hashing));
+  const salt = randomBytes(saltBytes);
+  return new Promise((resolve, reject) => {
+    scrypt(password, salt, hashBytes(hashing), scryptOptions(hashing), (error, hash) =>
+      error === null ? resolve({ hashing, salt, hash }) : reject(error),
+    );
+  });
+}
+
 /**
- * Generates a secret of 32 letters and digits (about 190 bits), and its entry with a fast hash. The secret begins with
- * a letter, so that no shell or spreadsheet interprets it.
+ * Generates a secret of 24 letters and digits (over 140 bits), and its entry with a fast hash. Some firmwares store
+ * only 30 characters. The secret begins with a letter, so that no shell or spreadsheet interprets it.
  */
 export function generateSecret(): { readonly secret: string; readonly entry: PasswordEntry } {
   let secret = "";
-  while (!/^[A-Za-z][A-Za-z0-9]{31}$/.test(secret)) secret = randomBytes(24).toString("base64");
+  while (!/^[A-Za-z][A-Za-z0-9]{23}$/.test(secret)) secret = randomBytes(18).toString("base64");
   return { secret, entry: newEntry(Buffer.from(secret), { kind: "generated" }) };
 }
 
@@ -46,16 +65,17 @@ function derive(
       return createHash("sha256").update(password).update(salt).digest();
     case "pbkdf2":
       return pbkdf2Sync(password, salt, hashing.iterations, length, hashing.digest);
-    case "scrypt": {
-      const { cost, blockSize, parallelization } = hashing;
-      // Node's default limit of 32 MiB would reject valid parameters. parseEntry has already bounded them.
-      const maxmem = 128 * blockSize * (cost + parallelization + 2);
-      return scryptSync(password, salt, length, { cost, blockSize, parallelization, maxmem });
-    }
+    case "scrypt":
+      return scryptSync(password, salt, length, scryptOptions(hashing));
     case "argon2id": {
       const { kibibytes, passes, parallelization } = hashing;
       const parameters = { memory: kibibytes, passes, parallelism: parallelization, tagLength: length };
       return crypto.argon2Sync("argon2id", { ...parameters, message: password, nonce: salt });
     }
   }
+}
+
+function scryptOptions({ cost, blockSize, parallelization }: PasswordHashing & { kind: "scrypt" }): ScryptOptions {
+  // Node's default limit of 32 MiB would reject valid parameters. parseEntry has already bounded them.
+  return { cost, blockSize, parallelization, maxmem: 128 * blockSize * (cost + parallelization + 2) };
 }

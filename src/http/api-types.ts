@@ -726,12 +726,23 @@ export interface ApiSchemas {
     readonly wildcardName?: boolean;
     readonly comment?: string;
   };
+  readonly HiddenAccessRule: {
+    readonly line: number;
+    readonly text: string;
+    readonly hiddenBy: {
+      readonly line: number;
+      readonly text: string;
+    };
+    readonly isRedundant: boolean;
+    readonly before: number | null;
+  };
   readonly AccessPreview: {
     readonly text: string;
     readonly format: "akasa" | "mosquitto";
     readonly default: "allow" | "deny";
     readonly rules: readonly ApiSchemas["AccessRule"][];
     readonly hasMore: boolean;
+    readonly hidden: readonly ApiSchemas["HiddenAccessRule"][];
     readonly decision?: {
       readonly allowed: boolean;
       readonly line: number;

@@ -17,7 +17,7 @@ export { listAccounts } from "./files/account-changes.ts";
 export type { ApiSchemas } from "./api-types.ts";
 export type { ConfigChange, ConfigCheck, ConfigControl, ConfigRemark } from "./config-control.ts";
 export { fieldsOf, type RuleFields, ruleWordsProblem } from "./files/rule-edits.ts";
-export { parseUserList, secretsCsv } from "./files/user-csv.ts";
+export { parsePasswordList, parseUserList, secretsCsv, type UserListOptions } from "./files/user-csv.ts";
 export type { Health } from "./health.ts";
 export { isRole, type Role, roles } from "./auth/role.ts";
 export type { BrokerOrigin } from "./routes/backup-routes.ts";

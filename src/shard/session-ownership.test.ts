@@ -68,7 +68,7 @@ test("an earlier attempt of another user that arrives late does not get a sessio
   assert.deepEqual([own.words(), other.words()], [["connack"], ["refused 136"]]);
 });
 
-test("of several users who connect with a new client identifier at once, exactly one is accepted", async () => {
+test("of several users who connect with a new client identifier concurrently, exactly one is accepted", async () => {
   await using cluster = new MemoryCluster(options);
   const clients = [0, 1, 2, 2, 1, 0].map((shard, index) => begin(cluster, shard, `user-${index}`));
   await cluster.settled();

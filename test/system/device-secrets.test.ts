@@ -41,11 +41,11 @@ scenario("the API generates secrets, from JSON and from CSV", async () => {
   const post = { method: "POST", body: { users: [{ userName: "ann", tenant: "acme" }] } };
   assert.equal((await api.request("/users", { ...post, role: "operator" })).status, 403);
   assert.equal((await api.request("/users", post)).status, 409);
-  assert.match(JSON.stringify(await api.json("/users?overwrite=true", post)), /"secret":"\w{32}","tenant":"acme"/);
+  assert.match(JSON.stringify(await api.json("/users?overwrite=true", post)), /"secret":"\w{24}","tenant":"acme"/);
   const headers = { authorization: `Bearer ${api.keys.admin}`, "content-type": "text/csv" };
   const url = `${api.admin.url}/api/v1/users?format=csv`;
   const response = await fetch(url, { method: "POST", headers, body: "\uFEFFcy\r\n" });
-  assert.match(await response.text(), /^user_name,secret\ncy,\w{32}\n$/);
+  assert.match(await response.text(), /^user_name,secret\ncy,\w{24}\n$/);
   assert.equal((await fetch(url, { method: "POST", headers, body: "a,b" })).status, 400);
   assert.deepEqual(listUsers(path), [
     { userName: "ann", generated: true, tenant: "acme" },

@@ -118,6 +118,8 @@ const impossible = [
   "GET /backup",
   // This broker's configuration decides on anonymous clients; first-start.test.ts covers the route.
   "PUT /anonymous-access",
+  // This needs a valid hash; fleet-commands.test.ts covers it.
+  "POST /user-imports",
   // These need the If-Match header; access-routes.test.ts covers them.
   "PUT /access",
   "PUT /access/rules/{line}",

@@ -13,6 +13,7 @@ import { type Column, Table } from "../../ui/table.tsx";
 import { Tabs } from "../../ui/tabs.tsx";
 import { commonTexts } from "../../ui/texts.ts";
 import { perform } from "../../ui/toast.tsx";
+import { HiddenRules } from "./hidden-rules.tsx";
 import { type AccessRule, conditionKeys, RuleDialog } from "./rule-dialog.tsx";
 import { type Preview, type RuleDraft, useRuleDraft } from "./rule-draft.ts";
 import { texts } from "./texts.ts";
@@ -76,6 +77,7 @@ export function RulesTab() {
           </div>
         )}
       </Card>
+      <HiddenRules draft={draft} />
       <TryRules text={preview?.text ?? null} />
       {edited !== null && (
         <RuleDialog

@@ -99,6 +99,12 @@ export const texts = defineTexts({
     addRule: "Add rule",
     editRule: (line: number) => `Edit the rule in line ${line}`,
     removeRule: (line: number) => `Remove the rule in line ${line}`,
+    hidden: {
+      overridden: (line: number, by: number) => `The rule in line ${line} is hidden, because line ${by} decides first:`,
+      redundant: (line: number, by: number) =>
+        `The rule in line ${line} is hidden by line ${by}, with the same effect:`,
+      move: (line: number, before: number) => `Move line ${line} above line ${before}`,
+    },
     moveUp: (line: number) => `Move the rule in line ${line} up`,
     moveDown: (line: number) => `Move the rule in line ${line} down`,
     apply: "Apply",
@@ -235,6 +241,11 @@ export const texts = defineTexts({
     addRule: "添加规则",
     editRule: (line) => `编辑第 ${line} 行的规则`,
     removeRule: (line) => `移除第 ${line} 行的规则`,
+    hidden: {
+      overridden: (line, by) => `第 ${line} 行的规则被遮蔽，因为第 ${by} 行先作出决定：`,
+      redundant: (line, by) => `第 ${line} 行的规则被效果相同的第 ${by} 行遮蔽：`,
+      move: (line, before) => `将第 ${line} 行移到第 ${before} 行之前`,
+    },
     moveUp: (line) => `上移第 ${line} 行的规则`,
     moveDown: (line) => `下移第 ${line} 行的规则`,
     apply: "应用",

@@ -1,10 +1,13 @@
 import { buffer } from "node:stream/consumers";
 import { Argument, type Command, InvalidArgumentError } from "commander";
+import type { HiddenRules } from "../../access/mod.ts";
 import { decodeText } from "../../base/mod.ts";
 import type { ApiSchemas, RuleFields } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, listItems } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
+import { hiddenRuleLines } from "../output/hidden-rule-lines.ts";
 import { printItems } from "../output/print-items.ts";
+import { readHint } from "../read-hint.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
@@ -85,12 +88,13 @@ function lineNumber(text: string): number {
   throw new InvalidArgumentError("Expected a line number.");
 }
 
-function list(options: ApiOptions): Promise<void> {
-  return printItems(listItems<AccessRule>(options, "/access/rules", {}), {
+async function list(options: ApiOptions): Promise<void> {
+  await printItems(listItems<AccessRule>(options, "/access/rules", {}), {
     json: options.json,
     head: ["LINE", "RULE"],
     rowOf: ({ line, text }) => [String(line), safeText(text.replaceAll("\t", " "))],
   });
+  await warnOfHiddenRules(options);
 }
 
 async function add(words: readonly string[], options: RuleOptions): Promise<void> {
@@ -98,21 +102,21 @@ async function add(words: readonly string[], options: RuleOptions): Promise<void
   const request = { method: "POST", json: await ruleOf(words, options) };
   if (before === undefined) await callApi(options, "/access/rules", request);
   else await callAtLine(options, before, `/access/rules?before=${before}`, request);
-  report("rule added", options);
+  await report("rule added", options);
 }
 
 async function change(line: number, words: readonly string[], options: RuleOptions): Promise<void> {
   const request = { method: "PUT", json: await ruleOf(words, options) };
-  report(`replaced: ${await callAtLine(options, line, `/access/rules/${line}`, request)}`, options);
+  await report(`replaced: ${await callAtLine(options, line, `/access/rules/${line}`, request)}`, options);
 }
 
 async function move(line: number, options: RuleOptions): Promise<void> {
   const request = { method: "POST", json: { before: options.before } };
-  report(`moved: ${await callAtLine(options, line, `/access/rules/${line}/move`, request)}`, options);
+  await report(`moved: ${await callAtLine(options, line, `/access/rules/${line}/move`, request)}`, options);
 }
 
 async function remove(line: number, options: ApiOptions): Promise<void> {
-  report(`removed: ${await callAtLine(options, line, `/access/rules/${line}`, { method: "DELETE" })}`, options);
+  await report(`removed: ${await callAtLine(options, line, `/access/rules/${line}`, { method: "DELETE" })}`, options);
 }
 
 /** Sends a request that refers to the rule in `line`, and returns that rule's text. */
@@ -131,7 +135,7 @@ async function show(options: ApiOptions): Promise<void> {
 async function set(source: string, options: ApiOptions): Promise<void> {
   const file = { type: "text/plain", content: new TextEncoder().encode(await textOf(source)) };
   await callApi(options, "/access", { method: "PUT", file, headers: { "if-match": "*" } });
-  report("the access rules are in effect", options);
+  await report("the access rules are in effect", options);
 }
 
 async function tryRules(action: string, options: TryOptions): Promise<void> {
@@ -157,6 +161,15 @@ async function textOf(file: string): Promise<string> {
   return file === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(file);
 }
 
-function report(text: string, { json }: ApiOptions): void {
-  if (json !== true) process.stdout.write(`${safeText(text)}\n`);
+async function report(text: string, options: ApiOptions): Promise<void> {
+  if (options.json !== true) process.stdout.write(`${safeText(text)}\n`);
+  await warnOfHiddenRules(options);
+}
+
+async function warnOfHiddenRules(options: ApiOptions): Promise<void> {
+  const hidden = await readHint<HiddenRules>(options, "/access/hidden-rules");
+  if (hidden === null) return;
+  const howToMove = (line: number, before: number): string =>
+    `to put it into effect, run: akasa access move ${line} --before ${before}`;
+  for (const line of hiddenRuleLines(hidden, howToMove)) process.stderr.write(`akasa: warning: ${line}\n`);
 }

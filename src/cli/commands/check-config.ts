@@ -42,6 +42,8 @@ async function checkConfig(file: string): Promise<void> {
     problems.push(...(await problemsInAccounts(listener, logger)));
   }
   if (problems.length > 0) throw new CommandError(ExitCode.config, problems.map(({ message }) => message).join("\n"));
+  const { hiddenRuleWarnings } = await import("../hidden-rule-warnings.ts");
+  for (const warning of hiddenRuleWarnings(config)) process.stdout.write(`warning: ${warning}\n`);
   process.stdout.write(`${file}: no errors\n`);
 }
 

@@ -1,17 +1,23 @@
 import { isUtf8 } from "node:buffer";
 import { existsSync } from "node:fs";
 import { buffer } from "node:stream/consumers";
-import { Argument, type Command, InvalidArgumentError } from "commander";
+import { Argument, type Command, InvalidArgumentError, Option } from "commander";
 
 import {
+  type AdditionResult,
   defaultHashing,
-  type GeneratedUser,
+  formatEntry,
   generateUsers,
+  type HashedUser,
   hashPassword,
+  hashPasswordInPool,
+  importUsers,
   putUser,
   type ListedUser,
   listUsers,
   removeUser,
+  type UserAddition,
+  userKey,
   type WantedUser,
   wantedUsersProblem,
 } from "../../auth/mod.ts";
@@ -20,9 +26,12 @@ import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "..
 import { askPassword } from "../ask-password.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { ApiSchemas } from "../../http/mod.ts";
+import { addHashOptions, hashingOf, type HashOptions } from "../hash-options.ts";
+import type { ApiSchemas, UserListOptions } from "../../http/mod.ts";
+import { digitsInUse, numberedNames } from "../numbered-names.ts";
 import { printNewUserHints } from "../output/new-user-hints.ts";
 import { printItems } from "../output/print-items.ts";
+import { Progress } from "../output/progress.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
@@ -38,6 +47,7 @@ interface AddOptions extends FileOptions {
   readonly count?: number;
   readonly tenant?: string;
   readonly overwrite?: boolean;
+  readonly skipExisting?: boolean;
   readonly csv?: boolean;
 }
 
@@ -46,6 +56,9 @@ Examples:
   akasa users add pump-7 --generate                        print the secret of a new device
   akasa users add meter- --count 10000 --generate > m.csv  create meter-00001 to meter-10000
   akasa users add --from names.csv --generate > out.csv    create the users in a list
+  akasa users add meter- --count 12000 --generate --skip-existing > more.csv
+                                                           add the missing users, and keep all other secrets
+  akasa users import passwords.csv                         add users with the passwords that they already have
   akasa users add ann                                      prompt for a person's password
   akasa users add ann --overwrite                          change a password
   akasa users anonymous deny                               end anonymous access
@@ -57,6 +70,12 @@ ${clusterHelp}
 `;
 
 const countMax = 1_000_000;
+
+/** The limit of the API. It is checked first, because hashing takes long. */
+const importedMax = 100_000;
+
+/** Enough to keep Node's thread pool busy. */
+const hashesPerBatch = 32;
 
 /** `akasa users` */
 export function addUsers(program: Command): void {
@@ -74,12 +93,15 @@ export function addUsers(program: Command): void {
     .option("--generate", "generate secrets, which the broker checks in microseconds")
     .option("--from <file>", "read the names from a list or CSV file; - is standard input")
     .option("--count <number>", "create this many numbered users", userCount)
-    .option("--tenant <name>", "the tenant of the users")
-    .option("--overwrite", "replace the secrets of users that exist")
     .option("--csv", "print CSV, which is the default for several users");
-  addFileOptions(add).action((names: string[], options: AddOptions) =>
+  addAdditionOptions(add).action((names: string[], options: AddOptions) =>
     options.generate === true ? generate(names, options) : addWithPassword(names, options),
   );
+  const imported = users
+    .command("import")
+    .description("Add users with their existing passwords from a CSV file.")
+    .argument("<file>", "CSV with the header user_name,password and optionally tenant; - is standard input");
+  addAdditionOptions(addHashOptions(imported)).action(importPasswords);
   const remove = users
     .command("remove")
     .description("Remove a user, and disconnect its clients.")
@@ -99,6 +121,15 @@ async function changeAnonymous(decision: "allow" | "deny" | undefined, options: 
   const state = (await (await callApi(options, path)).json()) as ApiSchemas["AnonymousAccess"];
   const text = `anonymous clients ${state.allowed ? "can" : "cannot"} connect`;
   process.stdout.write(`${options.json === true ? JSON.stringify(state) : text}\n`);
+}
+
+function addAdditionOptions(command: Command): Command {
+  return addFileOptions(
+    command
+      .option("--tenant <name>", "the tenant of the users")
+      .addOption(new Option("--skip-existing", "add only the users that do not exist").conflicts("overwrite"))
+      .option("--overwrite", "replace the secrets of users that exist"),
+  );
 }
 
 function addFileOptions(command: Command): Command {
@@ -159,79 +190,168 @@ async function* usersIn(path: string, tenant?: string): AsyncGenerator<ListedUse
   yield* listUsers(path, { tenant });
 }
 
-async function wantedUsers(names: readonly string[], { from, count, tenant }: AddOptions): Promise<WantedUser[]> {
-  let users: WantedUser[] = names.map((userName) => ({ userName }));
+/** The users that exist, in all tenants. @param prefix selects the first thousand users whose names continue it */
+async function knownUsers(options: AddOptions, prefix?: string): Promise<readonly ListedUser[]> {
+  const { path, authenticator } = options;
+  const page = prefix === undefined || prefix === "" ? {} : { after: prefix, search: prefix };
+  const limit = prefix === undefined ? Infinity : 1000;
+  if (path !== undefined) return existsSync(path) ? listUsers(path, { ...page, limit }) : [];
+  const users: ListedUser[] = [];
+  for await (const user of listItems<ListedUser>(withoutTenant(options), "/users", { ...page, authenticator })) {
+    if (users.push(user) >= limit) break;
+  }
+  return users;
+}
+
+async function readList<User>(
+  file: string,
+  { tenant }: AddOptions,
+  parse: (text: string, source: string, options: UserListOptions) => User[],
+): Promise<User[]> {
+  const text = file === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(file);
+  return parse(text, file === "-" ? "standard input" : file, {
+    hasDefaultTenant: tenant !== undefined,
+    onIgnored(columns) {
+      const listed = safeText(columns.join(", "));
+      process.stderr.write(`akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${listed}\n`);
+    },
+  });
+}
+
+async function wantedUsers(names: readonly string[], options: AddOptions): Promise<readonly WantedUser[]> {
+  const { from, count } = options;
   if (from !== undefined) {
     if (names.length > 0 || count !== undefined) throw usage("--from cannot be combined with names or --count");
     const { parseUserList } = await import("../../http/mod.ts");
-    const text = from === "-" ? decodeText(await buffer(process.stdin)) : readWholeText(from);
-    users = parseUserList(text, from === "-" ? "standard input" : from, {
-      hasDefaultTenant: tenant !== undefined,
-      onIgnored(columns) {
-        const listed = safeText(columns.join(", "));
-        process.stderr.write(
-          `akasa: warning: no column is named "tenant", so none sets a tenant; ignoring: ${listed}\n`,
-        );
-      },
-    });
-  } else if (count !== undefined) {
-    if (names.length !== 1) throw usage("--count needs exactly one name, which is the prefix");
-    const numbered = (index: number): string => `${names[0]}${String(index + 1).padStart(String(count).length, "0")}`;
-    users = Array.from({ length: count }, (_, index) => ({ userName: numbered(index) }));
+    return checked(await readList(from, options, parseUserList), options);
   }
-  if (tenant !== undefined) {
-    const other = users.find((user) => (user.tenant ?? tenant) !== tenant);
-    if (other !== undefined) throw usage(`the tenant of "${safeText(other.userName)}" differs from --tenant`);
-    users = users.map((user) => ({ ...user, tenant }));
-  }
+  if (count !== undefined && names.length !== 1) throw usage("--count needs exactly one name, which is the prefix");
+  const all = count === undefined ? names : await fleetNames(names[0] ?? "", count, options);
+  return checked(
+    all.map((userName) => ({ userName })),
+    options,
+  );
+}
+
+async function fleetNames(prefix: string, count: number, options: AddOptions): Promise<string[]> {
+  const known = (await knownUsers(options, prefix)).filter(({ tenant }) => tenant === (options.tenant ?? tenant));
+  const digits = digitsInUse(
+    prefix,
+    count,
+    known.map(({ userName }) => userName),
+  );
+  if (options.skipExisting === true || digits === String(count).length) return numberedNames(prefix, count, digits);
+  process.stderr.write(
+    `akasa: warning: the existing users are numbered with ${digits} digits; --skip-existing continues that series\n`,
+  );
+  return numberedNames(prefix, count, String(count).length);
+}
+
+/** Applies `--tenant`, and validates the names. */
+function checked<User extends WantedUser>(given: readonly User[], { tenant }: AddOptions): readonly User[] {
+  const other = given.find((user) => tenant !== undefined && (user.tenant ?? tenant) !== tenant);
+  if (other !== undefined) throw usage(`the tenant of "${safeText(other.userName)}" differs from --tenant`);
+  const users = tenant === undefined ? given : given.map((user) => ({ ...user, tenant }));
   const problem = wantedUsersProblem(users);
   if (problem !== null) throw usage(problem);
   return users;
 }
 
+/** Adds users through a route of the API, or with `--path` by `write`. Returns the users that were written. */
+async function store<Given extends WantedUser, Added extends WantedUser>(
+  users: readonly Given[],
+  options: AddOptions,
+  route: string,
+  write: (path: string, addition: UserAddition<Given>) => AdditionResult<Added>,
+): Promise<readonly Added[]> {
+  const { path, overwrite = false, skipExisting = false } = options;
+  if (path === undefined) {
+    // Older brokers refuse `skipExisting`, even if it is false.
+    const target = apiPath(route, options, skipExisting ? { skipExisting: "true" } : { overwrite: String(overwrite) });
+    const response = await callApi(withoutTenant(options), target, { method: "POST", json: { users } });
+    return ((await response.json()) as { readonly items: readonly Added[] }).items;
+  }
+  const addition = { users, overwrite, skipExisting, mode: "create" } as const;
+  const { result } = await changeCredentials(path, (file) => write(file, addition));
+  if (!result.ok) throw existsError(result.existing, users.length);
+  return result.users;
+}
+
 async function generate(names: readonly string[], options: AddOptions): Promise<void> {
-  const { path, overwrite = false, json, csv, from, count } = options;
+  const { json, csv, from, count } = options;
   if (json === true && csv === true) throw usage("--json cannot be combined with --csv");
   const users = await wantedUsers(names, options);
   // Loaded before the change, so that nothing can fail between storing the secrets and printing them.
   const { secretsCsv } = await import("../../http/mod.ts");
-  let generated: readonly GeneratedUser[];
-  if (path === undefined) {
-    const target = apiPath("/users", options, { overwrite: String(overwrite) });
-    const response = await callApi(withoutTenant(options), target, { method: "POST", json: { users } });
-    generated = ((await response.json()) as { readonly items: readonly GeneratedUser[] }).items;
-  } else {
-    const { result } = await changeCredentials(path, (file) =>
-      generateUsers(file, { users, overwrite, mode: "create" }),
-    );
-    if (!result.ok) throw existsError(result.existing);
-    generated = result.users;
-  }
+  const generated = await store(users, options, "/users", generateUsers);
   if (json === true) process.stdout.write(generated.map((user) => `${JSON.stringify(user)}\n`).join(""));
   else if (csv === true || names.length > 1 || (from ?? count) !== undefined)
     process.stdout.write(secretsCsv(generated));
-  else process.stdout.write(`${generated[0]?.secret}\n`);
+  else process.stdout.write(generated.map(({ secret }) => `${secret}\n`).join(""));
   const subject = generated.length === 1 ? "1 user; the secret is" : `${generated.length} users; the secrets are`;
-  process.stderr.write(`added ${subject} shown only once\n`);
-  if (path === undefined && users[0] !== undefined) await printNewUserHints(withoutTenant(options), users[0]);
+  if (generated.length > 0) process.stderr.write(`added ${subject} shown only once\n`);
+  await printNotes(generated, users.length, options);
 }
 
-function existsError(userName: string): CommandError {
-  const message = `user "${safeText(userName)}" exists, so nothing was changed; --overwrite replaces its credentials`;
-  return new CommandError(ExitCode.failure, message);
+async function importPasswords(file: string, options: AddOptions & HashOptions): Promise<void> {
+  const hashing = hashingOf(options);
+  const { parsePasswordList } = await import("../../http/mod.ts");
+  const users = checked(await readList(file, options, parsePasswordList), options);
+  if (users.length > importedMax) throw usage(`one import takes at most ${importedMax} users; split the file`);
+  const wanted = await withoutExisting(users, options);
+  const hashed: HashedUser[] = [];
+  {
+    using progress = new Progress(`of ${wanted.length.toLocaleString("en")} passwords hashed`);
+    for (let start = 0; start < wanted.length; start += hashesPerBatch) {
+      const batch = wanted.slice(start, start + hashesPerBatch).map(async ({ password, ...user }) => {
+        return { ...user, passwordHash: formatEntry(await hashPasswordInPool(Buffer.from(password), hashing)) };
+      });
+      hashed.push(...(await Promise.all(batch)));
+      progress.add(batch.length);
+    }
+  }
+  const added = hashed.length === 0 ? [] : await store(hashed, options, "/user-imports", importUsers);
+  if (options.json === true) process.stdout.write(added.map((user) => `${JSON.stringify(user)}\n`).join(""));
+  else process.stdout.write(`imported ${added.length} ${added.length === 1 ? "user" : "users"}\n`);
+  await printNotes(added, users.length, options);
+}
+
+/** Skips or refuses the users that exist, before a prompt or slow hashes. The change itself checks again. */
+async function withoutExisting<User extends WantedUser>(
+  users: readonly User[],
+  options: AddOptions,
+): Promise<readonly User[]> {
+  if (options.overwrite === true) return users;
+  const known = new Set((await knownUsers(options)).map(({ userName, tenant }) => userKey(userName, tenant)));
+  return users.filter(({ userName, tenant }) => {
+    const exists = known.has(userKey(userName, tenant));
+    if (exists && options.skipExisting !== true) throw existsError(userName, users.length);
+    return !exists;
+  });
+}
+
+async function printNotes(added: readonly WantedUser[], wanted: number, options: AddOptions): Promise<void> {
+  const skipped = wanted - added.length;
+  if (skipped > 0) process.stderr.write(`skipped ${skipped} existing ${skipped === 1 ? "user" : "users"}\n`);
+  if (options.path === undefined && added[0] !== undefined) await printNewUserHints(withoutTenant(options), added[0]);
+}
+
+function existsError(userName: string, wanted = 1): CommandError {
+  const advice = wanted > 1 ? "--skip-existing adds only the missing users" : "--overwrite replaces its credentials";
+  return new CommandError(ExitCode.failure, `user "${safeText(userName)}" exists, so nothing was changed; ${advice}`);
 }
 
 async function addWithPassword(names: readonly string[], options: AddOptions): Promise<void> {
-  const { path, from, count, csv, overwrite, authenticator } = options;
-  if (names.length > 1 || (from ?? count ?? csv) !== undefined) throw usage("several users and CSV need --generate");
-  const [{ userName, ...attributes } = { userName: "" }] = await wantedUsers(names, options);
-  const api = withoutTenant(options);
-  if (overwrite !== true && (path === undefined || existsSync(path))) {
-    const known = path === undefined ? listItems<ListedUser>(api, "/users", { authenticator }) : usersIn(path);
-    for await (const user of known) {
-      if (user.userName === userName && user.tenant === options.tenant) throw existsError(userName);
-    }
+  const { path, from, count, csv, overwrite } = options;
+  if (names.length > 1 || (from ?? count ?? csv) !== undefined)
+    throw usage("several users and CSV need --generate; for existing passwords, use akasa users import");
+  const [user] = await withoutExisting(await wantedUsers(names, options), options);
+  if (user === undefined) {
+    await printNotes([], 1, options);
+    return;
   }
+  const { userName, ...attributes } = user;
+  const api = withoutTenant(options);
   const password = await askPassword({ input: process.stdin, prompt: process.stderr });
   if (path === undefined) {
     if (!isUtf8(password)) throw usage("the password is not UTF-8");

@@ -13,6 +13,7 @@ const reads: ReadonlySet<ChangeName> = new Set([
   "readText",
   "previewRules",
   "mayPublish",
+  "hiddenRules",
   "listUsers",
   "listAccounts",
   "problemInFile",

@@ -5,6 +5,10 @@ import {
   generateUsers,
   type GenerationResult,
   hashPassword,
+  type HashedUser,
+  importUsers,
+  type AdditionResult,
+  type UserAddition,
   putUser,
   userKey,
   type ListedUser,
@@ -16,7 +20,7 @@ import { systemClock, AkasaError } from "../../base/mod.ts";
 import { addAccount, changeAccount, listAccounts } from "./account-changes.ts";
 import { problemInFile } from "./file-problems.ts";
 import { removeTenantCredentials } from "./tenant-credentials.ts";
-import { mayPublish, previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
+import { hiddenRules, mayPublish, previewRules, readText, writeRule, writeRules } from "./rule-changes.ts";
 
 /** Selects a page of the user list. */
 export interface UsersArgs {
@@ -56,8 +60,11 @@ const userAndBanChanges = {
     return putUser(path, { userName, entry, mode: "change", mustExist });
   },
 
-  generateUsers: (args: { path: string; users: readonly WantedUser[]; overwrite: boolean }): GenerationResult =>
+  generateUsers: (args: Omit<UserAddition, "mode"> & { path: string }): GenerationResult =>
     generateUsers(args.path, { ...args, mode: "change" }),
+
+  importUsers: (args: Omit<UserAddition<HashedUser>, "mode"> & { path: string }): AdditionResult =>
+    importUsers(args.path, { ...args, mode: "change" }),
 
   /** Returns false if the user does not exist. */
   removeUser: ({ path, userName, tenant }: WantedUser & { path: string }): boolean =>
@@ -94,6 +101,7 @@ interface OtherChanges {
   readonly writeRules: typeof writeRules;
   readonly writeRule: typeof writeRule;
   readonly previewRules: typeof previewRules;
+  readonly hiddenRules: typeof hiddenRules;
   readonly mayPublish: typeof mayPublish;
   readonly listAccounts: typeof listAccounts;
   readonly addAccount: typeof addAccount;
@@ -112,6 +120,7 @@ export const fileChanges: typeof userAndBanChanges & OtherChanges = {
   writeRules,
   writeRule,
   previewRules,
+  hiddenRules,
   mayPublish,
   listAccounts,
   addAccount,

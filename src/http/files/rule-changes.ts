@@ -4,6 +4,8 @@ import {
   explain,
   type Explanation,
   type Fallback,
+  findHiddenRules,
+  type HiddenRules,
   isMosquittoText,
   mayPublishAnything,
   type NewUser,
@@ -46,6 +48,8 @@ export interface PreviewArgs extends RuleFile {
   /** The rules after this line are listed. */
   readonly after: number;
   readonly limit: number;
+  /** The number of rules, from the top, that are checked for being hidden. Default: 0. */
+  readonly checked?: number;
   readonly request: { readonly subject: Subject; readonly question: AccessQuestion } | null;
 }
 
@@ -56,6 +60,7 @@ export interface Preview extends TaggedText {
   /** Empty for mosquitto's format. */
   readonly rules: readonly ListedRule[];
   readonly hasMore: boolean;
+  readonly hidden: HiddenRules["items"];
   readonly decision: Explanation | null;
 }
 
@@ -124,8 +129,14 @@ export function previewRules(args: PreviewArgs): Preview | RefusedEdit {
     isMosquitto,
     rules: rules.slice(0, limit),
     hasMore: rules.length > limit,
+    hidden: findHiddenRules(parsed, args.checked ?? 0).items,
     decision: request === null ? null : explain(parsed, request.subject, request.question, fallback ?? "deny"),
   };
+}
+
+/** Finds the rules of the file that earlier rules hide. */
+export function hiddenRules(file: RuleFile): HiddenRules {
+  return findHiddenRules(readRuleFile(file.path, file));
 }
 
 /** True if the rules let the user publish to some topic. */

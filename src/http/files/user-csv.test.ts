@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
-import { parseUserList, secretsCsv } from "./user-csv.ts";
+import { parsePasswordList, parseUserList, secretsCsv } from "./user-csv.ts";
 
 it("reads lists and tables with any line ending, separator and spacing", () => {
   assert.deepEqual(parseUserList('a\r\n\r\n b c \r"d,e"', "x"), [
@@ -44,4 +44,19 @@ it("writes no formula, and reads its own output", () => {
   const text = secretsCsv([{ userName: "=1+1", secret: "s", tenant: "acme" }]);
   assert.equal(text, "user_name,secret,tenant\n'=1+1,s,acme\n");
   assert.deepEqual(parseUserList(text, "x"), [{ userName: "=1+1", tenant: "acme" }]);
+});
+
+it("imported passwords are read exactly, from the columns that the header names", () => {
+  assert.deepEqual(parsePasswordList('name,password,user_name,tenant\nHall," 0,""x ",a,acme', "x"), [
+    { userName: "a", tenant: "acme", password: ' 0,"x ' },
+  ]);
+});
+
+it("a password that could be misread is an error that names its line and does not quote it", () => {
+  for (const cell of ["", " hunter", "hunter,", 'hunter"2', '"hunter\n2"', "1.23457E+11"]) {
+    assert.throws(() => parsePasswordList(`user_name,password\na,${cell}`, "x"), /x: line 2: (?!.*hunter)/);
+  }
+  for (const header of ["a,hunter", "user_id,password_hash", "user,password,secret"]) {
+    assert.throws(() => parsePasswordList(`${header}\nb,c`, "x"), /line 1: the first row must be a header/);
+  }
 });

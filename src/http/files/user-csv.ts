@@ -1,4 +1,4 @@
-// The CSV formats for creating many users: the list of names that goes in, and the secrets that come out.
+// The CSV formats for creating many users: the names or passwords that go in, and the secrets that come out.
 
 import type { GeneratedUser, WantedUser } from "../../auth/mod.ts";
 import { csvLine, AkasaError, undecodable } from "../../base/mod.ts";
@@ -36,6 +36,8 @@ interface Row {
   /** The line on which the row starts. */
   readonly number: number;
   readonly cells: readonly string[];
+  /** The cells before trimming, and whether each was quoted. */
+  readonly written: readonly { readonly text: string; readonly isQuoted: boolean }[];
 }
 
 type Malformed = (line: number, problem: string) => AkasaError;
@@ -48,8 +50,7 @@ type Malformed = (line: number, problem: string) => AkasaError;
  * @throws AkasaError `file_malformed`
  */
 export function parseUserList(text: string, source: string, options: UserListOptions = {}): WantedUser[] {
-  const malformed: Malformed = (line, problem) =>
-    new AkasaError("file_malformed", `${source}: line ${line}: ${problem}`);
+  const malformed = malformedIn(source);
   const rows = rowsOf(text, malformed);
   const header = rows[0]?.cells.map((cell) => cell.toLowerCase()) ?? [];
   const nameAt = header.findIndex((cell) => nameColumn.test(cell));
@@ -62,20 +63,79 @@ export function parseUserList(text: string, source: string, options: UserListOpt
     if (cells.slice(width).some((cell) => cell !== "")) {
       throw malformed(number, "too many cells; several columns need a header such as user_name,tenant");
     }
-    // Undo the protection against formulas, so that the output can be used as input.
-    const userName = (cells[Math.max(0, nameAt)] ?? "").replace(/^'(?=[=+\-@＝＋－＠])/, "");
-    if (userName === "") throw malformed(number, "the user name is empty");
-    const tenant = cells[tenantAt] ?? "";
-    if (tenant === "" && tenantAt >= 0 && options.hasDefaultTenant !== true) {
-      throw malformed(number, `the tenant is empty; write ${noTenant} for a user without a tenant`);
-    }
-    return tenant === "" || tenant === noTenant ? { userName } : { userName, tenant };
+    return userIn({ number, cells }, { nameAt, tenantAt }, options, malformed);
   });
+}
+
+/** A user with a password that a device already has. */
+export interface UserWithPassword extends WantedUser {
+  readonly password: string;
+}
+
+/**
+ * Parses a table with the columns `user_name`, `password` or `secret`, and optionally `tenant`. Errors never quote a
+ * password.
+ *
+ * @throws AkasaError `file_malformed`
+ */
+export function parsePasswordList(text: string, source: string, options: UserListOptions = {}): UserWithPassword[] {
+  const malformed = malformedIn(source);
+  const [first, ...rows] = rowsOf(text, malformed);
+  const header = first?.cells.map((cell) => cell.toLowerCase()) ?? [];
+  const columnOf = (...patterns: readonly RegExp[]): number => {
+    const pattern = patterns.find((each) => header.some((cell) => each.test(cell)));
+    const [at, other] = header.flatMap((cell, index) => (pattern?.test(cell) === true ? [index] : []));
+    if (at !== undefined && other === undefined) return at;
+    throw malformed(first?.number ?? 1, "the first row must be a header with one user_name and one password column");
+  };
+  // Beside `user_name`, a column `name` describes the device.
+  const nameAt = columnOf(/^user[ _-]?name$/, /^user(?:[ _-]?id)?$/, nameColumn);
+  const passwordAt = columnOf(/^(?:password|secret)$/);
+  const problem = headerProblem(header.with(passwordAt, ""), nameAt, options);
+  if (problem !== null) throw malformed(first?.number ?? 1, problem);
+  const columns = { nameAt, tenantAt: header.indexOf("tenant") };
+  return rows.map((row) => {
+    const isHeader = [nameAt, passwordAt].every((at) => row.cells[at]?.toLowerCase() === header[at]);
+    const wrong = isHeader ? "only the first row can be a header" : passwordProblem(row, header, passwordAt);
+    if (wrong !== null) throw malformed(row.number, wrong);
+    return { ...userIn(row, columns, options, malformed), password: row.written[passwordAt]?.text ?? "" };
+  });
+}
+
+/** A misread password would lock its device out, so every ambiguous form is an error. */
+function passwordProblem({ cells, written }: Row, header: readonly string[], at: number): string | null {
+  const { text = "", isQuoted = false } = written[at] ?? {};
+  if (cells.length > header.length) return "more cells than the header; quote a password that contains the separator";
+  if (text.trim() === "") return "the password is empty";
+  if (!isQuoted && text !== text.trim()) return "the password has spaces around it; remove them, or quote the password";
+  if (text.includes("\n")) return "the password contains a line break";
+  if (/^\d[.,]\d+E\+\d\d$/.test(text)) return "a spreadsheet has rounded the password; format the column as text";
+  return Buffer.byteLength(text) > 65_535 ? "a password has at most 65535 bytes" : null;
+}
+
+function malformedIn(source: string): Malformed {
+  return (line, problem) => new AkasaError("file_malformed", `${source}: line ${line}: ${problem}`);
+}
+
+function userIn(
+  { number, cells }: Pick<Row, "number" | "cells">,
+  { nameAt, tenantAt }: { readonly nameAt: number; readonly tenantAt: number },
+  options: UserListOptions,
+  malformed: Malformed,
+): WantedUser {
+  // Undo the protection against formulas, so that the output can be used as input.
+  const userName = (cells[Math.max(0, nameAt)] ?? "").replace(/^'(?=[=+\-@＝＋－＠])/, "");
+  if (userName === "") throw malformed(number, "the user name is empty");
+  const tenant = cells[tenantAt] ?? "";
+  if (tenant === "" && tenantAt >= 0 && options.hasDefaultTenant !== true) {
+    throw malformed(number, `the tenant is empty; write ${noTenant} for a user without a tenant`);
+  }
+  return tenant === "" || tenant === noTenant ? { userName } : { userName, tenant };
 }
 
 function headerProblem(header: readonly string[], nameAt: number, options: UserListOptions): string | null {
   if (header.includes("password"))
-    return "passwords cannot be imported, because secrets are generated; remove the column";
+    return "passwords cannot be imported, because secrets are generated; remove the column, or use akasa users import";
   if (header.indexOf("tenant") !== header.lastIndexOf("tenant")) return 'two columns are named "tenant"';
   if (header.includes("tenant")) return null;
   const ignored = header.filter((cell, index) => index !== nameAt && cell !== "" && cell !== "secret");
@@ -98,16 +158,18 @@ function rowsOf(given: string, malformed: Malformed): Row[] {
   cell.lastIndex = declaration.length;
   const rows: Row[] = [];
   let line = declaration === "" ? 1 : 2;
-  let row = { number: line, cells: [] as string[] };
+  let row = { number: line, cells: [] as string[], written: [] as Row["written"][number][] };
   for (;;) {
     const [whole, quoted, plain = "", end] = cell.exec(text) ?? [];
     if (whole === undefined) throw malformed(line, "misplaced or unclosed quote");
     if (whole.includes(undecodable)) throw malformed(line, "not UTF-8 or UTF-16");
-    row.cells.push((quoted?.replaceAll('""', '"') ?? plain).trim());
+    const content = quoted?.replaceAll('""', '"') ?? plain;
+    row.cells.push(content.trim());
+    row.written.push({ text: content, isQuoted: quoted !== undefined });
     line += whole.split("\n").length - 1;
     if (end === separator) continue;
     if (row.cells.some((each) => each !== "")) rows.push(row);
     if (end === "") return rows;
-    row = { number: line, cells: [] };
+    row = { number: line, cells: [], written: [] };
   }
 }

@@ -24,7 +24,7 @@ import {
 import { ruleActions, type RuleEdit, type RuleFields } from "../files/rule-edits.ts";
 import { Problem, wrongField } from "../problem.ts";
 import { pageOf, pageQuery } from "../schemas/page-schema.ts";
-import { oneOf } from "../schemas/schema-types.ts";
+import { oneOf, orNull } from "../schemas/schema-types.ts";
 
 const config = { role: "admin" } as const;
 const closed = { additionalProperties: false };
@@ -58,6 +58,26 @@ const before = Type.Optional(
 );
 const AccessRule = Type.Object({ line, text: Type.String(), ...ruleFields }, { $id: "AccessRule" });
 
+const HiddenAccessRule = Type.Object(
+  {
+    line,
+    text: Type.String(),
+    hiddenBy: Type.Object(
+      { line: Type.Integer(), text: Type.String() },
+      { description: "The rule that decides instead." },
+    ),
+    isRedundant: Type.Boolean({ description: "True if the earlier rules make the same decisions." }),
+    before: orNull(Type.Integer(), {
+      description: "The line above which the rule takes effect. Null if moving the rule changes nothing.",
+    }),
+  },
+  { $id: "HiddenAccessRule" },
+);
+const hiddenRules = Type.Object({
+  items: Type.Array(Type.Ref("HiddenAccessRule")),
+  incomplete: Type.Boolean({ description: "True if the search has stopped at 100 results or at its work limit." }),
+});
+
 const edit = Type.Object(
   { kind: oneOf(["add", "replace", "move", "remove"]), line: Type.Optional(line), before, rule: Type.Optional(rule) },
   { ...closed, description: "A change to one rule. All kinds but add need `line`; add and replace need `rule`." },
@@ -90,6 +110,7 @@ const AccessPreview = Type.Object(
     default: oneOf(["allow", "deny"], { description: "The decision if no rule matches a topic." }),
     rules: Type.Array(Type.Ref("AccessRule"), { description: "The first 1000 rules. Empty for mosquitto's format." }),
     hasMore: Type.Boolean(),
+    hidden: Type.Array(Type.Ref("HiddenAccessRule"), { description: "The hidden rules among the first 1000." }),
     decision: Type.Optional(
       Type.Object({
         allowed: Type.Boolean(),
@@ -112,7 +133,7 @@ type OfLine = { Params: Static<typeof lineParameter> };
 /** Registers the /access routes. */
 export function addAccessRoutes(api: FastifyInstance, files: ConfiguredFiles): void {
   const { thread } = files;
-  for (const schema of [AccessRule, AccessPreview]) api.addSchema(schema);
+  for (const schema of [AccessRule, HiddenAccessRule, AccessPreview]) api.addSchema(schema);
   api.get(
     "/access",
     {
@@ -170,7 +191,8 @@ export function addAccessRoutes(api: FastifyInstance, files: ConfiguredFiles): v
       const file = ruleFileOf(files);
       const request = body.request === undefined ? null : requestOf(body.request, files);
       const wanted = { text: body.text ?? null, edit: body.edit === undefined ? null : editOf(body.edit), request };
-      const preview = await thread.call("previewRules", { ...file, ...wanted, after: 0, limit: previewedRulesMax });
+      const page = { after: 0, limit: previewedRulesMax, checked: previewedRulesMax };
+      const preview = await thread.call("previewRules", { ...file, ...wanted, ...page });
       if (!preview.ok) throw editProblem(preview, "body.edit");
       const isReserved = request?.question.action === "publish" && isReservedTopic(request.question.topic);
       const reserved = { allowed: false, line: 0, text: "topics that begin with $SYS are reserved for the broker" };
@@ -181,6 +203,11 @@ export function addAccessRoutes(api: FastifyInstance, files: ConfiguredFiles): v
         decision: isReserved ? reserved : (preview.decision ?? undefined),
       };
     },
+  );
+  api.get(
+    "/access/hidden-rules",
+    { config, schema: { summary: "Find the access rules that earlier rules hide", response: { 200: hiddenRules } } },
+    async () => thread.call("hiddenRules", ruleFileOf(files)),
   );
   addSingleRuleRoutes(api, files);
 }

@@ -1,6 +1,12 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { type Static, Type } from "typebox";
-import { userNameProblem, wantedUsersProblem } from "../../auth/mod.ts";
+import {
+  type AdditionResult,
+  type UserAddition,
+  userNameProblem,
+  type WantedUser,
+  wantedUsersProblem,
+} from "../../auth/mod.ts";
 import { AkasaError, decodeText, isTenantName, tenantNamePattern, tenantNameRule } from "../../base/mod.ts";
 import { type Config, namedAuthenticators } from "../../config/mod.ts";
 import {
@@ -67,10 +73,21 @@ const wantedUsers = Type.Object(
   { users: Type.Array(wantedUser, { minItems: 1, maxItems: usersMax }) },
   { additionalProperties: false },
 );
+const additionKeys = {
+  authenticator,
+  overwrite: Type.Optional(Type.Boolean({ description: "Replace the credentials of users that exist." })),
+  skipExisting: Type.Optional(Type.Boolean({ description: "Add only the users that do not exist." })),
+};
+const additionQuery = Type.Object(additionKeys, { additionalProperties: false });
+const passwordHash = Type.String({ description: "As in the password file, after the colon." });
+const hashedUser = Type.Object({ userName: Type.String(), passwordHash, tenant }, { additionalProperties: false });
+const hashedUsers = Type.Object(
+  { users: Type.Array(hashedUser, { minItems: 1, maxItems: usersMax }) },
+  { additionalProperties: false },
+);
 const generateQuery = Type.Object(
   {
-    authenticator,
-    overwrite: Type.Optional(Type.Boolean({ description: "Replace the credentials of users that exist." })),
+    ...additionKeys,
     format: Type.Optional(Type.Enum(["json", "csv"], { description: "Format of the response. Default: json." })),
   },
   { additionalProperties: false },
@@ -112,6 +129,7 @@ export function addUserRoutes(api: FastifyInstance, files: ConfiguredFiles, valu
     },
   );
   void api.register(async (scope) => addGenerateRoute(scope, files, valuesMax));
+  addImportRoute(api, files);
   api.put<OfUser & { Body: Static<typeof credentials> }>(
     "/users/:userName",
     {
@@ -201,22 +219,57 @@ function addGenerateRoute(scope: FastifyInstance, files: ConfiguredFiles, values
         response: { 201: Type.Object({ items: Type.Array(generatedUser) }, { description: "The users can connect." }) },
       },
     },
-    async ({ query: { authenticator: name, overwrite = false, format }, body: { users } }, reply) => {
-      const problem = wantedUsersProblem(users);
-      if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
-      const path = passwordFileOf(files, name);
-      const result = await changingFile(setting, files.thread.call("generateUsers", { path, users, overwrite }));
-      if (!result.ok) {
-        throw new Problem("user-exists", `user ${result.existing} exists, so nothing was changed; see overwrite`);
-      }
-      await files.broker.reload();
+    async ({ query, body: { users } }, reply) => {
+      const items = await addUsers(files, query, users, (args) => files.thread.call("generateUsers", args));
       void reply.code(201).header("cache-control", "no-store");
       const columns = ignored.get(reply.request)?.join(",").slice(0, 200).toWellFormed();
       if (columns !== undefined) void reply.header("akasa-ignored-columns", encodeURI(columns));
-      if (format !== "csv") return { items: result.users };
-      return reply.type("text/csv; charset=utf-8").send(secretsCsv(result.users));
+      if (query.format !== "csv") return { items };
+      return reply.type("text/csv; charset=utf-8").send(secretsCsv(items));
     },
   );
+}
+
+function addImportRoute(api: FastifyInstance, files: ConfiguredFiles): void {
+  api.post<{ Querystring: Static<typeof additionQuery>; Body: Static<typeof hashedUsers> }>(
+    "/user-imports",
+    {
+      config: { role: "admin" },
+      bodyLimit: 2 * usersBytesMax,
+      schema: {
+        summary: "Add users with existing passwords",
+        description: "Adds all users or none. The caller hashes the passwords, as akasa users import does.",
+        querystring: additionQuery,
+        body: hashedUsers,
+        response: { 201: Type.Object({ items: Type.Array(Type.Ref("User")) }, { description: "The added users." }) },
+      },
+    },
+    async ({ query, body: { users } }, reply) => {
+      const items = await addUsers(files, query, users, (args) => files.thread.call("importUsers", args));
+      return reply.code(201).send({ items });
+    },
+  );
+}
+
+/** Validates the users, writes them with `write`, and returns the users that can now connect. */
+async function addUsers<Given extends WantedUser, Added extends WantedUser>(
+  files: ConfiguredFiles,
+  { authenticator: name, overwrite = false, skipExisting = false }: Static<typeof additionQuery>,
+  users: readonly Given[],
+  write: (args: Omit<UserAddition<Given>, "mode"> & { path: string }) => Promise<AdditionResult<Added>>,
+): Promise<readonly Added[]> {
+  const problem = wantedUsersProblem(users);
+  if (problem !== null) throw wrongField("body.users", `valid users: ${problem}`);
+  if (overwrite && skipExisting) throw wrongField("query.skipExisting", "no value, because overwrite is set");
+  const path = passwordFileOf(files, name);
+  const result = await changingFile(setting, write({ path, users, overwrite, skipExisting }));
+  if (!result.ok) {
+    const advice =
+      users.length > 1 ? "--skip-existing (API: skipExisting) adds only the missing users" : "see overwrite";
+    throw new Problem("user-exists", `user ${result.existing} exists, so nothing was changed; ${advice}`);
+  }
+  await files.broker.reload();
+  return result.users;
 }
 
 /** @throws Problem if no password file is configured, or if the authenticator does not exist */

@@ -62,6 +62,25 @@ scenario("an admin tries and changes a rule, generates a secret, and bans a clie
   assert.deepEqual(await dashboard.faults(), []);
 });
 
+scenario("the dashboard names the rule that hides another, and moves the hidden rule above it", async () => {
+  const file = join(temporaryFolder("dashboard-hidden"), "access.acl");
+  writeFileSync(file, "allow all meters/%u/#\ndeny all #\ndeny publish meters/a/# user=a\n");
+  await using api = await startTestApi({ acl: { file } });
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  await logIn(page, api.keys.admin);
+  await goTo(page, "Access");
+  await page.getByRole("link", { name: "Access rules" }).click();
+  const notice = page.getByText("The rule in line 3 is hidden, because line 1 decides first: allow all meters/%u/#");
+  await notice.waitFor();
+  assert.deepEqual(await dashboard.faults(), []);
+  await page.getByRole("button", { name: "Move line 3 above line 1" }).click();
+  await notice.waitFor({ state: "detached" });
+  await page.getByRole("button", { name: "Save" }).click();
+  await page.getByText("The rules are in effect").waitFor();
+  assert.match(readFileSync(file, "utf8"), /^deny publish meters/);
+});
+
 scenario("the dashboard lifts bans, also from a long list", async () => {
   const bans_file = join(temporaryFolder("dashboard-bans"), "bans");
   const names = Array.from({ length: 150 }, (_, index) => `pump-${index + 100}`);

@@ -1,0 +1,36 @@
+import { Button } from "../../ui/button.tsx";
+import { Code } from "../../ui/code.tsx";
+import { Notice } from "../../ui/problem.tsx";
+import { perform } from "../../ui/toast.tsx";
+import type { RuleDraft } from "./rule-draft.ts";
+import { texts } from "./texts.ts";
+
+/** New rules are appended, so the last rules are shown. */
+const shownMax = 5;
+
+/** Names the rules of the draft that earlier rules hide, and offers the position at which each takes effect. */
+export function HiddenRules({ draft: { preview, text, edit } }: { draft: RuleDraft }) {
+  const { hidden: labels, draftChanged } = texts();
+  return (
+    <>
+      {preview?.hidden.slice(-shownMax).map(({ line, hiddenBy, isRedundant, before }) => (
+        <Notice
+          key={line}
+          tone={isRedundant ? "neutral" : "warning"}
+          action={
+            before !== null && (
+              <Button
+                disabled={preview.text !== text}
+                onClick={() => perform(edit({ kind: "move", line, before }), draftChanged)}
+              >
+                {labels.move(line, before)}
+              </Button>
+            )
+          }
+        >
+          {(isRedundant ? labels.redundant : labels.overridden)(line, hiddenBy.line)} <Code>{hiddenBy.text}</Code>
+        </Notice>
+      ))}
+    </>
+  );
+}
