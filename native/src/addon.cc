@@ -15,7 +15,7 @@ namespace akasa {
 namespace {
 
 // Must match `addonInterface` in native-addon.ts, so that an outdated addon is not used.
-constexpr int32_t interfaceVersion = 10;
+constexpr int32_t interfaceVersion = 11;
 constexpr size_t argumentsMax = 4;
 
 struct Call {

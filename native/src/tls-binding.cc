@@ -167,7 +167,8 @@ napi_value construct(napi_env env, napi_callback_info info) {
   const auto [settings, memory] = arguments;
   const js::Bytes plain = js::bytes(env, js::property(env, memory, "plain"));
   const js::Bytes sealed = js::bytes(env, js::property(env, memory, "sealed"));
-  auto server = std::make_unique<TlsServer>(TlsBuffers{plain.data, plain.length, sealed.data, sealed.length});
+  const int32_t* sizes = js::numbers(env, js::property(env, memory, "recordSizes"));
+  auto server = std::make_unique<TlsServer>(TlsBuffers{plain.data, plain.length, sealed.data, sealed.length, sizes});
   std::string reason;
   if (!server->open(settingsOf(env, settings), &reason)) {
     napi_throw_error(env, nullptr, reason.c_str());

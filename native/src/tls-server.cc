@@ -311,8 +311,17 @@ TlsOutcome TlsServer::receive(int session, const uint8_t* bytes, size_t length) 
 TlsOutcome TlsServer::write(int session, const uint8_t* bytes, size_t length) {
   begin(nullptr, 0);
   SSL* ssl = handshake(session);
-  size_t count = 0;
-  const int answer = SSL_write_ex(ssl, bytes, length, &count);
+  int answer = 1;
+  for (size_t at = 0, record = 0; at < length && answer == 1; record++) {
+    const size_t size = std::min(static_cast<size_t>(buffers_.recordSizes[record]), length - at);
+    // Keep OpenSSL's buffer until the last record, instead of allocating it for each.
+    const bool isLast = at + size == length;
+    if (record == 0 && !isLast) SSL_clear_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+    if (record > 0 && isLast) SSL_set_mode(ssl, SSL_MODE_RELEASE_BUFFERS);
+    size_t count = 0;
+    answer = SSL_write_ex(ssl, bytes + at, size, &count);
+    at += size;
+  }
   if (answer == 1) return finish(0);
   // OpenSSL cannot write in the middle of a client's handshake message. Fail, or the output would have a gap.
   if (explain(ssl, answer) != TlsOutcome::failed) reason_ = "incomplete handshake message";

@@ -42,6 +42,8 @@ struct TlsBuffers {
   size_t plainSize = 0;
   uint8_t* sealed = nullptr;
   size_t sealedSize = 0;
+  // The plaintext sizes of the records of the next write, which add up to its length.
+  const int32_t* recordSizes = nullptr;
 };
 
 // The result of a call.
@@ -79,7 +81,7 @@ class TlsServer {
 
   // Decrypts received bytes into `plain`.
   TlsOutcome receive(int session, const uint8_t* bytes, size_t length);
-  // Encrypts bytes into `sealed`, where they must fit.
+  // Encrypts bytes as the records in `recordSizes` into `sealed`, where they must fit.
   TlsOutcome write(int session, const uint8_t* bytes, size_t length);
   // Writes close_notify.
   TlsOutcome end(int session);

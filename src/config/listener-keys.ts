@@ -290,6 +290,17 @@ export const tlsKeys = {
       "otherwise unchanged. null: the defaults of Node.js, or with psk_file the PSK ciphers with AES or ChaCha20.",
     ],
   },
+  tls_batch_bytes: {
+    type: "integer",
+    minimum: 512,
+    maximum: 16384,
+    default: 512,
+    unit: "bytes",
+    description: [
+      "Largest TLS record that several packets share. Larger records take less CPU time, but a device with a smaller",
+      "TLS buffer loses its connection.",
+    ],
+  },
   proxy: {
     type: "boolean",
     default: false,

@@ -8,6 +8,7 @@ import {
   type ListenAddress,
   type ListeningSocket,
   listenWith,
+  smallestRecordBytes,
   socketOptions,
   type Transport,
   type Turn,
@@ -55,6 +56,8 @@ export interface ClientListenerOptions extends ListenerOptions {
   readonly accept: Accept;
   /** Null: no TLS. */
   readonly tls: (TlsSettings & ClientCertificates) | null;
+  /** The largest TLS record that several packets share, from 512 (the default) to 16,384. */
+  readonly tlsBatchBytes?: number;
   /** Called after the TLS files have changed, so that connected clients can be checked again. */
   readonly onTlsChange?: () => void;
   /** Null: MQTT directly on the stream. */
@@ -108,7 +111,9 @@ export async function openClientListener(options: ClientListenerOptions): Promis
   let stage: Pick<TlsStage, "use">;
   let listener: ListeningSocket;
   if (newServer !== null && material.suitsAddon) {
-    const native = new NativeTls(material, { newServer, clients: tls, turn, clock, next: admit });
+    const framing = options.webSocket === null ? "mqtt" : "websocket";
+    const batchBytes = options.tlsBatchBytes ?? smallestRecordBytes;
+    const native = new NativeTls(material, { newServer, framing, batchBytes, clients: tls, turn, clock, next: admit });
     listener = await openChannelListener(options, countedBy(native.admit));
     stage = native;
   } else {
@@ -145,17 +150,18 @@ async function afterHandshakes({
   turn,
   accept,
   clock,
+  tlsBatchBytes,
   transport: { frameCalls },
 }: ClientListenerOptions): Promise<{ readonly admit: Admit; readonly enter: Stage }> {
   if (webSocket !== null) {
     // Imported lazily, because a listener without WebSocket needs no HTTP.
     const { webSocketAdmit, webSocketStage } = await import("./websocket-stage.ts");
-    const options = { ...webSocket, turn, accept };
+    const options = { ...webSocket, turn, accept, tlsBatchBytes };
     return { admit: webSocketAdmit({ ...options, clock, frameCalls }), enter: webSocketStage(options) };
   }
   const enter: Stage = ({ socket, peer, handshake }) => {
     handshake.over();
-    adoptSocket(socket, peer, { turn, accept });
+    adoptSocket(socket, peer, { turn, accept, tlsBatchBytes });
   };
   return { admit: finalStage(accept), enter };
 }

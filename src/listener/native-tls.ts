@@ -4,13 +4,13 @@ import type { Channel, NewTlsServer, TlsServerHandle, Turn } from "../transport/
 import { certified, readCertificate } from "./certificate.ts";
 import type { PendingHandshake } from "./pending-handshakes.ts";
 import type { Admit } from "./final-stage.ts";
-import { TlsChannel, TlsBuffers } from "./tls-channel.ts";
+import { type RecordOptions, TlsChannel, TlsBuffers } from "./tls-channel.ts";
 import { withTlsCredential } from "./tls-credential.ts";
 import type { TlsMaterial } from "./tls-material.ts";
 import type { ClientCertificates } from "./tls-stage.ts";
 
 /** Options of {@link NativeTls}. */
-export interface NativeTlsOptions {
+export interface NativeTlsOptions extends RecordOptions {
   readonly newServer: NewTlsServer;
   readonly clients: ClientCertificates;
   readonly turn: Turn;
@@ -54,6 +54,7 @@ export class NativeTls {
       server: this.#server,
       memory: this.#memory,
       turn: this.#options.turn,
+      records: this.#options,
       onHandshake: {
         secured: (channel) => this.#secured(channel, carrier, handshake, material),
         // A TLS 1.3 client sends data before it sees the alert, so closing immediately would cause a TCP reset.

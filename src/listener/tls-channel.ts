@@ -3,6 +3,9 @@ import {
   Channel,
   type ChannelOwner,
   copyOf,
+  type Framing,
+  PacketBoundaries,
+  smallestRecordBytes,
   TlsFlag,
   type TlsMemory,
   type TlsServerHandle,
@@ -12,16 +15,27 @@ import { SharedOutput } from "./shared-output.ts";
 
 /** Maximum plaintext size of a TLS record (RFC 8446 section 5.1). */
 const recordBytes = 16 * 1024;
-/** Bytes encrypted and sent per call. */
-const pieceBytes = 4 * recordBytes;
+/** Large enough to decrypt one full read in a single call. */
+const bufferBytes = 5 * recordBytes;
+/** Bytes encrypted and sent per call. Small records with a CBC cipher make the output up to half as large again. */
+const pieceBytes = 3 * recordBytes;
+/** Any two consecutive records exceed the batch size, except for the last two. */
+const pieceRecordsMax = (2 * pieceBytes) / smallestRecordBytes + 2;
 
 /** Scratch buffers shared by the channels of one listener. */
 export class TlsBuffers implements TlsMemory {
-  // Large enough to decrypt one full read in a single call.
-  readonly plain: Buffer = Buffer.allocUnsafeSlow(pieceBytes + recordBytes);
-  readonly output: SharedOutput = new SharedOutput(pieceBytes + recordBytes);
+  readonly plain: Buffer = Buffer.allocUnsafeSlow(bufferBytes);
+  readonly output: SharedOutput = new SharedOutput(bufferBytes);
   readonly sealed: Buffer = this.output.bytes;
   readonly outcome: Int32Array = new Int32Array(4);
+  readonly recordSizes: Int32Array = new Int32Array(pieceRecordsMax);
+}
+
+/** How a channel divides its output into records; see {@link PacketBoundaries}. */
+export interface RecordOptions {
+  readonly framing: Framing;
+  /** The largest record that several packets share. */
+  readonly batchBytes: number;
 }
 
 /** Dependencies of {@link TlsChannel}. */
@@ -31,6 +45,7 @@ export interface TlsChannelDependencies {
   readonly server: TlsServerHandle;
   readonly memory: TlsBuffers;
   readonly turn: Turn;
+  readonly records: RecordOptions;
   readonly onHandshake: HandshakeOwner;
 }
 
@@ -52,6 +67,8 @@ export class TlsChannel extends Channel implements ChannelOwner {
   readonly #server: TlsServerHandle;
   readonly #memory: TlsBuffers;
   readonly #turn: Turn;
+  readonly #packets: PacketBoundaries;
+  readonly #batchBytes: number;
   /** Null once the handshake is over. */
   #handshake: HandshakeOwner | null;
   /** Input buffered for a postponed handshake. */
@@ -66,12 +83,14 @@ export class TlsChannel extends Channel implements ChannelOwner {
   /** The TLS error, if any. */
   #cause: string | null = null;
 
-  constructor({ carrier, server, memory, turn, onHandshake }: TlsChannelDependencies) {
+  constructor({ carrier, server, memory, turn, records, onHandshake }: TlsChannelDependencies) {
     super();
     this.#carrier = carrier;
     this.#server = server;
     this.#memory = memory;
     this.#turn = turn;
+    this.#packets = new PacketBoundaries(records.framing);
+    this.#batchBytes = records.batchBytes;
     this.#handshake = onHandshake;
     this.#session = server.add();
   }
@@ -118,7 +137,9 @@ export class TlsChannel extends Channel implements ChannelOwner {
 
   write(bytes: Buffer): boolean {
     for (let at = 0; at < bytes.length && this.#session >= 0; at += pieceBytes) {
-      this.#server.write(this.#session, bytes, at, Math.min(at + pieceBytes, bytes.length));
+      const end = Math.min(at + pieceBytes, bytes.length);
+      this.#planRecords(bytes, at, end);
+      this.#server.write(this.#session, bytes, at, end);
       this.#sendEncrypted();
       if (((this.#memory.outcome[0] as number) & TlsFlag.failed) !== 0) {
         this.#failed();
@@ -126,6 +147,22 @@ export class TlsChannel extends Channel implements ChannelOwner {
       }
     }
     return true;
+  }
+
+  /** Fills `recordSizes`. Whole packets share a record up to the batch size, and the last packet is alone. */
+  #planRecords(bytes: Buffer, start: number, end: number): void {
+    const { recordSizes } = this.#memory;
+    let count = 0;
+    let recordStart = start;
+    for (let at = start; at < end;) {
+      const packetEnd = this.#packets.next(bytes, at, end);
+      if (at > recordStart && (packetEnd === end || packetEnd - recordStart > this.#batchBytes)) {
+        recordSizes[count++] = at - recordStart;
+        recordStart = at;
+      }
+      at = packetEnd;
+    }
+    recordSizes[count] = end - recordStart;
   }
 
   afterTurn(): void {

@@ -1,8 +1,7 @@
 import type { Socket } from "node:net";
-import { TLSSocket } from "node:tls";
 import type { RawData, WebSocket } from "ws";
 import type { Peer } from "../base/mod.ts";
-import { Channel, copiedBelow, copyOf, endpointOf, type Turn } from "../transport/mod.ts";
+import { Channel, copiedBelow, copyOf, endpointOf, type SocketWriter, type Turn, writerOf } from "../transport/mod.ts";
 import { type ReserveConnectBytes, PendingConnectBytes } from "./pending-connect-bytes.ts";
 
 /** Close codes of RFC 6455 section 7.4.1. */
@@ -10,6 +9,15 @@ const closeCodes = { normal: 1000, unsupportedData: 1003 } as const;
 
 /** Output backlog above which pings get no pong, so that a peer that does not read cannot fill memory. */
 const pongBacklogMax = 16 * 1024;
+
+/** Options of {@link WebSocketChannel}. */
+export interface WebSocketChannelOptions {
+  readonly turn: Turn;
+  /** Reserves memory for a partial message from an unauthenticated client. */
+  readonly reserveConnectBytes: ReserveConnectBytes;
+  /** The largest TLS record that several packets share. */
+  readonly tlsBatchBytes?: number | undefined;
+}
 
 /**
  * A WebSocket {@link Channel} based on `ws`. Incoming MQTT packets need not align with frames [MQTT-6.0.0-2]. Each
@@ -20,6 +28,7 @@ export class WebSocketChannel extends Channel {
   override readonly isFramed = true;
   readonly #webSocket: WebSocket;
   readonly #socket: Socket;
+  readonly #writer: SocketWriter;
   readonly #turn: Turn;
   /** False only if nothing waits in the socket. */
   #waiting = false;
@@ -30,10 +39,15 @@ export class WebSocketChannel extends Channel {
   #pending: PendingConnectBytes | null;
 
   /** @param socket the underlying socket, used for writes and backpressure */
-  constructor(webSocket: WebSocket, socket: Socket, turn: Turn, reserveConnectBytes: ReserveConnectBytes) {
+  constructor(
+    webSocket: WebSocket,
+    socket: Socket,
+    { turn, reserveConnectBytes, tlsBatchBytes }: WebSocketChannelOptions,
+  ) {
     super();
     this.#webSocket = webSocket;
     this.#socket = socket;
+    this.#writer = writerOf(socket, "websocket", tlsBatchBytes);
     this.#turn = turn;
     webSocket.on("message", (data, isBinary) => this.#received(data, isBinary));
     webSocket.on("ping", (data) => this.#pinged(data));
@@ -48,7 +62,7 @@ export class WebSocketChannel extends Channel {
 
   get waitingBytes(): number {
     if (!this.#waiting) return 0;
-    const bytes = this.#socket.writableLength;
+    const bytes = this.#writer.writableLength;
     this.#waiting = bytes > 0;
     return bytes;
   }
@@ -86,17 +100,20 @@ export class WebSocketChannel extends Channel {
   write(bytes: Buffer): boolean {
     const socket = this.#socket;
     if (this.#closed || socket.destroyed || this.#webSocket.readyState !== this.#webSocket.OPEN) return true;
-    const idle = !this.#waiting || socket.writableLength === 0;
+    const writer = this.#writer;
+    const idle = !this.#waiting || writer.writableLength === 0;
     const copied = !idle && bytes.length < copiedBelow;
     // Write directly to the socket. This is safe because `ws` buffers no output of its own.
-    if (!socket.write(copied ? copyOf(bytes) : bytes)) this.#congested = true;
-    this.#waiting = socket.writableLength > 0;
+    if (!writer.write(copied ? copyOf(bytes) : bytes)) this.#congested = true;
+    this.#waiting = writer.writableLength > 0;
     // If nothing was queued, OpenSSL has consumed the bytes by the time the call returns.
-    return copied || !this.#waiting || (idle && socket instanceof TLSSocket);
+    return copied || !this.#waiting || (idle && writer !== socket);
   }
 
   afterTurn(): void {
-    if (this.ending) this.#webSocket.close(closeCodes.normal);
+    if (!this.ending) return;
+    this.#writer.flush?.();
+    this.#webSocket.close(closeCodes.normal);
   }
 
   protected describePeer(): Peer {
@@ -110,6 +127,7 @@ export class WebSocketChannel extends Channel {
     if (!isBinary) {
       // [MQTT-6.0.0-1] MQTT requires binary frames. Any other data frame closes the connection.
       this.#cause = "a text frame";
+      this.#writer.flush?.();
       this.#webSocket.close(closeCodes.unsupportedData, "expected binary frames");
       return;
     }

@@ -1,29 +1,25 @@
 import type { IncomingMessage } from "node:http";
 import type { Clock, Peer } from "../base/mod.ts";
-import type { Accept, Channel, FrameCalls, Turn } from "../transport/mod.ts";
+import type { Accept, Channel, FrameCalls } from "../transport/mod.ts";
 import { ChannelStream } from "./channel-stream.ts";
 import { forwardedFor } from "./forwarded-for.ts";
 import type { FrameLimits } from "./frame-reader.ts";
 import { FramedChannel } from "./framed-channel.ts";
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
-import type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
 import type { Admit } from "./final-stage.ts";
 import type { WebSocketRules } from "./upgrade-request.ts";
-import { WebSocketChannel } from "./websocket-channel.ts";
+import { WebSocketChannel, type WebSocketChannelOptions } from "./websocket-channel.ts";
 import { type UpgradeCandidate, WebSocketUpgrades } from "./websocket-upgrades.ts";
 
 /** Options of {@link webSocketStage} and {@link webSocketAdmit}. */
-export interface WebSocketOptions extends WebSocketRules {
+export interface WebSocketOptions extends WebSocketRules, WebSocketChannelOptions {
   /**
    * Returns the maximum message size over all frames; called for each connection. A whole message may be buffered
    * before MQTT sees it.
    */
   readonly messageBytesMax: () => number;
-  /** Reserves memory for a partial message from an unauthenticated client. */
-  readonly reserveConnectBytes: ReserveConnectBytes;
   /** Returns true for the address of a proxy whose X-Forwarded-For header is trusted. */
   readonly trusted: (address: string) => boolean;
-  readonly turn: Turn;
   readonly accept: Accept;
 }
 
@@ -55,7 +51,7 @@ function candidateOf({ socket, peer, handshake }: IncomingConnection, options: W
     stream: socket,
     handshake,
     onOpen(webSocket, request) {
-      const channel = new WebSocketChannel(webSocket, socket, options.turn, options.reserveConnectBytes);
+      const channel = new WebSocketChannel(webSocket, socket, options);
       if (!open(channel, peerOf(peer, request, options), options)) webSocket.terminate();
     },
   };

@@ -184,20 +184,21 @@ async function openPlain(
   return openChannelListener({ ...options, turn, transport }, finalStage(accept));
 }
 
-type BeforeMqtt = Pick<Parameters<typeof openClientListener>[0], "tls" | "webSocket">;
+type BeforeMqtt = Pick<Parameters<typeof openClientListener>[0], "tls" | "tlsBatchBytes" | "webSocket">;
 
 function beforeMqtt(
   client: Exclude<ClientListener, { kind: "mqtt" }>,
   { gate, reserveConnectBytes, ticketSecret, acme }: ListenerDependencies,
 ): BeforeMqtt {
   const tls = client.kind === "ws" ? null : tlsOf(client.settings, ownSecret(client, ticketSecret), acme);
-  if (client.kind === "mqtts") return { tls, webSocket: null };
+  const records = client.kind === "ws" ? {} : { tlsBatchBytes: client.settings.tls_batch_bytes };
+  if (client.kind === "mqtts") return { tls, ...records, webSocket: null };
   const { path, allowed_origins: allowedOrigins, trusted_proxies: proxies } = client.settings;
   // Trust no proxy by default: a client can forge the header through a proxy that does not overwrite it.
   const trusted = addressMatcher(proxies ?? []);
   // Clamp the value, because "no limit" would overflow in `ws` and become a smaller limit.
   const messageBytesMax = (): number => Math.min(gate.limits.packetSizeMax, largestPacketBytes) + messageHeadroom;
-  return { tls, webSocket: { path, allowedOrigins, messageBytesMax, reserveConnectBytes, trusted } };
+  return { tls, ...records, webSocket: { path, allowedOrigins, messageBytesMax, reserveConnectBytes, trusted } };
 }
 
 /**

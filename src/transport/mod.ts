@@ -25,8 +25,10 @@ export {
   sendDatagram,
 } from "./native-addon.ts";
 export { type NativeSettings, NativeTransport } from "./native-transport.ts";
-export { copiedBelow, copyOf, endpointOf } from "./node-channel.ts";
+export { endpointOf } from "./node-channel.ts";
 export { listenNode, type NodeListenOptions, type NodeStatus } from "./node-listener.ts";
+export { type Framing, PacketBoundaries } from "./packet-boundaries.ts";
+export { copiedBelow, copyOf, smallestRecordBytes, type SocketWriter, writerOf } from "./socket-writer.ts";
 export { listenWith } from "./server-listener.ts";
 export { BatchingNodeTransport, nodeTransport, type Transport } from "./transport.ts";
 export { chunkBytes, Turn, type TurnSink } from "./turn.ts";

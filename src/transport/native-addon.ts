@@ -72,6 +72,8 @@ export interface TlsMemory {
   readonly sealed: Buffer;
   /** Result of the last call: {@link TlsFlag}s, input bytes consumed, bytes in `plain`, bytes in `sealed`. */
   readonly outcome: Int32Array;
+  /** The plaintext sizes of the records of the next write. OpenSSL divides a record that is too large for TLS. */
+  readonly recordSizes: Int32Array;
 }
 
 /** Bits of the first number of an outcome, as TlsOutcome of native/src/tls-server.h. */
@@ -95,7 +97,7 @@ export interface TlsServerHandle {
   remove(session: number): void;
   /** Decrypts received bytes `bytes[start..end)`. */
   receive(session: number, bytes: Buffer, start: number, end: number): void;
-  /** Encrypts `bytes[start..end)`, which must fit in `sealed` with 1 KB to spare per 16 KB. */
+  /** Encrypts `bytes[start..end)` as the records in `recordSizes`, which must fit in `sealed`. */
   write(session: number, bytes: Buffer, start: number, end: number): void;
   /** Writes close_notify. */
   end(session: number): void;
@@ -178,7 +180,7 @@ export type LoadedAddon =
   | { readonly addon: null; readonly reason: string };
 
 /** Must match the interface version in addon.cc. An addon with another version is not used. */
-const addonInterface = 10;
+const addonInterface = 11;
 
 const folder = fileURLToPath(new URL("../../native/.build/", import.meta.url));
 const prebuiltFolder = fileURLToPath(new URL("../../native/prebuilt/", import.meta.url));

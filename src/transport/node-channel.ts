@@ -1,10 +1,8 @@
 import { Socket } from "node:net";
 import { type Peer, runImmediately, unmappedAddress } from "../base/mod.ts";
 import { Channel } from "./channel.ts";
-import { chunkBytes, type Turn } from "./turn.ts";
-
-/** Smaller writes are copied if they have to wait, because each would pin a whole chunk of the arena. */
-export const copiedBelow: number = chunkBytes / 4;
+import { copiedBelow, copyOf, type SocketWriter } from "./socket-writer.ts";
+import type { Turn } from "./turn.ts";
 
 /**
  * A socket that passes its events directly to its channel. Avoiding listeners saves a few hundred bytes per connection.
@@ -57,9 +55,8 @@ export class NodeChannel extends Channel {
     this.#overUnix = overUnix;
   }
 
-  /** True if the socket no longer needs the buffer when `write` returns, although `writableLength` counts it. */
-  protected get encrypts(): boolean {
-    return false;
+  protected get writer(): SocketWriter {
+    return this.#socket;
   }
 
   protected describePeer(): Peer {
@@ -70,7 +67,7 @@ export class NodeChannel extends Channel {
   get waitingBytes(): number {
     // Called for every delivery, so query the socket only while it may have pending output.
     if (!this.#waiting) return this.largeBytes;
-    const bytes = this.#socket.writableLength;
+    const bytes = this.writer.writableLength;
     this.#waiting = bytes > 0;
     return bytes + this.largeBytes;
   }
@@ -102,17 +99,21 @@ export class NodeChannel extends Channel {
   write(bytes: Buffer): boolean {
     const socket = this.#socket;
     if (this.#closed || socket.destroyed) return true;
-    const idle = !this.#waiting || socket.writableLength === 0;
+    const { writer } = this;
+    const idle = !this.#waiting || writer.writableLength === 0;
     // Copy a small write that must wait. Otherwise a peer that does not read would pin 64 KB per packet.
     const copied = !idle && bytes.length < copiedBelow;
-    if (!socket.write(copied ? copyOf(bytes) : bytes)) this.#congested = true;
+    if (!writer.write(copied ? copyOf(bytes) : bytes)) this.#congested = true;
     // If nothing is pending, the kernel took all the bytes and the buffer is free.
-    this.#waiting = socket.writableLength > 0;
-    return copied || !this.#waiting || (idle && this.encrypts);
+    this.#waiting = writer.writableLength > 0;
+    // OpenSSL consumes the bytes during the call, as long as no earlier output is pending.
+    return copied || !this.#waiting || (idle && writer !== socket);
   }
 
   afterTurn(): void {
-    if (this.ending && !this.#socket.destroyed) this.#socket.end();
+    if (!this.ending || this.#socket.destroyed) return;
+    this.writer.flush?.();
+    this.#socket.end();
   }
 
   /** This method and the following ones handle the socket's events. */
@@ -141,11 +142,17 @@ export class NodeChannel extends Channel {
   }
 }
 
-/** A {@link Channel} over TLS. */
-export class TlsChannel extends NodeChannel {
-  // OpenSSL consumes the bytes during the call, as long as no earlier output is pending.
-  protected override get encrypts(): boolean {
-    return true;
+/** A {@link Channel} whose socket may use TLS. */
+export class AdoptedChannel extends NodeChannel {
+  readonly #writer: SocketWriter;
+
+  constructor(socket: Socket, turn: Turn, overUnix: boolean, writer: SocketWriter) {
+    super(socket, turn, overUnix);
+    this.#writer = writer;
+  }
+
+  protected override get writer(): SocketWriter {
+    return this.#writer;
   }
 }
 
@@ -161,13 +168,6 @@ export function listenToSocket(socket: Socket, channel: NodeChannel): void {
 /** The `data` listener, shared by all sockets. `this` is the socket. */
 function receivedFromStream(this: Socket, bytes: Buffer): void {
   (this as ChannelSocket).channel?.received(bytes, bytes.length);
-}
-
-/** Copies a buffer without using Node's pool, where a small copy would pin a large slab. */
-export function copyOf(bytes: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length);
-  bytes.copy(copy);
-  return copy;
 }
 
 /**

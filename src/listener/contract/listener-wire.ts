@@ -150,8 +150,8 @@ function nativeTls(
   const skip = nativeSkipReason(backend);
   return {
     name: `native ${version}, ${backend}${header === "" ? "" : " behind a proxy"}`,
-    // The overhead of a TLS record; TLS 1.2 has an explicit nonce.
-    framingBytes: 29,
+    // The overhead of the two records of a short write; TLS 1.2 has an explicit nonce.
+    framingBytes: 2 * 29,
     variant: version === "TLSv1.2",
     ...(skip === undefined ? {} : { skip }),
     open() {

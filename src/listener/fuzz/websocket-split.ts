@@ -89,7 +89,7 @@ function receive(stream: Buffer, offsets: readonly number[]): Buffer {
   });
   const owner = new RecordingOwner();
   server.handleUpgrade(request, socket, Buffer.alloc(0), (webSocket) => {
-    new WebSocketChannel(webSocket, socket, newTurn(), () => true).owner = owner;
+    new WebSocketChannel(webSocket, socket, { turn: newTurn(), reserveConnectBytes: () => true }).owner = owner;
   });
   let start = 0;
   for (const end of [...offsets, stream.length]) {
