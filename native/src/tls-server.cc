@@ -8,6 +8,8 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "tls-session-cache.h"
+
 namespace akasa {
 namespace {
 
@@ -22,6 +24,10 @@ constexpr unsigned char sessionIds[] = "akasa";
 // Maximum OpenSSL state machine steps per input. A handshake takes about 20 and a key update 5. A normal client updates
 // its keys once in hours, but an attacker could fit thousands into one input and block the event loop.
 constexpr int stepsMax = 64;
+
+// Ticket keys begin with their public name.
+constexpr size_t ticketKeyBytes = 80;
+constexpr size_t ticketNameBytes = 16;
 
 Bio reader(const std::string& text) { return {BIO_new_mem_buf(text.data(), static_cast<int>(text.size())), BIO_free}; }
 
@@ -110,6 +116,12 @@ bool TlsServer::open(const TlsSettings& settings, std::string* reason) {
     }
     contexts_.push_back(std::move(context));
   }
+  char keys[ticketKeyBytes];
+  if (SSL_CTX_get_tlsext_ticket_keys(contexts_.front().get(), keys, sizeof keys) != 1) {
+    *reason = complaint();
+    return false;
+  }
+  cacheScope_.assign(keys, ticketNameBytes);
   SSL_CTX_set_tlsext_servername_callback(contexts_.front().get(), chooseCertificate);
   SSL_CTX_set_tlsext_servername_arg(contexts_.front().get(), this);
   return true;
@@ -125,6 +137,8 @@ TlsServer::Context TlsServer::newContext(const TlsSettings& settings, const TlsS
   // Idle connections hold no buffers.
   SSL_CTX_set_mode(all, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   SSL_CTX_set_session_cache_mode(all, SSL_SESS_CACHE_SERVER | SSL_SESS_CACHE_NO_INTERNAL);
+  SSL_CTX_sess_set_new_cb(all, keepSession);
+  SSL_CTX_sess_set_get_cb(all, resumeSession);
   SSL_CTX_set_session_id_context(all, sessionIds, sizeof sessionIds - 1);
   SSL_CTX_set_info_callback(all, countSteps);
   const int demand = settings.required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
@@ -171,6 +185,20 @@ BIO_METHOD* TlsServer::streams() {
 
 void TlsServer::countSteps(const SSL* ssl, int where, int) {
   if ((where & SSL_CB_LOOP) != 0) static_cast<TlsServer*>(BIO_get_data(SSL_get_rbio(ssl)))->steps_++;
+}
+
+int TlsServer::keepSession(SSL* ssl, SSL_SESSION* session) {
+  const auto* server = static_cast<TlsServer*>(BIO_get_data(SSL_get_rbio(ssl)));
+  // TLS 1.3 resumes only with tickets.
+  if (SSL_version(ssl) < TLS1_3_VERSION) cacheSession(server->cacheScope_, session);
+  // No reference to the session is kept.
+  return 0;
+}
+
+SSL_SESSION* TlsServer::resumeSession(SSL* ssl, const unsigned char* id, int length, int* copy) {
+  const auto* server = static_cast<TlsServer*>(BIO_get_data(SSL_get_rbio(ssl)));
+  *copy = 0;
+  return findSession(server->cacheScope_, id, static_cast<size_t>(length));
 }
 
 int TlsServer::readInput(BIO* bio, char* bytes, int length) {
@@ -275,6 +303,8 @@ int32_t TlsServer::explain(SSL* ssl, int answer) {
 int32_t TlsServer::explainError(SSL* ssl) {
   const int error = ERR_GET_REASON(ERR_peek_error());
   reason_ = complaint();
+  // RFC 5246 section 7.2.2: a session is not resumed after a fatal alert.
+  if (const SSL_SESSION* session = SSL_get_session(ssl)) forgetSession(cacheScope_, session);
   if (error == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
     reason_ = "the client sent no certificate";
     return TlsOutcome::failed | TlsOutcome::uncertified;

@@ -102,6 +102,8 @@ class TlsServer {
 
   static int chooseCertificate(SSL* ssl, int*, void* server);
   static void countSteps(const SSL* ssl, int where, int);
+  static int keepSession(SSL* ssl, SSL_SESSION* session);
+  static SSL_SESSION* resumeSession(SSL* ssl, const unsigned char* id, int length, int* copy);
   static int readInput(BIO* bio, char* bytes, int length);
   static int writeSealed(BIO* bio, const char* bytes, int length);
   static long control(BIO*, int command, long, void*);
@@ -119,6 +121,8 @@ class TlsServer {
   std::vector<Context> contexts_;
   std::vector<Session> sessions_;
   std::vector<int> free_;
+  // The name of the ticket keys, so that a session ID is valid exactly where a ticket would be.
+  std::string cacheScope_;
   std::string reason_;
   // State of the current call.
   const uint8_t* input_ = nullptr;

@@ -7,6 +7,7 @@ import { certified, type IdentityPart, readCertificate } from "./certificate.ts"
 import type { IncomingConnection, Stage } from "./incoming-connection.ts";
 import { digestOfKey, type TlsCredential, withTlsCredential } from "./tls-credential.ts";
 import type { TlsMaterial } from "./tls-material.ts";
+import { TlsSessionCache } from "./tls-session-cache.ts";
 
 /** How a TLS listener treats client certificates. */
 export interface ClientCertificates {
@@ -38,6 +39,9 @@ export class TlsStage {
   readonly #materials = new WeakMap<IncomingConnection, TlsMaterial>();
   /** The connections of a CA that validates tls-alpn-01. */
   readonly #challenged = new WeakSet<IncomingConnection>();
+  /** The sessions of running handshakes, which are cached only if the client is accepted. */
+  readonly #newSessions = new WeakMap<IncomingConnection, readonly [id: Buffer, session: Buffer]>();
+  #sessions = new TlsSessionCache();
   #material: TlsMaterial;
 
   constructor(material: TlsMaterial, clients: ClientCertificates, next: Stage, clock: Clock) {
@@ -60,6 +64,8 @@ export class TlsStage {
         : { pskCallback: (socket: TLSSocket, identity: string) => this.#keyOf(socket, identity) }),
       ...(typeof clients.pskHint === "string" ? { pskIdentityHint: clients.pskHint } : {}),
     });
+    // A resumed session would not have the identity of its pre-shared key.
+    if (material.preSharedKeys === null) this.#resumeBySessionId();
     this.#server.on("secureConnection", (socket) => this.#secured(socket));
     this.#server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
       this.#incoming.getStore()?.handshake.refuse("tls", error.code ?? error.message);
@@ -68,10 +74,11 @@ export class TlsStage {
   }
 
   /**
-   * Sets the material for new connections. Old session tickets become invalid, so they cannot bypass new CAs or CRLs.
+   * Sets the material for new connections. Old sessions become invalid, so they cannot bypass new CAs or CRLs.
    */
   use(material: TlsMaterial): void {
     this.#material = material;
+    this.#sessions = new TlsSessionCache();
     this.#server.setSecureContext(material.options);
   }
 
@@ -79,6 +86,15 @@ export class TlsStage {
     this.#materials.set(connection, this.#material);
     this.#incoming.run(connection, () => this.#server.emit("connection", connection.socket));
   };
+
+  #resumeBySessionId(): void {
+    this.#server.on("newSession", (id, session, done) => {
+      const connection = this.#incoming.getStore();
+      if (connection !== undefined) this.#newSessions.set(connection, [id, session]);
+      done();
+    });
+    this.#server.on("resumeSession", (id, done) => done(null, this.#sessions.find(id)));
+  }
 
   #noteChallenge(): void {
     const connection = this.#incoming.getStore();
@@ -145,6 +161,11 @@ export class TlsStage {
     const credential =
       certificate === undefined ? psk : material.credentialOf(certificate, () => sentWith(certificate));
     const peer = withTlsCredential(described, credential);
+    const session = this.#newSessions.get(connection);
+    this.#newSessions.delete(connection);
+    // TLS 1.3 resumes only with tickets.
+    if (session !== undefined && tls.version === "TLSv1.2" && material === this.#material)
+      this.#sessions.add(...session);
     socket.on("error", () => {});
     this.#next({ ...connection, socket, peer: usesPskIdentity ? { ...peer, identity: pskIdentity } : peer });
   }
