@@ -1,11 +1,19 @@
 const receiveMaximum = { "config.max_inflight_server: lost default 32768": "Paho Java could not publish with it" };
 
+const handshakeTimeouts = Object.fromEntries(
+  ["mqtts", "mqtts[]", "wss", "wss[]"].map((listener) => [
+    `config.listeners.${listener}.handshake_timeout_seconds: lost default 10`,
+    "slow devices could not finish their TLS handshakes",
+  ]),
+);
+
 /**
  * Differences from a release that are accepted, each with its reason. The keys are the lines that the check reports.
  * See docs/reference/topics/compatibility.md before you add one.
  */
 export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   "354b24a": {
+    ...handshakeTimeouts,
     'config.authenticators[].password_file.format: lost default "akasa"': "d8ace9a0 detects the format",
     'config.acl.format: lost default "akasa"': "d8ace9a0 detects the format",
     "config.max_inflight_server: lost default 1024": "d8ace9a0 raised it",
@@ -20,12 +28,14 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
   },
   d8ace9a0: {
     ...receiveMaximum,
+    ...handshakeTimeouts,
     'command akasa api-key --role: lost default "viewer"': "create applies the same default itself",
     "route POST /api/v1/messages body: now requires topic": "the single-message form is now documented",
     "route GET /api/v1/events 200: now requires handling type object": "the unchanged events now have a schema",
   },
   "690a1324": {
     ...receiveMaximum,
+    ...handshakeTimeouts,
     ...Object.fromEntries(
       ["tenant", "url", "key", "cafile", "json"].map((flag) => [
         `command akasa tenants --${flag}: removed`,
@@ -35,5 +45,6 @@ export const acceptedChanges: Readonly<Record<string, Readonly<Record<string, st
   },
   "4927181d": {
     ...receiveMaximum,
+    ...handshakeTimeouts,
   },
 };

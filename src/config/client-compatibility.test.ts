@@ -25,3 +25,10 @@ test("a file that asks for all Subscription Identifiers in one copy keeps that, 
   assert.deepEqual(warned(text), ["multiple_subscription_id_in_publish"]);
   assert.deepEqual(warned(`${text}\ncopy_per_subscription_id: false`), []);
 });
+
+test("TLS listeners wait as long for a slow device's handshake as mosquitto does", () => {
+  const listener = '{ addr: "127.0.0.1:0", cert_file: a, key_file: b }';
+  const { listeners } = loadConfig({ text: `listeners: { mqtts: ${listener}, wss: ${listener} }`, env: {} }).config;
+  const patient = { handshake_timeout_seconds: 90 };
+  assert.partialDeepStrictEqual(listeners, { mqtts: patient, wss: patient });
+});

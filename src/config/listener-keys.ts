@@ -62,7 +62,8 @@ export const listenerKeys = {
     maximum: 1000000,
     default: 5000,
     description: [
-      "Maximum number of connections that have not finished these steps. Further ones are closed immediately.",
+      "Maximum number of connections that have not finished these steps. A further connection replaces the oldest",
+      "if that has taken 10 seconds, and is otherwise closed.",
     ],
   },
 } as const;
@@ -289,6 +290,15 @@ export const tlsKeys = {
       "Accepted ciphers, as an OpenSSL cipher list. Names that begin with TLS_ select the suites of TLS 1.3, which are",
       "otherwise unchanged. null: the defaults of Node.js, or with psk_file the PSK ciphers with AES or ChaCha20.",
     ],
+  },
+  // A microcontroller can compute for most of a minute. mosquitto also waits 90 seconds.
+  handshake_timeout_seconds: {
+    type: "integer",
+    minimum: 1,
+    maximum: 3600,
+    default: 90,
+    unit: "seconds",
+    description: "Timeout for the steps before MQTT: PROXY header, TLS handshake and WebSocket upgrade.",
   },
   tls_batch_bytes: {
     type: "integer",

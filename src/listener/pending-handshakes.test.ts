@@ -4,7 +4,7 @@ import { Denials, ManualClock, silentLogger } from "../base/mod.ts";
 import { PendingHandshakes, type PendingHandshake } from "./pending-handshakes.ts";
 import { newHandshakeCounters } from "./handshake-counters.ts";
 
-function handshakes(pendingMax = 2, pendingOf = (_address: string): number => Infinity) {
+function handshakes(pendingMax = 2, pendingOf = (_address: string): number => Infinity, timeoutMilliseconds = 10_000) {
   const clock = new ManualClock();
   const counters = newHandshakeCounters();
   const step = new PendingHandshakes({
@@ -12,7 +12,7 @@ function handshakes(pendingMax = 2, pendingOf = (_address: string): number => In
     clock,
     denials: new Denials(silentLogger, () => clock.now()),
     counters,
-    timeoutMilliseconds: 10_000,
+    timeoutMilliseconds,
     pendingMax,
     pendingOf,
   });
@@ -93,4 +93,15 @@ test("a closing listener ends pending handshakes without counting them as refuse
   step.clear();
   clock.advance(100_000);
   assert.deepEqual([closed, counters.pending, counters.failed.timeout], [[1, 2], 0, 0]);
+});
+
+test("at the limit, a new connection replaces a slow handshake, and not a recent one", () => {
+  const { clock, counters, closed, enter } = handshakes(2, undefined, 90_000);
+  enter();
+  clock.advance(12_000);
+  enter();
+  assert.deepEqual(closed, []);
+  assert.notEqual(enter(), null);
+  assert.equal(enter(), null);
+  assert.deepEqual([closed, counters.pending, counters.failed.timeout], [[1, 4], 2, 1]);
 });

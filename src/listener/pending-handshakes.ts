@@ -19,6 +19,9 @@ export interface HandshakeOptions {
 /** Milliseconds that a client has to close its side after we closed ours. */
 const lingerMilliseconds = 2000;
 
+/** At the limit, a handshake of this age gives way, so that a long timeout does not make a listener easier to block. */
+const evictableMilliseconds = 10_000;
+
 /** A connection whose handshakes are in progress. */
 export interface PendingHandshake {
   /** Ends the handshake, after success or a disconnect by the client. Idempotent. */
@@ -37,7 +40,7 @@ export interface PendingHandshake {
  */
 export class PendingHandshakes {
   readonly #options: HandshakeOptions;
-  readonly #pending = new Set<PendingHandshake & { readonly close: () => void }>();
+  readonly #pending = new Set<PendingHandshake & { readonly close: () => void; readonly startedAt: number }>();
   /** Number of handshakes per network, for networks that have a limit. */
   readonly #byNetwork = new Map<string, number>();
 
@@ -46,14 +49,14 @@ export class PendingHandshakes {
   }
 
   /**
-   * Registers a connection. If the limit is reached, closes it and returns null.
+   * Registers a connection. If the limit is reached and no handshake can be evicted, closes it and returns null.
    * @param address for the log
    * @param close closes the connection immediately
    * @param end closes our direction once all output is sent
    */
   enter(address: () => string, close: () => void, end: () => void = close): PendingHandshake | null {
     const { clock, counters, timeoutMilliseconds, pendingMax } = this.#options;
-    if (this.#pending.size >= pendingMax) {
+    if (this.#pending.size >= pendingMax && !this.#evictOldest()) {
       this.#refused("too_many", `${pendingMax} handshakes are already pending`, address);
       close();
       return null;
@@ -87,7 +90,7 @@ export class PendingHandshakes {
       refuse("too_many", `${max} handshakes from this address are already pending`);
       return false;
     };
-    const handshake = { over, refuse, dismiss, comesFrom, close };
+    const handshake = { over, refuse, dismiss, comesFrom, close, startedAt: clock.now() };
     timer = afterDeadline(clock, timeoutMilliseconds, () =>
       refuse("timeout", `handshake not completed within ${timeoutMilliseconds} ms`),
     );
@@ -102,6 +105,13 @@ export class PendingHandshakes {
       handshake.over();
       handshake.close();
     }
+  }
+
+  #evictOldest(): boolean {
+    const [oldest] = this.#pending;
+    if (oldest === undefined || this.#options.clock.now() - oldest.startedAt < evictableMilliseconds) return false;
+    oldest.refuse("timeout", `handshake not completed within ${evictableMilliseconds} ms while at max_handshakes`);
+    return true;
   }
 
   #count(network: string, more: number): number {
