@@ -39,6 +39,7 @@ export function BackupTab({ isAvailable }: { isAvailable: boolean }) {
         <div class="stack">
           {ids.started !== null && <Outcome key={ids.started} id={ids.started} />}
           <Notice>{labels.backupExcludes}</Notice>
+          <CodeBlock text="akasa backup --complete akasa.backup" />
         </div>
       </Card>
       <Card title={labels.restoreTitle} description={labels.restoreHelp}>
@@ -57,7 +58,7 @@ function newId(): string {
   return crypto.getRandomValues(new BigUint64Array(2)).join("-");
 }
 
-/** Shows whether a download is a complete backup. The page never sees the file, so the broker reports its last line. */
+/** Shows whether a download has the whole store. The page never sees the file, so the broker reports its last line. */
 function Outcome({ id }: { id: string }) {
   const labels = texts();
   const [final, setFinal] = useState<ApiSchemas["BackupOutcome"] | null>(null);

@@ -55,13 +55,13 @@ export const texts = defineTexts({
         noFile: "No file for logins is configured",
       },
     },
-    backupTitle: "Download a backup",
+    backupTitle: "Download a backup of the store",
     backupHelp:
       "A consistent snapshot of sessions, queues, retained messages and delayed messages. Clients stay connected.",
     backupExcludes:
-      "The backup does not include the configuration, users, access rules or keys. Copy those files separately.",
+      "This download has no configuration, users, access rules or keys. To include them, run on the broker's machine:",
     download: "Download backup",
-    backupComplete: "The broker has sent a complete backup.",
+    backupComplete: "The broker has sent all stored messages and sessions.",
     backupIncomplete: (count: string) =>
       `The backup is incomplete. Messages that are missing or corrupt in the store: ${count}. The last line of the file lists them. Keep your previous backup.`,
     backupAborted: "The download was aborted, so the file is not a usable backup. See the broker log, and try again.",
@@ -133,11 +133,11 @@ export const texts = defineTexts({
         noFile: "未配置登录账号文件",
       },
     },
-    backupTitle: "下载备份",
+    backupTitle: "下载存储数据的备份",
     backupHelp: "会话、队列、保留消息和延迟消息的一致性快照。客户端保持连接。",
-    backupExcludes: "备份不包含配置、用户、访问规则和密钥，请单独复制这些文件。",
+    backupExcludes: "此下载不包含配置、用户、访问规则和密钥。如需包含，请在服务器所在机器上运行：",
     download: "下载备份",
-    backupComplete: "服务器已发送完整的备份。",
+    backupComplete: "服务器已发送存储的全部消息和会话。",
     backupIncomplete: (count) =>
       `备份不完整：存储中有 ${count} 条消息缺失或损坏，文件的最后一行列出了这些消息。请保留之前的备份。`,
     backupAborted: "下载已中止，该文件不是可用的备份。请查看服务器日志后重试。",
