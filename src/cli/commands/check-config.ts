@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { formatDuration } from "../../base/mod.ts";
 import { type Config, createManagedFiles, hasManagedFiles, loadConfig } from "../../config/mod.ts";
 import { ExitCode } from "../exit-code.ts";
-import { loadConfigFile } from "../load-config-file.ts";
+import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { CommandError } from "../report-error.ts";
 import { warningLine } from "../output/warning-line.ts";
@@ -17,12 +17,13 @@ export function addCheckConfig(program: Command): void {
     .command("check-config")
     .description("Validate a configuration file and the files that it references.")
     .argument("<file>", "the configuration file; AKASA_... environment variables override it, as for start")
+    .option(...asRootOption)
     .addHelpText("after", "\nExit code 0: valid. 78: invalid; errors are listed with line numbers.\n")
     .action(checkConfig);
 }
 
-async function checkConfig(file: string): Promise<void> {
-  const { config: loaded, warnings } = loadConfigFile(file);
+async function checkConfig(file: string, options: { readonly asRoot?: boolean }): Promise<void> {
+  const { config: loaded, warnings } = loadConfigAsOwner(file, options);
   using scratch = new DisposableStack();
   const config = loaded.managed_files && !hasManagedFiles(loaded) ? withScratchFiles(file, scratch) : loaded;
   for (const warning of warnings) process.stdout.write(`warning: ${warningLine(warning)}\n`);

@@ -11,6 +11,7 @@ import { stringify } from "yaml";
 import { type ImportedCounts, importMosquitto } from "../../archive/mod.ts";
 import { loadConfig } from "../../config/mod.ts";
 import { loadPskFileCheck } from "../../listener/mod.ts";
+import { giveToOwnerOf } from "../data-owner.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Conversion } from "../mosquitto/conversion.ts";
 import { convertConf } from "../mosquitto/convert-conf.ts";
@@ -81,6 +82,9 @@ async function runImport(file: string, options: ImportOptions): Promise<void> {
     ...(conversion.flows.size === 0 ? {} : { flows_dir: `./${relative(dirname(output), flowsDir)}` }),
   };
   writeFileSync(output, configText(file, conversion, paths), { flag: "wx" });
+  // The import needs root to read mosquitto's files, so it cannot run as the owner of the data directory.
+  const created = [...(counts === null ? [] : [dataDir]), ...(conversion.flows.size === 0 ? [] : [flowsDir])];
+  for (const path of [...created, ...conversion.files.keys()]) giveToOwnerOf(dataDir, path);
 
   const messages = [output, ...conversion.files.keys()].map((path) => `${path}: written`);
   if (counts !== null) messages.push(`${dataDir}: ${summary(counts)}`);

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 
 import { exportText, type ImportedCounts, importLines } from "../../archive/mod.ts";
+import { becomeOwnerOf } from "../data-owner.ts";
 import { Progress } from "../output/progress.ts";
 import { reportMissing } from "../output/report-missing.ts";
 
@@ -11,6 +12,7 @@ export function addImport(program: Command): void {
     .description("Create a data directory from an export on standard input.")
     .argument("<data-dir>", "the directory to create; it must not contain data")
     .action(async (folder: string) => {
+      becomeOwnerOf(folder);
       using progress = new Progress("lines imported");
       const counts = await importLines(folder, exportText(process.stdin), progress.add);
       progress[Symbol.dispose]();

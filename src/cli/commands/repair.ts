@@ -2,6 +2,7 @@ import { basename } from "node:path";
 import type { Command } from "commander";
 
 import { describeLoss, repairFolder } from "../../archive/mod.ts";
+import { becomeOwnerOf } from "../data-owner.ts";
 
 const help = `
 Builds a new store from everything that is readable, and lists what is lost. The damaged files are moved to the
@@ -19,6 +20,7 @@ export function addRepair(program: Command): void {
     .option("--force", "also repair if the whole database is unreadable, or if it belongs to a cluster node")
     .addHelpText("after", help)
     .action(async (folder: string, { force }: { readonly force?: true }) => {
+      becomeOwnerOf(folder);
       const { losses, orphanedSessions, renamed, originals } = await repairFolder(folder, { force: force === true });
       const lines = losses.map((loss) => describeLoss("file" in loss ? { ...loss, file: basename(loss.file) } : loss));
       if (orphanedSessions > 0) lines.push(`the subscriptions and messages of ${orphanedSessions} lost sessions`);

@@ -9,6 +9,7 @@ import { withSettings } from "../with-settings.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { asConfigError } from "../config-error.ts";
 import { ExitCode } from "../exit-code.ts";
+import { becomeOwnerOf } from "../data-owner.ts";
 import { Progress } from "../output/progress.ts";
 import { reportMissing } from "../output/report-missing.ts";
 import { reportOmissions } from "../output/report-omissions.ts";
@@ -54,6 +55,8 @@ export function addRestore(program: Command): void {
 async function restore(file: string, folder: string, options: RestoreOptions): Promise<void> {
   await using reader = new BackupReader(file);
   const manifest = await reader.manifest();
+  // The backup is already open, so it may be readable only by root.
+  becomeOwnerOf(folder);
   const target = await RestoreTarget.create(folder);
   let restored: Restored;
   try {

@@ -27,12 +27,13 @@ import {
   ServiceManager,
 } from "../../daemon/mod.ts";
 import { ExitCode } from "../exit-code.ts";
-import { loadConfigFile } from "../load-config-file.ts";
+import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
 import { orNoFolder } from "../or-no-folder.ts";
 import { warningLine } from "../output/warning-line.ts";
 
 interface StartOptions {
   readonly config?: string;
+  readonly asRoot?: boolean;
 }
 
 const more = `
@@ -53,13 +54,14 @@ export function addStart(program: Command, signals: BrokerSignals | null): void 
     .command("start")
     .description("Start the broker.")
     .option("-c, --config <file>", "configuration file (YAML); akasa init writes one")
+    .option(...asRootOption)
     .addHelpText("after", more)
     .action((options: StartOptions) => start(options, signals ?? new BrokerSignals(process)));
 }
 
 async function start(options: StartOptions, signals: BrokerSignals): Promise<void> {
   const { stop } = signals;
-  const loaded = loadConfigFile(options.config, { hasStartDefaults: true });
+  const loaded = loadConfigAsOwner(options.config, { ...options, isStart: true });
   const { config, warnings } = loaded;
   const log = await openLog(config);
   const logger = new LogFeed(log.logger);
