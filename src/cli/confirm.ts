@@ -17,3 +17,22 @@ export async function confirm(effect: string): Promise<void> {
     throw new CommandError(ExitCode.failure, "canceled; nothing was changed");
   }
 }
+
+/** The option of commands that call {@link confirmOnTerminal}. */
+export interface ConfirmOptions {
+  readonly yes?: boolean;
+}
+
+/**
+ * Like {@link confirm}, but a command without a terminal continues, so that existing scripts keep working.
+ * @param effectOf called only if the user would be asked; returns null if the command would delete nothing
+ * @throws CommandError if the user declines
+ */
+export async function confirmOnTerminal(
+  { yes }: ConfirmOptions,
+  effectOf: () => Promise<string | null> | string | null,
+): Promise<void> {
+  if (yes === true || !process.stdin.isTTY) return;
+  const effect = await effectOf();
+  if (effect !== null) await confirm(effect);
+}

@@ -4,7 +4,8 @@ import { formatSize, nameInProxiedPath } from "../../base/mod.ts";
 import { destinationFilters, destinationNameProblem, queueKeys, streamKeys } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, type ApiRequest, callApi, nameWithTenant } from "../api-connection.ts";
-import { confirm } from "../confirm.ts";
+import { confirm, confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
 import { payloadText } from "../output/payload-text.ts";
 import { type ItemTable, printItems } from "../output/print-items.ts";
 import { safeText, tableLines } from "../safe-text.ts";
@@ -48,11 +49,6 @@ function parseName(text: string): string {
   if (problem === null) return text;
   const hint = text.includes("/") ? " Pass a tenant with --tenant." : "";
   throw new InvalidArgumentError(`${problem.replace(/^e/, "E")}.${hint}`);
-}
-
-/** Formats a number with its noun. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? "" : "s"}`;
 }
 
 /** Returns the API path of a stream or queue. */
@@ -197,6 +193,16 @@ async function confirmLimits(
   else process.stderr.write(`akasa: ${effect}\n`);
 }
 
+/** Of a queue's limits, only the age of dead letters applies to what the queue already holds. */
+function confirmAge(options: Record<string, unknown>, before: Readonly<Record<string, unknown>>): Promise<void> {
+  const seconds = Number(options["maxDeadLetterAgeSeconds"]);
+  const isLower = seconds < Number(before["maxDeadLetterAgeSeconds"] ?? Infinity);
+  const count = Number(before["deadLetters"]);
+  return confirmOnTerminal({ yes: options["yes"] === true }, () =>
+    isLower && count > 0 ? `the lower age limit deletes up to ${counted(count, "dead letter")}` : null,
+  );
+}
+
 function addDefine(parent: Command, kind: Kind, action: "create" | "update"): void {
   const isNew = action === "create";
   const description = isNew ? `Create a ${kind}.` : `Change some settings of a ${kind}.`;
@@ -207,15 +213,14 @@ function addDefine(parent: Command, kind: Kind, action: "create" | "update"): vo
     command.addOption(option);
     return option.attributeName();
   });
-  const mayDelete = kind === "stream" && !isNew;
-  if (mayDelete) command.option("--yes", "lower limits without asking");
+  if (!isNew) command.option("--yes", "lower limits without asking");
   addDestinationOptions(command).action(async (name: string, options: ApiOptions & Record<string, unknown>) => {
     const path = pathOf(kind, name);
     const before = isNew ? {} : await requestJson<Record<string, unknown>>(options, path);
     const json = Object.fromEntries(
       names.map((key) => [key, key !== "filter" && options[key] === none ? null : (options[key] ?? before[key])]),
     );
-    if (mayDelete) await confirmLimits(path, options, before);
+    if (!isNew) await (kind === "stream" ? confirmLimits(path, options, before) : confirmAge(options, before));
     const headers = isNew ? { "if-none-match": "*" } : {};
     const item = await requestJson<Destination>(options, path, { method: "PUT", json, headers });
     process.stdout.write(`${options.json === true ? JSON.stringify(item) : `${kind} ${safeText(name)} ${action}d`}\n`);

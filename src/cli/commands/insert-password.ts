@@ -2,7 +2,7 @@ import type { Command } from "commander";
 
 import { countUsers, hashPassword, insertUser, userNameProblem } from "../../auth/mod.ts";
 import { askPassword } from "../ask-password.ts";
-import { fileMode, othersStay } from "../file-mode.ts";
+import { confirmReplace, fileMode, othersStay } from "../file-mode.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { addHashOptions, hashingOf, type HashOptions } from "../hash-options.ts";
@@ -31,7 +31,8 @@ export function addInsertPassword(program: Command): void {
     .requiredOption("--path <file>", "the password file (auth.password_file in the configuration)")
     .requiredOption("--username <name>", "the user")
     .option("--create", "create the file if it does not exist")
-    .option("--replace", "recreate the file, removing all existing users");
+    .option("--replace", "recreate the file, removing all existing users")
+    .option("--yes", "replace without asking on a terminal");
   addHashOptions(command).addHelpText("after", `${more}\n${clusterHelp}`).action(insertPassword);
 }
 
@@ -40,6 +41,7 @@ async function insertPassword(options: InsertOptions): Promise<void> {
   // Validate before prompting for the password.
   const problem = userNameProblem(options.username);
   if (problem !== null) throw new CommandError(ExitCode.usage, problem);
+  await confirmReplace(options.path, options);
   const mode = fileMode(options);
   if (mode === "change") countUsers(options.path);
   const password = await askPassword({ input: process.stdin, prompt: process.stderr });

@@ -12,7 +12,7 @@ import {
 } from "../../auth/mod.ts";
 import { isTenantName, tenantNameRule } from "../../base/mod.ts";
 import { askPassword } from "../ask-password.ts";
-import { fileMode, othersStay } from "../file-mode.ts";
+import { confirmReplace, fileMode, othersStay } from "../file-mode.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
@@ -48,6 +48,7 @@ export function addInsertScramUser(program: Command): void {
     .option("--tenant <name>", "the user's tenant (default: unchanged)", tenantName)
     .option("--create", "create the file if it does not exist")
     .option("--replace", "recreate the file, removing all existing users")
+    .option("--yes", "replace without asking on a terminal")
     .addOption(new Option("--mechanism <name>", "SCRAM mechanism").choices(scramMechanisms).default("SCRAM-SHA-256"))
     .option("--iterations <number>", "number of hash iterations for the client", iterationCount, iterationsDefault)
     .addHelpText("after", `${more}\n${clusterHelp}`)
@@ -69,6 +70,7 @@ async function insertUser({ path, username, mechanism, iterations, tenant, ...op
   // Validate before prompting for the password.
   const problem = scramNameProblem(username);
   if (problem !== null) throw new CommandError(ExitCode.usage, problem);
+  await confirmReplace(path, options);
   const mode = fileMode(options);
   if (mode === "change") readScramFile(path);
   const password = prepared((await askPassword({ input: process.stdin, prompt: process.stderr })).toString());

@@ -4,12 +4,12 @@ import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, listItems } from "../api-connection.ts";
 import { confirm } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
 import { printItems } from "../output/print-items.ts";
 import { safeText } from "../safe-text.ts";
 import {
   addDestinationCommands,
   addDestinationOptions,
-  counted,
   namedCommand,
   parseOffsets,
   pathOf,

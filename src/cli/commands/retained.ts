@@ -2,10 +2,13 @@ import { type Command, Option } from "commander";
 import { formatSize } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addTenantOptions, type ApiOptions, callApi, listItems, nameWithTenant, printCsv } from "../api-connection.ts";
+import { type ConfirmOptions, confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
+import { safeText } from "../safe-text.ts";
 import { Progress } from "../output/progress.ts";
 import { payloadText } from "../output/payload-text.ts";
 
-interface RetainedOptions extends ApiOptions {
+interface RetainedOptions extends ApiOptions, ConfirmOptions {
   readonly payloads?: boolean;
   readonly delete?: boolean;
   readonly count?: boolean;
@@ -23,18 +26,23 @@ export function addRetained(program: Command): void {
     .option("--payloads", "show the payloads; only --json and --csv print long or binary payloads in full")
     .addOption(new Option("--count", "print how many messages --delete would delete").conflicts(["delete", "csv"]))
     .option("--csv", "print CSV, for spreadsheets")
-    .option("--delete", "delete them; current subscribers receive an empty message");
+    .option("--delete", "delete them; current subscribers receive an empty message")
+    .option("--yes", "delete without asking on a terminal");
   addTenantOptions(command).action(retained);
 }
 
 async function retained(filter: string, options: RetainedOptions): Promise<void> {
   if (options.count === true) {
-    const response = await callApi(options, `/retained-count?${new URLSearchParams({ filter }).toString()}`);
-    const { count } = (await response.json()) as { readonly count: number };
+    const count = await countOf(filter, options);
     process.stdout.write(`${options.json === true ? JSON.stringify({ count }) : count}\n`);
     return;
   }
   if (options.delete === true) {
+    await confirmOnTerminal(options, async () => {
+      const count = await countOf(filter, options);
+      const isBulk = count > (/[#+]/.test(filter) ? 0 : 1);
+      return isBulk ? `this deletes ${counted(count, "retained message")} matching ${safeText(filter)}` : null;
+    });
     process.stdout.write(`${await deleteAll(filter, options)} retained messages are deleted\n`);
     return;
   }
@@ -50,6 +58,11 @@ async function retained(filter: string, options: RetainedOptions): Promise<void>
       options.json === true ? `${JSON.stringify(item)}\n` : `${nameWithTenant(topic, tenant)}  ${shown}\n`,
     );
   }
+}
+
+async function countOf(filter: string, options: ApiOptions): Promise<number> {
+  const response = await callApi(options, `/retained-count?${new URLSearchParams({ filter }).toString()}`);
+  return ((await response.json()) as { readonly count: number }).count;
 }
 
 /** Messages deleted per request, so that progress can be shown. */

@@ -10,6 +10,8 @@ import {
   type ListOptions,
   listQuery,
 } from "../client-filters.ts";
+import { type ConfirmOptions, confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
 import { printItems } from "../output/print-items.ts";
 import { payloadText } from "../output/payload-text.ts";
 import { safeText, tableLines } from "../safe-text.ts";
@@ -46,8 +48,14 @@ export function addSessions(program: Command): void {
   const end = sessions
     .command("end")
     .description("Delete a session with its subscriptions and queued messages.")
-    .argument("<client>", "client identifier");
-  addTenantOptions(end).action(async (clientId: string, options: ApiOptions) => {
+    .argument("<client>", "client identifier")
+    .option("--yes", "delete without asking on a terminal");
+  addTenantOptions(end).action(async (clientId: string, options: ApiOptions & ConfirmOptions) => {
+    await confirmOnTerminal(options, async () => {
+      const response = await callApi(options, `/clients/${nameInProxiedPath(clientId)}`);
+      const { queuedMessages: count } = (await response.json()) as SessionItem;
+      return count === 0 ? null : `this deletes ${counted(count, "queued message")} of ${safeText(clientId)}`;
+    });
     await callApi(options, `/clients/${nameInProxiedPath(clientId)}?session=true`, { method: "DELETE" });
     if (options.json !== true) process.stdout.write(`the session of ${safeText(clientId)} has ended\n`);
   });
@@ -84,8 +92,8 @@ async function pruneSessions(options: PruneOptions): Promise<void> {
   const json = { ...filters, all: options.all, dryRun };
   const response = await callApi(options, "/offline-sessions/end", { method: "POST", json });
   const result = (await response.json()) as ApiSchemas["EndedSessions"];
-  const counted = `${result.sessions} offline ${result.sessions === 1 ? "session" : "sessions"} (queued messages: ${result.queuedMessages})`;
-  const text = dryRun ? `would end ${counted}; add --yes to end them` : `ended ${counted}`;
+  const selected = `${result.sessions} offline ${result.sessions === 1 ? "session" : "sessions"} (queued messages: ${result.queuedMessages})`;
+  const text = dryRun ? `would end ${selected}; add --yes to end them` : `ended ${selected}`;
   process.stdout.write(`${options.json === true ? JSON.stringify(result) : text}\n`);
   if (!result.incomplete) return;
   process.stderr.write("a shard did not finish, so sessions may be missing; repeat the command\n");

@@ -5,12 +5,12 @@ import { formatSize, nameInProxiedPath } from "../../base/mod.ts";
 import { destinationNameProblem } from "../../config/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { type ApiOptions, callApi } from "../api-connection.ts";
+import { counted } from "../output/counted.ts";
 import { pollDelay } from "../poll-delay.ts";
 import { safeText } from "../safe-text.ts";
 import {
   addDestinationCommands,
   addDestinationOptions,
-  counted,
   namedCommand,
   parseCount,
   pathOf,

@@ -14,13 +14,14 @@ import {
   reportReconnects,
   unlessQuiet,
 } from "../client.ts";
+import { type ConfirmOptions, confirmOnTerminal } from "../confirm.ts";
 import { ExitCode } from "../exit-code.ts";
 import { messageFormat } from "../output/message-format.ts";
 import { outputWritten } from "../output/standard-output.ts";
 import type { MessageHandler, ReceivedMessage } from "../received-messages.ts";
 import { CommandError } from "../report-error.ts";
 
-interface SubscribeOptions extends ClientOptions {
+interface SubscribeOptions extends ClientOptions, ConfirmOptions {
   readonly topic?: readonly string[];
   readonly filterOut?: readonly string[];
   readonly verbose?: boolean;
@@ -69,6 +70,7 @@ export function addSubscribe(program: Command): void {
     .option("-R, --fresh-only", "do not print retained messages")
     .option("--retained-only", "print only retained messages; exit at the first live message")
     .option("--remove-retained", "delete each retained message that is received")
+    .option("--yes", "with --remove-retained: delete without asking on a terminal")
     .option("--retain-as-published", "show whether new messages were published to be retained (MQTT 5)")
     .option(
       "-U, --unsubscribe <filter>",
@@ -99,6 +101,9 @@ async function subscribe(options: SubscribeOptions): Promise<void> {
   const invalid = [...topics, ...unsubscribe, ...(options.filterOut ?? [])].find((filter) => !isTopicFilter(filter));
   if (invalid !== undefined) {
     throw new CommandError(ExitCode.usage, `"${invalid}" is not a topic filter: + and # must occupy a whole level`);
+  }
+  if (options.removeRetained === true && topics.some((filter) => /[#+]/.test(filter))) {
+    await confirmOnTerminal(options, () => `this deletes the retained messages matching ${topics.join(", ")}`);
   }
   const printer = new MessagePrinter(options);
   const client = await connectClient(options, printer.handle);

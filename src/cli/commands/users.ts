@@ -25,6 +25,8 @@ import { decodeText, nameInProxiedPath } from "../../base/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, listItems, targetOf } from "../api-connection.ts";
 import { askPassword } from "../ask-password.ts";
 import { changeCredentials, clusterHelp } from "../change-credentials.ts";
+import { confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
 import { ExitCode } from "../exit-code.ts";
 import { addHashOptions, hashingOf, type HashOptions } from "../hash-options.ts";
 import type { ApiSchemas, UserListOptions } from "../../http/mod.ts";
@@ -48,6 +50,7 @@ interface AddOptions extends FileOptions {
   readonly tenant?: string;
   readonly overwrite?: boolean;
   readonly skipExisting?: boolean;
+  readonly yes?: boolean;
   readonly csv?: boolean;
 }
 
@@ -128,7 +131,8 @@ function addAdditionOptions(command: Command): Command {
     command
       .option("--tenant <name>", "the tenant of the users")
       .addOption(new Option("--skip-existing", "add only the users that do not exist").conflicts("overwrite"))
-      .option("--overwrite", "replace the secrets of users that exist"),
+      .option("--overwrite", "replace the secrets of users that exist")
+      .option("--yes", "overwrite several users without asking on a terminal"),
   );
 }
 
@@ -265,6 +269,7 @@ async function store<Given extends WantedUser, Added extends WantedUser>(
   write: (path: string, addition: UserAddition<Given>) => AdditionResult<Added>,
 ): Promise<readonly Added[]> {
   const { path, overwrite = false, skipExisting = false } = options;
+  if (overwrite && users.length > 1) await confirmOnTerminal(options, () => overwriteEffect(users, options));
   if (path === undefined) {
     // Older brokers refuse `skipExisting`, even if it is false.
     const target = apiPath(route, options, skipExisting ? { skipExisting: "true" } : { overwrite: String(overwrite) });
@@ -322,7 +327,7 @@ async function withoutExisting<User extends WantedUser>(
   options: AddOptions,
 ): Promise<readonly User[]> {
   if (options.overwrite === true) return users;
-  const known = new Set((await knownUsers(options)).map(({ userName, tenant }) => userKey(userName, tenant)));
+  const known = await knownKeys(options);
   return users.filter(({ userName, tenant }) => {
     const exists = known.has(userKey(userName, tenant));
     if (exists && options.skipExisting !== true) throw existsError(userName, users.length);
@@ -334,6 +339,16 @@ async function printNotes(added: readonly WantedUser[], wanted: number, options:
   const skipped = wanted - added.length;
   if (skipped > 0) process.stderr.write(`skipped ${skipped} existing ${skipped === 1 ? "user" : "users"}\n`);
   if (options.path === undefined && added[0] !== undefined) await printNewUserHints(withoutTenant(options), added[0]);
+}
+
+async function overwriteEffect(users: readonly WantedUser[], options: AddOptions): Promise<string | null> {
+  const known = await knownKeys(options);
+  const count = users.filter(({ userName, tenant }) => known.has(userKey(userName, tenant))).length;
+  return count === 0 ? null : `this replaces the credentials of ${counted(count, "existing user")}`;
+}
+
+async function knownKeys(options: AddOptions): Promise<ReadonlySet<string>> {
+  return new Set((await knownUsers(options)).map(({ userName, tenant }) => userKey(userName, tenant)));
 }
 
 function existsError(userName: string, wanted = 1): CommandError {
