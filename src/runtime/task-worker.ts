@@ -11,8 +11,14 @@ export interface WorkerSpec {
   /** Names the thread in errors, such as "backup". */
   readonly name: string;
   readonly workerData?: unknown;
-  /** Default: the thread sees no environment variables, because they can contain secrets. */
+  /** Default: the thread sees only {@link minimalEnv}, because environment variables can contain secrets. */
   readonly inheritsEnv?: boolean;
+}
+
+/** The environment of a thread that must not see secrets. It names the compile cache, which shortens the startup. */
+export function minimalEnv(): NodeJS.ProcessEnv {
+  const cache = process.env["NODE_COMPILE_CACHE"];
+  return cache === undefined ? {} : { NODE_COMPILE_CACHE: cache };
 }
 
 /** A worker thread that replies to each task with one message. It runs one task at a time. */
@@ -25,7 +31,7 @@ export class TaskWorker<Task, Result> {
 
   constructor({ program, name, workerData, inheritsEnv = false }: WorkerSpec) {
     this.#name = name;
-    this.#worker = new Worker(program, { workerData, execArgv: [], ...(inheritsEnv ? {} : { env: {} }) });
+    this.#worker = new Worker(program, { workerData, execArgv: [], ...(inheritsEnv ? {} : { env: minimalEnv() }) });
     this.#worker.on("message", (result: Result) => {
       if (this.#failure !== null) return;
       // An idle thread must not keep the process alive.

@@ -1,6 +1,6 @@
 import { Worker } from "node:worker_threads";
 import { AkasaError, nextTurn } from "../../base/mod.ts";
-import { PendingCalls } from "../../runtime/mod.ts";
+import { minimalEnv, PendingCalls } from "../../runtime/mod.ts";
 import { isDamage } from "../events/damaged.ts";
 import { type CheckpointCall, CheckpointDatabase, type CheckpointResults } from "./checkpoint-database.ts";
 import {
@@ -239,7 +239,7 @@ export class CheckpointHost implements Checkpoint {
     let worker: Worker;
     const workerData: ThreadData = { folder: this.#folder, skipsCorrupt: this.#onCorrupt !== null };
     try {
-      worker = new Worker(program, { workerData, execArgv: [], env: {}, resourceLimits });
+      worker = new Worker(program, { workerData, execArgv: [], env: minimalEnv(), resourceLimits });
     } catch {
       // Node.js runs without the permission to start threads.
       return Promise.resolve();
