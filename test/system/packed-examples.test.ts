@@ -30,9 +30,9 @@ const within = 250_000;
 /** An empty folder in which the packed package was installed; null where there is no registry for what it needs. */
 async function installed(): Promise<string | null> {
   const folder = temporaryFolder("packed");
-  // Packed from a copy: the build writes dist/, which the other tests must not see.
+  // Packed from a copy: npm may rebuild dist/ and the addon, which other tests are running.
   const copy = join(folder, "copy");
-  const left = new Set(["node_modules", "dist", ".git"].map((name) => join(root, name)));
+  const left = new Set(["node_modules", "docs/site", ".git"].map((name) => join(root, name)));
   cpSync(root, copy, { recursive: true, filter: (source) => !left.has(source) });
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
   const packed = await run(npm.program, ["pack", copy, "--pack-destination", folder, ...npm.flags], { within })
