@@ -8,6 +8,7 @@ import { createConfig } from "../../src/config/mod.ts";
 import { dataFolderFor } from "./data-folder.ts";
 import { type Family, parsePrometheus, series } from "./prometheus-text.ts";
 import type { RawClient, Target } from "./raw-client.ts";
+import { assertShardCount, shardsUnderTest } from "./shards-under-test.ts";
 import type { ConfigOverrides } from "./start-akasa.ts";
 
 /** A broker with its HTTP listener; both are stopped at the end of the test. */
@@ -38,10 +39,13 @@ export async function startTestAdmin(
 ): Promise<TestAdmin> {
   const listeners = { mqtt: { addr: "127.0.0.1:0" }, http: { addr: "127.0.0.1:0", ...overrides.listeners?.http } };
   const folder = dataFolderFor(overrides);
-  const config = createConfig({ sys_interval_seconds: 0, ...folder.settings, ...overrides, listeners });
+  // Shard threads cannot share a manual clock.
+  const shards = manualClock ? 1 : shardsUnderTest();
+  const config = createConfig({ sys_interval_seconds: 0, shards, ...folder.settings, ...overrides, listeners });
   const manual = manualClock ? new ManualClock() : null;
   const clock: Clock = manual ?? systemClock;
   const broker = await startBroker(config, { clock });
+  if (shards > 1 && config.shards === shards) await assertShardCount(broker, shards);
   const listener = config.listeners.http ?? assert.fail("no HTTP listener");
   const loaded = { config, warnings: [], lineOf: () => undefined };
   const control = new ConfigReload({

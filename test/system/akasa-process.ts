@@ -37,12 +37,11 @@ function transportLine(yaml: string): string {
   return transport === undefined || /^transport:/m.test(yaml) ? "" : `transport: ${transport}\n`;
 }
 
-/** The shards that TEST_SHARDS asks for, where the test keeps everything in memory as the others do. */
+/** The shard count that TEST_SHARDS names, unless the test chose one. */
 function shardsLine(yaml: string, wrapper: readonly string[]): string {
   const shards = shardsUnderTest();
-  const own = /^(shards|durability):/m.test(yaml) || wrapper.some((word) => word.startsWith("AKASA_DURABILITY="));
-  const memory = process.env["AKASA_DURABILITY"] === "memory" && !own;
-  return shards === 1 || !memory ? "" : `shards: ${shards}\n`;
+  const isChosen = /^shards:/m.test(yaml) || wrapper.some((word) => word.startsWith("AKASA_SHARDS="));
+  return shards === 1 || isChosen ? "" : `shards: ${shards}\n`;
 }
 
 /** Starts `akasa start --config FILE`; `yaml` is the file without the listener, which is a free loopback port. */
@@ -59,6 +58,12 @@ export async function startAkasaProcess(yaml = "", wrapper: readonly string[] = 
   const listening = await child.line(/^(?=.*listening)(?=.*mqtt).*127\.0\.0\.1:\d+/);
   const port = Number(/127\.0\.0\.1:(\d+)/.exec(listening)?.[1]);
   assert.ok(port > 0, listening);
+  if (shardsLine(yaml, wrapper) !== "") {
+    assert.match(
+      await child.line(/shards started|falling back to one shard/),
+      new RegExp(`shards(?:=|":)${shardsUnderTest()}\\b`),
+    );
+  }
   const stop = async (): Promise<Finished> => {
     await child.stop();
     return child.finished;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
 import { akasa, type AkasaProcess, startAkasaProcess } from "./akasa-process.ts";
 import { persistent } from "./persistent.ts";
 import { scenario } from "./scenario.ts";
@@ -26,6 +26,22 @@ async function publishDelayed(publisher: RawClient): Promise<void> {
   }
 }
 
+/** Checks that the folder has every message, and copies it with `akasa export` and `akasa import`. */
+async function copyByExport(data: string, copy: string): Promise<void> {
+  const told = JSON.parse((await akasa("inspect", data, "--json").finished).output) as {
+    delayedMessages: number;
+    sessions: { queuedMessages: number }[];
+  };
+  const queued = told.sessions.reduce((sum, session) => sum + session.queuedMessages, 0);
+  assert.equal(told.delayedMessages + queued, count);
+  assert.ok(told.delayedMessages > 0, "all of them were due before the kill");
+  const exported = await akasa("export", data).finished;
+  const importing = akasa("import", copy);
+  importing.endInput(exported.output);
+  const imported = await importing.finished;
+  assert.match(imported.output, new RegExp(`, ${told.delayedMessages} delayed$`, "m"));
+}
+
 scenario(
   "delayed messages that were acknowledged survive kill -9, once each, also by way of an export",
   async () => {
@@ -40,20 +56,11 @@ scenario(
       first.broker.signal("SIGKILL");
       await first.broker.stop();
 
-      const told = JSON.parse((await akasa("inspect", data, "--json").finished).output) as {
-        delayedMessages: number;
-        sessions: { queuedMessages: number }[];
-      };
-      const queued = told.sessions.reduce((sum, session) => sum + session.queuedMessages, 0);
-      assert.equal(told.delayedMessages + queued, count);
-      assert.ok(told.delayedMessages > 0, "all of them were due before the kill");
-      const exported = await akasa("export", data).finished;
-      const importing = akasa("import", copy);
-      importing.endInput(exported.output);
-      const imported = await importing.finished;
-      assert.match(imported.output, new RegExp(`, ${told.delayedMessages} delayed$`, "m"));
+      // A kill can leave messages in transit between shards. `akasa export` refuses such a folder until its next start.
+      const isExported = shardsUnderTest() === 1;
+      if (isExported) await copyByExport(data, copy);
 
-      for (const path of [data, copy]) {
+      for (const path of isExported ? [data, copy] : [data]) {
         const again = await startOn(path);
         const back = await again.connect("away");
         const payloads: string[] = [];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { type AcknowledgementPacket, RawClient, settle } from "../kit/mod.ts";
+import { type AcknowledgementPacket, RawClient, settle, shardsUnderTest } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
 import { akasa } from "./akasa-process.ts";
 import { persistent } from "./persistent.ts";
@@ -24,18 +24,22 @@ scenario(
     const publisher = await RawClient.connected(running, 5);
     const payload = randomBytes(50_000);
     let taken = 0;
-    /** Publishes and answers the reason code; 0x97 comes at once while the disk is full. */
+    /** Publishes and returns the reason code. The publication that meets the full disk may wait until there is room. */
     const publish = async (): Promise<number> => {
       const packetId = publisher.publish("full", payload, { qos: 1 });
-      // The publication that meets the full disk waits until there is room: others must not.
-      return Promise.race([publisher.take("puback", { packetId }).then(codeOf), refused(running)]);
+      const done = new AbortController();
+      const acknowledged = publisher.take("puback", { packetId }).then(codeOf);
+      return Promise.race([acknowledged, refused(running, done.signal)]).finally(() => done.abort());
     };
-    for (let code = 0; code === 0 && taken < 1000; taken++) code = await publish();
-    assert.ok((await running.broker.read()).gauges.storeRefuses, "the disk was never full");
-
     const other = await RawClient.connected(running, 5);
-    const told = other.publish("full", "no room", { qos: 1 });
-    assert.equal((await other.take("puback", { packetId: told })).reasonCode, 0x97);
+    // With several shards, a checkpoint frees the copies of forwarded messages, so the disk can fill up several times.
+    const fillsMax = shardsUnderTest() === 1 ? 1 : 10;
+    for (let fills = 1; ; fills++) {
+      for (let code = 0; code === 0 && taken < 1000; taken++) code = await publish();
+      const { reasonCode } = await other.publishAcked("full", "no room", { qos: 1 });
+      if (reasonCode === 0x97) break;
+      assert.ok(fills < fillsMax, "the full disk accepts messages");
+    }
     await settle(running);
 
     // More than are in memory.
@@ -48,8 +52,11 @@ scenario(
     const again = await RawClient.connected(running, 5);
     await works(running);
     assert.equal((await again.publishAcked("full", "room again", { qos: 1 })).reasonCode, 0);
-    const lines = (await running.logged()).filter(({ level }) => level === "error").map(({ message }) => message);
-    assert.equal(lines.filter((line) => line.includes("store disk is full")).length, 1, lines.join("\n"));
+    const lines = (await running.logged()).map(({ level, message }) => `${level} ${message}`);
+    const count = (text: string): number => lines.filter((line) => line.startsWith(text)).length;
+    const reports = count("error store disk is full");
+    assert.ok(reports >= 1 && reports <= fillsMax, lines.join("\n"));
+    assert.equal(count("info store recovered"), reports);
   },
   { within: 100_000 },
 );
@@ -138,9 +145,10 @@ function codeOf({ reasonCode }: AcknowledgementPacket): number {
   return reasonCode;
 }
 
-/** Resolves with 0x97 once the store refuses. */
-async function refused(running: Running): Promise<number> {
-  while (!(await running.broker.read()).gauges.storeRefuses) await new Promise((resolve) => setImmediate(resolve));
+/** Resolves with 0x97 once the store refuses, or when the signal aborts. */
+async function refused(running: Running, signal?: AbortSignal): Promise<number> {
+  while (!(await running.broker.read()).gauges.storeRefuses && signal?.aborted !== true)
+    await new Promise((resolve) => setImmediate(resolve));
   return 0x97;
 }
 

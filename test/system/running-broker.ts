@@ -3,6 +3,7 @@ import type { LogFields, Logger } from "../../src/base/mod.ts";
 import { type Config, createConfig } from "../../src/config/mod.ts";
 import { dataFolderFor } from "../kit/data-folder.ts";
 import { type ConfigOverrides, type RawClient, type Target, shardsUnderTest, transportUnderTest } from "../kit/mod.ts";
+import { assertShardCount } from "../kit/shards-under-test.ts";
 
 /** One line that the broker logged. */
 export interface LogLine {
@@ -36,9 +37,10 @@ export async function startRunningBroker(overrides: ConfigOverrides = {}): Promi
   const folder = dataFolderFor(overrides);
   // Tests count what clients publish, not what the broker tells of itself.
   const settings = { sys_interval_seconds: 0, ...transportUnderTest(), ...folder.settings, ...overrides };
-  const shards = settings.durability === "memory" ? shardsUnderTest() : 1;
+  const shards = shardsUnderTest();
   const config = createConfig({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, shards, ...settings });
   const broker = await startBroker(config, { logger });
+  if (shards > 1 && config.shards === shards) await assertShardCount(broker, shards);
   const clients = new Set<RawClient>();
   return {
     host: "127.0.0.1",
