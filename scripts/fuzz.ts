@@ -5,18 +5,35 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { parseArgs } from "node:util";
 import { Worker } from "node:worker_threads";
+import type { FuzzBudget } from "../test/kit/fuzz-run.ts";
 import type { FuzzOrder } from "./fuzz-worker.ts";
 
-const usage = `npm run fuzz -- [--seconds N] [--seed S] [target...]
+const usage = `npm run fuzz -- [--seconds N | --fixed] [--seed S] [--threads N] [target...]
 
 Runs the fuzz targets, one per core, for N seconds each (default 10) with seed S (default: a new seed per target).
 Select targets by name or substring. By default, all targets run.
+  --fixed       tries a fixed number of inputs per target, so that a seed gives the same result on every machine
+  --threads N   runs N targets at a time
 `;
 
 const root = join(import.meta.dirname, "..");
 
 /** Grace period in seconds after a target's time budget. In CI, the target competes with other tests for CPU. */
 const graceSeconds = 240;
+
+/** The number of inputs with `--fixed`. Targets with expensive inputs get fewer, so that each takes a few seconds. */
+const defaultRuns = 20_000;
+const runsByTarget: Readonly<Record<string, number>> = {
+  "access/patterns": 5000,
+  "codec/any-split": 1000,
+  "listener/websocket-split": 1000,
+  "router/route-history": 2500,
+  "rules/any-module": 1000,
+  "session/outbox-history": 1500,
+  "shard/session-history": 600,
+  "store/event-round-trip": 2000,
+  "store/queue-history": 1500,
+};
 
 /** Maps target names such as `codec/any-bytes` to paths. The other files in a fuzz folder generate inputs. */
 function findTargets(): Map<string, string> {
@@ -29,17 +46,15 @@ function findTargets(): Map<string, string> {
 }
 
 /** Runs a target in a worker thread, so that it can be terminated if it hangs. Resolves with the number of inputs. */
-async function runTarget(file: string, seconds: number, seed: number): Promise<number> {
-  const order: FuzzOrder = {
-    url: pathToFileURL(join(root, file)).href,
-    budget: { seed, milliseconds: seconds * 1000 },
-  };
+async function runTarget(file: string, budget: FuzzBudget): Promise<number> {
+  const order: FuzzOrder = { url: pathToFileURL(join(root, file)).href, budget };
+  const seconds = "runs" in budget ? 0 : budget.milliseconds / 1000;
   const worker = new Worker(new URL("fuzz-worker.ts", import.meta.url), { workerData: order });
   const { promise, resolve, reject } = Promise.withResolvers<number>();
   worker.once("message", resolve);
   worker.once("error", reject);
   worker.once("exit", () => reject(new Error("the target ended without an answer")));
-  const late = new Error(`seed ${seed}: one input hangs; ended after ${seconds + graceSeconds} s`);
+  const late = new Error(`seed ${budget.seed}: one input hangs; ended after ${seconds + graceSeconds} s`);
   const deadline = setTimeout(() => reject(late), (seconds + graceSeconds) * 1000);
   try {
     return await promise;
@@ -55,6 +70,8 @@ async function main(): Promise<boolean> {
     options: {
       seconds: { type: "string", default: "10" },
       seed: { type: "string" },
+      fixed: { type: "boolean", default: false },
+      threads: { type: "string", default: `${availableParallelism()}` },
       help: { type: "boolean", default: false },
     },
   });
@@ -66,6 +83,8 @@ async function main(): Promise<boolean> {
   const given = values.seed === undefined ? undefined : Number(values.seed);
   if (!(seconds > 0)) throw new Error(`--seconds takes a positive number\n\n${usage}`);
   if (given !== undefined && !Number.isInteger(given)) throw new Error(`--seed takes a whole number\n\n${usage}`);
+  const threads = Number(values.threads);
+  if (!Number.isInteger(threads) || threads < 1) throw new Error(`--threads takes a positive integer\n\n${usage}`);
   const targets = findTargets();
   const chosen = [...targets].filter(
     ([name]) => positionals.length === 0 || positionals.some((part) => name.includes(part)),
@@ -74,19 +93,23 @@ async function main(): Promise<boolean> {
   let failed = 0;
   const one = async (name: string, file: string): Promise<void> => {
     const seed = given ?? randomInt(0x7fff_ffff);
+    const budget = values.fixed
+      ? { seed, runs: runsByTarget[name] ?? defaultRuns }
+      : { seed, milliseconds: seconds * 1000 };
+    const options = `${values.fixed ? "--fixed" : `--seconds ${seconds}`} --seed ${seed}`;
     // Print this before the run, so that it is visible even if the target hangs.
-    process.stdout.write(`${name}: ${seconds} s with --seed ${seed}\n`);
+    process.stdout.write(`${name}: ${options}\n`);
     try {
-      process.stdout.write(`✔ ${name}: ${await runTarget(file, seconds, seed)} inputs\n`);
+      process.stdout.write(`✔ ${name}: ${await runTarget(file, budget)} inputs\n`);
     } catch (error) {
       failed++;
       process.stdout.write(`✖ ${name}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}\n`);
-      process.stdout.write(`  again: npm run fuzz -- --seconds ${seconds} --seed ${seed} ${name}\n`);
+      process.stdout.write(`  again: npm run fuzz -- ${options} ${name}\n`);
     }
   };
   const waiting = chosen.values();
   await Promise.all(
-    Array.from({ length: availableParallelism() }, async () => {
+    Array.from({ length: threads }, async () => {
       // All workers share one iterator.
       for (const [name, file] of waiting) await one(name, file);
     }),
