@@ -1,9 +1,10 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { run } from "node:test";
 import { reportSkippedRun } from "./expected-skips.ts";
-import { reportTests } from "./test-report.ts";
+import { Report } from "./runner/report.ts";
+import { runJobs } from "./runner/run-jobs.ts";
+import { testJobs } from "./runner/test-jobs.ts";
 
 // Runs the native transport tests with AddressSanitizer and UndefinedBehaviorSanitizer. Not part of `npm run check`,
 // because it takes a minute.
@@ -40,10 +41,10 @@ async function main(): Promise<boolean> {
     ASAN_OPTIONS: "detect_leaks=0:abort_on_error=1:halt_on_error=1",
     UBSAN_OPTIONS: "halt_on_error=1:print_stacktrace=1",
   });
-  const isClean = await reportTests(
-    run({ cwd: root, files: tests.map((file) => join(root, file)), concurrency: true }),
-    root,
-  );
+  const report = new Report();
+  // One file at a time, because CI counts this script as one job.
+  for (const job of testJobs("sanitizers", tests)) await runJobs([job], root, report);
+  const isClean = report.finish();
   if (isClean) process.stdout.write("\nthe native transport is clean\n");
   return isClean;
 }

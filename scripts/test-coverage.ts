@@ -3,9 +3,9 @@ import { globSync, statSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join, relative, resolve } from "node:path";
 import { type EventData, run } from "node:test";
+import { dot } from "node:test/reporters";
 import { parseArgs } from "node:util";
 import { isTestGroup, testFilesOf } from "./test-groups.ts";
-import { reportTests } from "./test-report.ts";
 
 const usage = `npm run test:coverage -- SOURCE... [group or test file...]
 
@@ -69,9 +69,12 @@ async function main(): Promise<boolean> {
   events.on("test:coverage", ({ summary }) => {
     for (const file of summary.files) covered.set(relative(root, file.path), file);
   });
-  const passed = await reportTests(events, root);
+  const outcome = { passed: false };
+  // The last summary covers the whole run.
+  events.on("test:summary", ({ success }) => (outcome.passed = success));
+  for await (const text of events.compose(dot)) process.stdout.write(String(text));
   for (const file of sources) process.stdout.write(describeFile(file, covered.get(file)));
-  return passed && covered.size > 0;
+  return outcome.passed && covered.size > 0;
 }
 
 if (!(await main())) process.exitCode = 1;

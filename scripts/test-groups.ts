@@ -1,5 +1,5 @@
 import { globSync } from "node:fs";
-import { join } from "node:path";
+import { join, matchesGlob } from "node:path";
 
 const root = join(import.meta.dirname, "..");
 
@@ -82,11 +82,18 @@ export function isTestGroup(name: string): name is TestGroup {
   return Object.hasOwn(testGroups, name);
 }
 
+/** The group of a test file, whose path is relative to the repository root. */
+export function groupOf(file: string): TestGroup | undefined {
+  return Object.keys(testGroups)
+    .filter(isTestGroup)
+    .findLast((group) => testGroups[group].some((pattern) => matchesGlob(file, pattern)));
+}
+
 /** The test files of a group, relative to the repository root, sorted. */
 export function testFilesOf(group: TestGroup): string[] {
   const laterGroups = Object.values(testGroups).slice(Object.keys(testGroups).indexOf(group) + 1);
   const taken = new Set(globSync(laterGroups.flat(), { cwd: root }));
-  return globSync(testGroups[group], { cwd: root })
-    .filter((file) => !taken.has(file))
-    .toSorted();
+  const files = globSync(testGroups[group], { cwd: root }).filter((file) => !taken.has(file));
+  if (files.length === 0) throw new Error(`the group ${group} has no tests`);
+  return files.toSorted();
 }
