@@ -216,6 +216,7 @@ describe("code", () => {
         "test/conformance/v3.1.1/cut-off.ts": "a deadline after which a socket that was not closed has failed the test",
         "test/kit/cluster-machines.ts": "pauses between attempts to connect",
         "test/kit/inbox.ts": "the deadline of every wait for a packet",
+        "test/kit/poll-interval.ts": "pauses between checks of a condition",
         "test/kit/real-clients.ts": "the deadline of a program",
         "test/soak/wait.ts": "idle periods are part of the soak test",
         "test/system/bridge-site.ts": "pauses between checks of a condition",

@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { dropReasonNames, Limit } from "../../src/session/mod.ts";
 import { heldBytes, packets, RawClient, run } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
@@ -33,7 +34,7 @@ async function until({ broker }: RunningBroker, done: (statistics: Statistics) =
   for (;;) {
     const { statistics } = await broker.read();
     if (done(statistics)) return statistics;
-    await new Promise((resolve) => setImmediate(resolve));
+    await pollInterval();
   }
 }
 

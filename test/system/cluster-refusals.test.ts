@@ -6,6 +6,7 @@ import { createBroker } from "../../src/broker/mod.ts";
 import { localNodeInfo, EtcdClient, Membership } from "../../src/cluster/mod.ts";
 import { DiskStore } from "../../src/store/mod.ts";
 import { type RealClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { type ClusterSite, oneMachine, startEtcd } from "./cluster-processes.ts";
 
 /** An etcd of its own; null: there is none here. */
@@ -71,7 +72,7 @@ test("a duplicate of a running node is refused, and a duplicate of a dead node t
     const about = { ...localNodeInfo(systemClock), machine };
     return new Membership({ ...common, about, lease: new Lease(systemClock) });
   }) as [Membership, Membership];
-  while ((await one.enter().catch(() => null)) === null);
+  while ((await one.enter().catch(() => null)) === null) await pollInterval();
   assert.equal(await other.enter(), null);
   assert.equal(await other.isContested(), true);
   // Its process ends, and its lease does not yet.

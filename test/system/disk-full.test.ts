@@ -4,6 +4,7 @@ import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type AcknowledgementPacket, RawClient, settle, shardsUnderTest } from "../kit/mod.ts";
 import { SmallDisk } from "../kit/small-disk.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { akasa } from "./akasa-process.ts";
 import { persistent } from "./persistent.ts";
 import { startRunningBroker } from "./running-broker.ts";
@@ -74,7 +75,7 @@ scenario(
       for (let number = 0; number < 20; number++) {
         await client.publishAcked(`t/${number}`, payload, { qos: 1, retain: true });
       }
-      while (!existsSync(join(data_dir, "RESERVE"))) await new Promise((resolve) => setImmediate(resolve));
+      while (!existsSync(join(data_dir, "RESERVE"))) await pollInterval();
     }
     disk.fill();
     await using running = await startRunningBroker(settings);
@@ -147,11 +148,10 @@ function codeOf({ reasonCode }: AcknowledgementPacket): number {
 
 /** Resolves with 0x97 once the store refuses, or when the signal aborts. */
 async function refused(running: Running, signal?: AbortSignal): Promise<number> {
-  while (!(await running.broker.read()).gauges.storeRefuses && signal?.aborted !== true)
-    await new Promise((resolve) => setImmediate(resolve));
+  while (!(await running.broker.read()).gauges.storeRefuses && signal?.aborted !== true) await pollInterval();
   return 0x97;
 }
 
 async function works(running: Running): Promise<void> {
-  while ((await running.broker.read()).gauges.storeRefuses) await new Promise((resolve) => setImmediate(resolve));
+  while ((await running.broker.read()).gauges.storeRefuses) await pollInterval();
 }

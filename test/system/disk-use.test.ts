@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { RawClient, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { persistent } from "./persistent.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
@@ -32,7 +33,7 @@ async function withFolder(body: (broker: RunningBroker, folder: string) => Promi
 
 /** Resolves when the folder takes less; the test's own deadline says when that took too long. */
 async function smallerThan(folder: string, bytes: number): Promise<void> {
-  while (sizeOf(folder) >= bytes) await new Promise((resolve) => setImmediate(resolve));
+  while (sizeOf(folder) >= bytes) await pollInterval();
 }
 
 async function away(broker: RunningBroker, clientId: string): Promise<void> {

@@ -3,6 +3,7 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
 import { startMosquitto, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 
@@ -25,7 +26,7 @@ describe("flows between two brokers", () => {
     await there.client.subscribeAsync("#", { qos: 1 });
     await own.client.subscribeAsync("#", { qos: 1 });
     while (!(await here.logged()).some(({ message }) => message === "flow source connected")) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
     }
     const properties = { contentType: "text/plain", userProperties: { unit: "C" } };
     await own.client.publishAsync("line/1/a", "from here", { qos: 1, properties });
@@ -71,7 +72,7 @@ describe("flows between two brokers", () => {
       writeFileSync(join(folder, "in.yaml"), JSON.stringify({ source: { connection: "other", topics }, to: {} }));
       const running = await startRunningBroker({ flows_dir: folder });
       while (!(await running.logged()).some(({ message }) => message === "flow source connected")) {
-        await new Promise((resolve) => setImmediate(resolve));
+        await pollInterval();
       }
       return running;
     };
@@ -108,12 +109,12 @@ describe("flows between two brokers", () => {
     await using reader = await MqttJs.connected(here, 5);
     await reader.client.subscribeAsync("line/#", { qos: 1 });
     while (!(await here.logged()).some(({ message }) => message === "flow source connected")) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
     }
     assert.equal(await here.broker.call("steerFlow", { flow: "in", action: "pause" }), true);
     const session = { clientId: "akasa-in" };
     while ((await there.broker.call("client", session))?.connection !== null) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
     }
     await there.broker.publish({ topic: "line/1", payload: "1", qos: 1 });
     const [{ state, written } = assert.fail("there is no flow")] = await here.broker.call("flows", null);
@@ -136,9 +137,9 @@ describe("flows between two brokers", () => {
     await reader.client.subscribeAsync("line/#", { qos: 1 });
     const payloads = ["0", "1", "2", "3", "4"];
     for (const payload of payloads.slice(0, 2)) await here.broker.publish({ topic: "line/1", payload, qos: 1 });
-    while ((await there.broker.call("flows", null))[0]?.queuedMessages !== 2);
+    while ((await there.broker.call("flows", null))[0]?.queuedMessages !== 2) await pollInterval();
     for (const payload of payloads.slice(2)) await here.broker.publish({ topic: "line/1", payload, qos: 1 });
-    while ((await here.broker.call("flows", null))[0]?.state !== "retrying");
+    while ((await here.broker.call("flows", null))[0]?.state !== "retrying") await pollInterval();
     await there.broker.call("steerFlow", { flow: "slow", action: "resume" });
     const received: string[] = [];
     // What was on its way behind a refused message may be there already, and comes again behind it.

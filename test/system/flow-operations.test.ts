@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { type ConfigOverrides, RawClient, temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 
 /** A web server that refuses payloads with one word in them. */
@@ -86,7 +87,7 @@ describe("a running flow", () => {
     const words = { flow: "orders", count: 10 };
     let letters = await broker.call("deadLetters", words);
     while (letters?.length === 0) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
       letters = await broker.call("deadLetters", words);
     }
     assert.equal(letters?.length, 1);
@@ -123,7 +124,7 @@ describe("a running flow", () => {
     let published = 0;
     while ((await runs()) < 2) {
       await publish(running, String(published++));
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
     }
     await publish(running, String(published++));
     assert.deepEqual(
@@ -142,7 +143,7 @@ describe("a running flow", () => {
     await server.has(1);
     writeFlow(folder, { batch: { messages: 10 } });
     while ((await running.broker.call("flows", null)).length > 0 && server.received.length === 1) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
     }
     server.answering = null;
     answering.resolve();
@@ -173,7 +174,7 @@ describe("a running flow", () => {
     await using _ = running;
     writeFileSync(join(folder, "orders.yaml"), JSON.stringify({ source: { http: true }, to: {} }));
     while ((await running.logged()).filter(({ message }) => message === "flow started").length < 2) {
-      await new Promise((resolve) => setImmediate(resolve));
+      await pollInterval();
     }
     assert.equal((await running.broker.publish({ topic: "orders", qos: 1 })).outcome, "unmatched");
   });

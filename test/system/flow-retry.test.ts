@@ -6,8 +6,8 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { describe, it } from "node:test";
-import { nextTurn } from "../../src/base/mod.ts";
 import { temporaryFolder } from "../kit/mod.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { MqttJs } from "./mqttjs-client.ts";
 import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 
@@ -90,7 +90,7 @@ class Setup implements AsyncDisposable {
   }
 
   async drained(): Promise<void> {
-    while ((await this.running.broker.call("flows", null))[0]?.queuedMessages !== 0) await nextTurn();
+    while ((await this.running.broker.call("flows", null))[0]?.queuedMessages !== 0) await pollInterval();
   }
 
   async letters(): Promise<string[]> {
@@ -171,10 +171,10 @@ it("a stateful module loses no message when its flow changes while the target is
   await using setup = await Setup.start(steps);
   setup.mode = "unavailable";
   await setup.publish("open");
-  while ((await setup.running.broker.call("flows", null))[0]?.state !== "retrying") await nextTurn();
+  while ((await setup.running.broker.call("flows", null))[0]?.state !== "retrying") await pollInterval();
   setup.writeFlow(steps, { timeout_seconds: 10 });
   while ((await setup.running.logged()).filter(({ message }) => message === "flow started").length < 2)
-    await nextTurn();
+    await pollInterval();
   setup.mode = "accepting";
   await setup.drained();
   assert.deepEqual(setup.texts, ["open"]);

@@ -6,7 +6,6 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { setImmediate as turn } from "node:timers/promises";
 import { hashPassword, insertUser } from "../../src/auth/mod.ts";
 import { type BrokerStats, startBroker } from "../../src/broker/mod.ts";
 import { type Config, createConfig } from "../../src/config/mod.ts";
@@ -22,6 +21,7 @@ import {
   temporaryFolder,
 } from "../kit/mod.ts";
 import { loginOf, tenantFiles } from "../kit/tenants-under-test.ts";
+import { pollInterval } from "../kit/poll-interval.ts";
 import { persistent } from "./persistent.ts";
 import { scenario } from "./scenario.ts";
 
@@ -137,7 +137,7 @@ function listener(limits: object): ConfigOverrides {
 }
 
 async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  for (const deadline = performance.now() + 20_000; !(await holds()); await turn()) {
+  for (const deadline = performance.now() + 20_000; !(await holds()); await pollInterval()) {
     assert.ok(performance.now() < deadline, `timeout: ${what}`);
   }
 }
