@@ -40,6 +40,7 @@ export class ClientConsumers implements Consumers {
   readonly #sent = new Map<number, Sent>();
   /** The consumers that had no room, because it was reserved for a worker. */
   readonly #yielded = new Set<Consumer>();
+  #hasSettledJob = false;
 
   constructor(connection: Connection, session: Session) {
     this.connection = connection;
@@ -85,6 +86,7 @@ export class ClientConsumers implements Consumers {
     const sent = this.#sent.get(packetId);
     if (sent === undefined) return;
     this.#sent.delete(packetId);
+    this.#hasSettledJob ||= sent.consumer.worker !== null;
     sent.consumer.reader?.acknowledge(sent.offset);
     // The jobs of the connection's other subscriptions have waited in the same buffer.
     const sentAt = this.all.size > 1 ? sent.consumer.worker?.held.get(sent.offset)?.sentAt : undefined;
@@ -111,7 +113,13 @@ export class ClientConsumers implements Consumers {
     this.wakeYielded();
   }
 
-  leave({ reasonCode }: ConnectionEnd): void {
+  leave({ reasonCode, byClient = false }: ConnectionEnd): void {
+    const isOrderly = byClient && !isFailure(reasonCode ?? ReasonCode.success);
+    // A worker that leaves in good order has not begun its prefetched jobs. If it has finished no job at all, its first
+    // job may be why it leaves, and must not be retried forever.
+    const blamed =
+      isOrderly && !this.#hasSettledJob ? [...this.#sent.values()].find((sent) => sent.claim > 0) : undefined;
+    blamed?.consumer.worker?.settle(blamed, "disconnected");
     const workers = new Set([...this.all.values(), ...Array.from(this.#sent.values(), ({ consumer }) => consumer)]);
     // These messages are not resent with the session. A stream continues at its cursor, and a queue redelivers.
     for (const packetId of this.#sent.keys()) this.session.abandon(packetId);
@@ -120,7 +128,7 @@ export class ClientConsumers implements Consumers {
     for (const { reader, worker } of workers) {
       reader?.store("prompt");
       reader?.close();
-      worker?.close(blamelessCodes.has(reasonCode) ? null : "disconnected");
+      worker?.close(isOrderly || blamelessCodes.has(reasonCode) ? null : "disconnected");
     }
   }
 }

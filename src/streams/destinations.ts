@@ -1,4 +1,5 @@
-import type { Destination, DestinationStatus, GroupIdentity, StreamChanges } from "../store/mod.ts";
+import { assert } from "../base/mod.ts";
+import type { Destination, DestinationStatus, GroupIdentity, QueueDefinition, StreamChanges } from "../store/mod.ts";
 import type { StreamAccess } from "./stream-access.ts";
 
 /** A destination as this shard knows it. */
@@ -10,6 +11,12 @@ export interface KnownDestination {
 /** The window of a consumer group, which is stored as a queue. */
 export interface KnownGroup extends KnownDestination {
   readonly identity: GroupIdentity;
+}
+
+/** Returns the settings of a queue, or of the window of a consumer group. */
+export function queueSettingsOf({ destination: { definition } }: KnownDestination): QueueDefinition {
+  assert(definition.kind === "queue", "the destination is a queue");
+  return definition;
 }
 
 /** Notifications from {@link Destinations}. */

@@ -27,6 +27,8 @@ class Site implements AsyncDisposable {
   readonly jobs: Job[] = [];
   /** Reads, the messages that they return, and calls of outputs. */
   operations = 0;
+  /** Called between a search and its claim. */
+  onSearched = (): void => {};
   access!: StreamAccess;
   known!: KnownDestination;
   pump!: QueuePump;
@@ -66,6 +68,7 @@ class Site implements AsyncDisposable {
       if (request.kind === "watch") return journal.readStreams(request);
       const response = await this.#track(journal.readStreams(request));
       this.operations += 1 + (response instanceof Object && "isLast" in response ? response.messages.length : 0);
+      if (request.kind === "available") this.onSearched();
       return response;
     };
     const access = Object.assign(new StreamAccess(journal, loop as unknown as Loop, silentLogger), { read });
@@ -80,7 +83,8 @@ class Site implements AsyncDisposable {
     await destinations.refresh("own");
     const [group] = destinations.groupsOf(id);
     const hasMembers = (): boolean => this.pump.workers.size > 0;
-    const window = group && new GroupWindow(group, { access, destinations, logger: silentLogger, hasMembers });
+    const members = { hasMembers, hasIdleMember: (): boolean => this.pump.hasIdleWorker };
+    const window = group && new GroupWindow(group, { access, destinations, logger: silentLogger, ...members });
     this.known = group ?? destinations.all.get(id) ?? assert.fail("not defined");
     const atTurnEnd = (step: () => boolean): void => void this.#track(nextTurn().then(() => step() || atTurnEnd(step)));
     this.pump = new QueuePump(this.known, {
@@ -505,3 +509,112 @@ for (const [seed, order_by] of ["topic", "levels:0"].entries()) {
     assert.deepEqual([model.filter(({ isOpen }) => isOpen), site.status.messages, site.status.expired], [[], 0, 0]);
   });
 }
+
+it("only the claim that holds a job can release it", async () => {
+  await using site = await Site.queue({ retry_delay_seconds: 0 });
+  site.publish("a");
+  site.worker(2);
+  const [{ claim } = assert.fail("no job")] = await site.take();
+  site.pump.claims.release({ offset: 0, claim: claim + 100, failure: "timeout", worker: "earlier" });
+  assert.deepEqual([named(await site.take()), site.status.returns], [[], 0]);
+});
+
+it("a consumer group ignores a fill that another shard has made first", async () => {
+  await using site = await Site.group();
+  site.publish("a");
+  site.worker(2);
+  for (const job of await site.take()) job.worker.settle(job, null);
+  site.access.record({ kind: "fill", id: 2, from: 0, to: 1, references: [], lost: 1 });
+  await site.pass();
+  assert.equal(site.status.expired, 0);
+  site.access.record({ kind: "fill", id: 2, from: 0, to: 1, references: [[0, topicName("a")]], lost: 0 });
+  site.publish("b");
+  assert.deepEqual([named(await site.take()), site.status.messages], [["1#1"], 1]);
+});
+
+it("a dead letter that is retried between a search and its claim still goes first in its key", async () => {
+  await using site = await Site.queue({ order_by: "topic", max_attempts: 1 });
+  site.publish("a");
+  site.worker(2);
+  for (const job of await site.take()) job.worker.settle(job, "rejected");
+  await site.pass();
+  site.onSearched = () => {
+    site.onSearched = () => {};
+    site.access.record({ kind: "retry", id, offsets: [0] });
+  };
+  site.publish("a");
+  const jobs = await site.take();
+  assert.deepEqual(named(jobs), ["0#1"]);
+  for (const job of jobs) job.worker.settle(job, null);
+  assert.deepEqual(named(await site.take()), ["1#1"]);
+});
+
+it("a group serves other keys while a failing key has a long backlog, and while that key catches up", async () => {
+  await using site = await Site.group();
+  site.publish("bad", 12_000);
+  site.publish("other");
+  site.worker(10);
+  for (const job of await site.take()) job.worker.settle(job, "rejected");
+  assert.deepEqual(named(await site.take()), ["12000#1"]);
+  for (const job of await site.take(2000)) job.worker.settle(job, null);
+  await site.restart();
+  site.publish("later");
+  site.worker(10);
+  assert.deepEqual(named(await site.take()), ["1#1", "12000#1", "12001#1"]);
+});
+
+for (const kind of ["queue", "group"] as const) {
+  for (const prefetched of [1, 100]) {
+    it(`a ${kind} finishes the other jobs if two crash a worker that prefetches ${prefetched}`, async () => {
+      await using site = await Site[kind]();
+      for (let key = 0; key < 12; key++) site.publish(`k/${key}`);
+      for (let starts = 0; starts < 6; starts++) {
+        const worker = site.worker(prefetched);
+        for (let steps = 0; steps < 40; steps++) {
+          await site.pass(100);
+          const job = site.jobs.shift();
+          if (job?.offset === 0 || job?.offset === 5) break;
+          if (job !== undefined) worker.settle(job, null);
+        }
+        worker.close("disconnected");
+        await site.take(600_000);
+      }
+      assert.equal(site.status.acknowledged, 10);
+    });
+  }
+
+  it(`a ${kind} gives a silent worker only an occasional job, until it responds`, async () => {
+    await using site = await Site[kind]({ ack_timeout_seconds: 100 });
+    const hung = site.worker(100);
+    site.publish("first");
+    await site.take();
+    await site.pass(100_000);
+    site.worker(100);
+    const shareAfter = async (milliseconds: number): Promise<number> => {
+      await site.pass(milliseconds);
+      for (let key = 0; key < 10; key++) site.publish(`${milliseconds}/${key}`);
+      const jobs = await site.take();
+      for (const job of jobs) if (job.worker !== hung) job.worker.settle(job, null);
+      return jobs.filter(({ worker }) => worker === hung).length;
+    };
+    assert.deepEqual([await shareAfter(2000), await shareAfter(500_000), await shareAfter(1)], [0, 1, 0]);
+    hung.extend();
+    assert.ok((await shareAfter(0)) >= 4);
+  });
+}
+
+it("with three attempts, an outage makes no dead letters, but bad jobs among good jobs do", async () => {
+  await using site = await Site.queue({ max_attempts: 3 });
+  site.worker(100);
+  site.publish("a", 20);
+  for (let seconds = 0; seconds < 90; seconds += 3) {
+    for (const job of await site.take(3000)) job.worker.settle(job, seconds < 60 ? "rejected" : null);
+  }
+  assert.deepEqual([site.status.acknowledged, site.status.deadLetters], [20, 0]);
+  site.publish("bad", 2);
+  for (let seconds = 0; seconds < 12; seconds++) {
+    site.publish("good");
+    for (const job of await site.take(1000)) job.worker.settle(job, job.offset < 22 ? "rejected" : null);
+  }
+  assert.equal(site.status.deadLetters, 2);
+});

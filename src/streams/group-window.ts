@@ -4,8 +4,19 @@ import type { Destinations, KnownGroup } from "./destinations.ts";
 import type { StreamAccess } from "./stream-access.ts";
 import { SharedPage } from "./stream-pages.ts";
 
+interface WindowLimits {
+  readonly messages: number;
+  readonly bytes: number;
+}
+
 /** The unfinished messages that a group tracks, and the size of their references. Later messages wait in the stream. */
 export const windowLimits = { messages: 10_000, bytes: 2_000_000 } as const;
+
+/** The limits while members are idle, because the window is full of messages that wait for their keys. */
+const extendedLimits = { messages: 1_040_000, bytes: 200_000_000 } as const;
+
+/** A full window that has not moved for this many ticks is extended, even if no message has failed yet. */
+const stuckTicks = 3;
 
 /** A window is filled when it has this much room, or else with the next tick. Each fill reads a page of the stream. */
 const fillMessagesMin = 500;
@@ -23,6 +34,8 @@ export interface WindowDependencies {
   readonly logger: Logger;
   /** Returns true if this shard has members of the group with that identifier. */
   readonly hasMembers: (id: number) => boolean;
+  /** Returns true if such a member has room, and the window has no message for it. */
+  readonly hasIdleMember: (id: number) => boolean;
 }
 
 /**
@@ -48,7 +61,17 @@ export class GroupWindow {
 
   /** Call when the stream, the window or the members have changed. */
   changed(): void {
-    if (this.#isFirstSlot && this.#room >= fillMessagesMin) void this.#fill();
+    if (this.#isFirstSlot && this.#roomWithin(windowLimits) >= fillMessagesMin) void this.#fill(windowLimits);
+  }
+
+  /** Reads past the backlog of blocked keys, so that they do not hold back other keys. Call when members are idle. */
+  extend(): void {
+    const room = this.#roomWithin(windowLimits);
+    if (room >= fillMessagesMin || this.#roomWithin(extendedLimits) <= 0) return;
+    const { id, queue } = this.#group.status;
+    // An extended window stays extended while a key that has recovered works off its backlog.
+    const isBlocked = room < 0 || (queue?.failing ?? 0) > 0 || this.#progress.ticks >= stuckTicks;
+    if (isBlocked && this.#dependencies.hasIdleMember(id)) void this.#fill(extendedLimits);
   }
 
   /** Call once a second. */
@@ -57,8 +80,9 @@ export class GroupWindow {
     const isWaiting = this.#hasUnread && next === this.#progress.next;
     this.#progress = { next, ticks: isWaiting ? this.#progress.ticks + 1 : 0 };
     // The first slot may be on a node that has failed.
-    if (isWaiting && this.#room > 0) void this.#fill();
-    if (this.#isFirstSlot && this.#progress.ticks === stalledTicks && this.#room <= 0) {
+    if (isWaiting && this.#roomWithin(windowLimits) > 0) void this.#fill(windowLimits);
+    this.extend();
+    if (this.#isFirstSlot && this.#progress.ticks === stalledTicks && this.#roomWithin(windowLimits) <= 0) {
       this.#warn(
         "consumer group is stalled: its window is full of messages that no member acknowledges",
         queue?.messages ?? 0,
@@ -98,9 +122,12 @@ export class GroupWindow {
     }
   }
 
-  get #room(): number {
+  /** Returns how many references fit; a negative number if the window was extended beyond the limits. */
+  #roomWithin(limits: WindowLimits): number {
     const { messages = 0, bytes = 0 } = this.#group.status.queue ?? {};
-    return bytes < windowLimits.bytes ? windowLimits.messages - messages : 0;
+    if (bytes < limits.bytes) return limits.messages - messages;
+    // An ordinary fill can exceed the size by one page.
+    return bytes < 2 * limits.bytes && messages <= limits.messages ? 0 : -1;
   }
 
   /** True if no lower slot has members. */
@@ -117,7 +144,7 @@ export class GroupWindow {
     return hasMembers(status.id) && status.next < (destinations.all.get(identity.stream)?.status.next ?? 0);
   }
 
-  async #fill(): Promise<void> {
+  async #fill(limits: WindowLimits): Promise<void> {
     const { access } = this.#dependencies;
     const { id, next: from } = this.#group.status;
     const { stream, filter } = this.#group.identity;
@@ -133,7 +160,7 @@ export class GroupWindow {
       return;
     }
     const references: [number, TopicName][] = [];
-    const room = Math.max(1, this.#room);
+    const room = Math.max(1, this.#roomWithin(limits));
     let to = page.offsetFrom(page.start);
     for (; to < page.end && references.length < room; to = page.offsetFrom(to + 1)) {
       const topic = page.topicOf(to);

@@ -14,6 +14,7 @@ export class QueueRivals {
   readonly #access: StreamAccess;
   /** The last recorded workers of this slot, as JSON. */
   #recorded = "";
+  #seen = 0;
 
   constructor(queue: KnownDestination, access: StreamAccess) {
     this.#queue = queue;
@@ -25,19 +26,29 @@ export class QueueRivals {
     return this.#others().length;
   }
 
+  /** The number of responsive workers. */
   get workers(): number {
-    return this.#others().reduce((sum, { count }) => sum + count, 0);
+    return this.#others().reduce((sum, { count, unresponsive = 0 }) => sum + count - unresponsive, 0);
+  }
+
+  /** Returns true if the number of responsive workers has changed since the last call. */
+  haveChanged(): boolean {
+    const before = this.#seen;
+    this.#seen = this.workers;
+    return this.#seen !== before;
   }
 
   /** Returns true if a worker in another slot has subscribed to the topic. */
-  want(topic: TopicName): boolean {
-    return this.#others().some(({ filters }) => filters?.some((filter) => topicMatches(filter, topic)) ?? true);
+  want(topic: TopicName, which: "responsive" | "any"): boolean {
+    return this.#others()
+      .filter(({ count, unresponsive = 0 }) => which === "any" || count > unresponsive)
+      .some(({ filters }) => filters?.some((filter) => topicMatches(filter, topic)) ?? true);
   }
 
   /** Records this slot's workers if they have changed. */
-  announce(count: number, own: FilterGroups<QueueWorker>): void {
+  announce(count: number, unresponsive: number, own: FilterGroups<QueueWorker>): void {
     if (this.#access.log.shardIndex === null || this.#access.isStopped) return;
-    const workers: SlotWorkers = { count, filters: own.filters(filtersMax) };
+    const workers: SlotWorkers = { count, filters: own.filters(filtersMax), ...(unresponsive > 0 && { unresponsive }) };
     if (JSON.stringify(workers) === this.#recorded) return;
     this.#recorded = JSON.stringify(workers);
     this.#access.record({ kind: "workers", id: this.#queue.destination.id, workers });

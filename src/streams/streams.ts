@@ -77,7 +77,14 @@ export class Streams {
       changed: (known, before) => this.#changed(known, before),
     });
     const hasMembers = (id: number): boolean => (this.pumps.get(id)?.workers.size ?? 0) > 0;
-    this.groups = new ConsumerGroups({ access: this.access, destinations: this.destinations, logger, hasMembers });
+    const hasIdleMember = (id: number): boolean => this.pumps.get(id)?.hasIdleWorker === true;
+    this.groups = new ConsumerGroups({
+      access: this.access,
+      destinations: this.destinations,
+      logger,
+      hasMembers,
+      hasIdleMember,
+    });
     const hasQuota = (name: string): boolean => this.quotaOf(name) < Infinity;
     this.#appender = new DestinationAppender(journal, this.access.log, dependencies.context.dependencies, hasQuota);
     this.#subscriptions = new ClientSubscriptions(this);

@@ -201,7 +201,7 @@ export class LocalConsumers {
       const streams = await this.#lookup.loaded().catch(() => null);
       const known = streams?.destinations.all.get(args.id);
       if (streams === null || known === undefined || this.#isStopped) return false;
-      streams.pumpOf(known).acknowledgeLate(args.offset);
+      streams.pumpOf(known).claims.acknowledgeLate(args.offset);
     }
     return this.#committed();
   }

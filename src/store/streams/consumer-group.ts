@@ -45,13 +45,13 @@ export function referenceTo(topic: TopicName): Buffer {
 }
 
 /** Replaces the references of a page with the stream's messages. */
-export async function withMessages(
-  page: QueuePage<AvailableMessage>,
+export async function withMessages<Message extends Pick<AvailableMessage, "offset" | "message" | "absence">>(
+  page: QueuePage<Message>,
   stream: StoredStream,
-): Promise<QueuePage<AvailableMessage>> {
+): Promise<QueuePage<Message>> {
   if (page.messages.length === 0) return page;
   const find = await stream.finder();
-  const messages: AvailableMessage[] = [];
+  const messages: Message[] = [];
   let bytes = 0;
   for (const reference of page.messages) {
     if (bytes >= pageBytes) return { messages, to: reference.offset, isLast: false };

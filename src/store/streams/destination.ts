@@ -103,6 +103,8 @@ export type QueueTotals = Readonly<Pick<QueueCounters, "acknowledged" | "redeliv
 /** The workers that a queue has in one slot. */
 export interface SlotWorkers {
   readonly count: number;
+  /** How many of them have not responded since a timeout. Absent if none. */
+  readonly unresponsive?: number;
   /** The filters that narrow their subscriptions; null if they may want every topic. */
   readonly filters: readonly TopicFilter[] | null;
 }
@@ -110,6 +112,8 @@ export interface SlotWorkers {
 /** The committed state of a queue. */
 export interface QueueStatus extends Readonly<QueueCounters> {
   readonly inflight: number;
+  /** Messages that have failed and are being retried. Absent on a node of an earlier release. */
+  readonly failing?: number;
   /** No lower offset waits for a redelivery. Only shards of Akasa 0.2.0 read this bound. */
   readonly lowestReturned: number;
 }

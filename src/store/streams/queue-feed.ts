@@ -1,3 +1,4 @@
+import { assert } from "../../base/mod.ts";
 import type { TopicName } from "../../protocol/mod.ts";
 import type { QueueNotice, QueueNotices } from "./destination.ts";
 
@@ -29,6 +30,7 @@ export class QueueFeed {
     if (this.#omitted === "appends") this.#lacksAppendsAt = version;
     this.#omitted = "nothing";
     if (this.#uncommitted.length === 0) return;
+    assert(version > (this.#commits.at(-1)?.version ?? -1), "notices are in version order, so a shard misses none");
     while (this.#size > noticesMax) {
       const oldest = this.#commits.shift();
       this.#size -= oldest?.notices.length ?? 0;

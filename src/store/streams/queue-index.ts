@@ -1,5 +1,6 @@
 // The messages of a queue by topic and by ordering key. The index is derived from the stored messages and serves only
 // reads, so replicas need not agree on it.
+import { assert } from "../../base/mod.ts";
 import { localName, type TopicFilter, type TopicName } from "../../protocol/mod.ts";
 import type { QueueDefinition } from "./destination.ts";
 
@@ -19,15 +20,20 @@ class Offsets {
     return this.#items[this.#start];
   }
 
+  get size(): number {
+    return this.#items.length - this.#start;
+  }
+
   add(offset: number): void {
     // A literal has no spare capacity, and many topics have a single message.
     if (this.#items.length === 0) this.#items = [offset];
     else this.#items.splice(this.#indexOf(offset), 0, offset);
   }
 
-  /** The offset must be in the set. */
   delete(offset: number): void {
-    this.#items.copyWithin(this.#start + 1, this.#start, this.#indexOf(offset));
+    const at = this.#indexOf(offset);
+    assert(this.#items[at] === offset, "an indexed message is listed under its topic and its key");
+    this.#items.copyWithin(this.#start + 1, this.#start, at);
     if (++this.#start * 2 < this.#items.length) return;
     this.#items = this.#items.slice(this.#start);
     this.#start = 0;
@@ -144,6 +150,11 @@ export class QueueIndex {
   /** Returns the oldest message with the same key; without an order, the message itself. */
   firstOfKey(offset: number): number {
     return this.#topics.get(offset)?.key?.offsets.first ?? offset;
+  }
+
+  /** Returns the number of other messages with the same key. */
+  othersOfKey(offset: number): number {
+    return (this.#topics.get(offset)?.key?.offsets.size ?? 1) - 1;
   }
 
   /** Returns true if a message must wait for another message of its key. */

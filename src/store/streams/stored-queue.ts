@@ -1,3 +1,4 @@
+import { assert } from "../../base/mod.ts";
 import { topicMatches } from "../../protocol/mod.ts";
 import { ownCopy } from "../engine/entries.ts";
 import { MessageBit } from "../events/event-type.ts";
@@ -11,7 +12,7 @@ import { QueueFeed } from "./queue-feed.ts";
 import type { QueueIndex } from "./queue-index.ts";
 import { QueueIndexer, type QueueSource, topicIn } from "./queue-indexer.ts";
 import type { DeliveryFailure, Release, StreamCommand } from "./stream-command.ts";
-import type { AvailableMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
+import type { AvailableMessage, FailingMessage, QueueDeadLetter, QueuePage, StreamRequest } from "./stream-request.ts";
 import { contentOf, jsonValue, type KeyChanges, offsetKey, offsetOf, rangeOf, readJson } from "./stream-values.ts";
 
 /** The state of a message that has been claimed at least once. Other messages have no state. */
@@ -89,6 +90,8 @@ export class StoredWorkQueue {
   readonly #deliveries = new Map<number, Delivery>();
   /** The offsets whose deliveries have a holder. */
   readonly #claimed = new Set<number>();
+  /** The offsets whose deliveries have a failed attempt. */
+  readonly #failing = new Set<number>();
   #settings: Settings = { attemptsMax: 1, ackTimeoutSeconds: 0 };
   /** Null until a search needs topics or keys. */
   #indexer: QueueIndexer | null = null;
@@ -104,9 +107,7 @@ export class StoredWorkQueue {
   /** @throws AkasaError `store_damaged` */
   async load(database: Database): Promise<void> {
     for (const [key, stored] of await readEntries(database, rangeOf(KeySpace.delivery, this.id))) {
-      const delivery = readJson(key, stored) as Delivery;
-      this.#deliveries.set(offsetOf(key), delivery);
-      if (delivery.holder !== null) this.#claimed.add(offsetOf(key));
+      this.#track(offsetOf(key), readJson(key, stored) as Delivery);
     }
     this.committed = this.#status();
   }
@@ -137,6 +138,7 @@ export class StoredWorkQueue {
   fill({ from, to, references, lost }: StreamCommand & { kind: "fill" }, batch: QueueBatch): void {
     if (from !== this.counters.next) return;
     for (const [offset, topic] of references) {
+      assert(offset >= this.counters.next, "a window gets each reference once, in order");
       this.advance(offset);
       this.append(referenceTo(topic), 0, batch);
     }
@@ -244,10 +246,7 @@ export class StoredWorkQueue {
 
   /** Deletes the delivery state of messages that are lost. */
   forgetClaims(offsets: readonly number[], changes: KeyChanges): void {
-    for (const offset of offsets) {
-      this.#claimed.delete(offset);
-      if (this.#deliveries.delete(offset)) changes.push([this.#key(KeySpace.delivery, offset), null]);
-    }
+    for (const offset of offsets) this.#forget(offset, changes);
   }
 
   /** Raises the next offset. */
@@ -280,7 +279,9 @@ export class StoredWorkQueue {
     return offsets.flatMap((offset) => {
       const known = this.#deliveries.get(offset);
       if (known?.holder?.slot !== slot || known.holder.claim !== claim) return [];
-      return [[offset, known.attempts, this.#isBlocked(index, offset, now)] as const];
+      const isBlocked = this.#isBlocked(index, offset, now);
+      assert(isBlocked || (index?.firstOfKey(offset) ?? offset) === offset, "only the oldest message of a key is sent");
+      return [[offset, known.attempts, isBlocked] as const];
     });
   }
 
@@ -317,6 +318,18 @@ export class StoredWorkQueue {
     });
     if (startsAtHead && retries === this.counters.retries) this.#head = Math.max(this.#head, lowest);
     return to < end ? { ...page, isLast: false } : page;
+  }
+
+  async failing(source: QueueSource, { from, limit }: StreamRequest<"failing">): Promise<QueuePage<FailingMessage>> {
+    const index = this.#settings.orderBy === undefined || this.#failing.size === 0 ? null : await this.#index(source);
+    const offsets = [...this.#failing].toSorted((one, other) => one - other);
+    const range = { space: KeySpace.queueMessage, from, to: this.committed.next, limit, offsets };
+    return this.#readPage(source.database, range, (offset, content) => {
+      const known = this.#deliveries.get(offset);
+      if (known === undefined) return null;
+      const failedAttempts = known.attempts - (known.holder === null ? 0 : 1);
+      return { offset, message: content(), failedAttempts, heldBack: index?.othersOfKey(offset) ?? 0 };
+    });
   }
 
   deadLetters(database: Database, { from, limit }: StreamRequest<"deadLetters">): Promise<QueuePage<QueueDeadLetter>> {
@@ -423,11 +436,12 @@ export class StoredWorkQueue {
 
   #release({ offset, failure, worker }: Omit<Release, "claim">, now: number, batch: QueueBatch): void {
     const known = this.#deliveries.get(offset);
-    const attempts = (known?.attempts ?? 1) - (failure === null && known?.failure === undefined ? 1 : 0);
+    assert(known !== undefined && known.holder !== null, "only a claimed message is released");
+    const attempts = known.attempts - (failure === null && known.failure === undefined ? 1 : 0);
     if (failure !== null && attempts >= this.#settings.attemptsMax) {
       return this.#buryIfFits({ offset, attempts, failure, failedAt: now }, batch);
     }
-    const wasAbandoned = failure === null ? known?.wasAbandoned === true : failure === "disconnected";
+    const wasAbandoned = failure === null ? known.wasAbandoned === true : failure === "disconnected";
     this.#setDelivery(offset, { attempts, holder: null, lastWorker: worker, returnedAt: now, wasAbandoned }, batch);
     this.counters.returns++;
     this.#checkIndexed(offset);
@@ -468,8 +482,7 @@ export class StoredWorkQueue {
 
   #remove(offset: number, batch: QueueBatch): ReturnType<QueueBatch["take"]> {
     const { counters } = this;
-    if (this.#deliveries.delete(offset)) batch.changes.push([this.#key(KeySpace.delivery, offset), null]);
-    this.#claimed.delete(offset);
+    this.#forget(offset, batch.changes);
     this.#checkIndexed(offset);
     const unblocked = this.#indexer?.remove(offset);
     if (unblocked !== undefined) this.feed.add(unblocked, this.#indexer?.index.topicOf(unblocked) ?? null);
@@ -482,7 +495,20 @@ export class StoredWorkQueue {
   }
 
   #setDelivery(offset: number, delivery: Delivery, batch: QueueBatch, value = jsonValue(delivery)): void {
+    this.#track(offset, delivery);
+    batch.changes.push([this.#key(KeySpace.delivery, offset), value]);
+  }
+
+  #forget(offset: number, changes: KeyChanges): void {
+    if (this.#deliveries.delete(offset)) changes.push([this.#key(KeySpace.delivery, offset), null]);
+    this.#claimed.delete(offset);
+    this.#failing.delete(offset);
+  }
+
+  #track(offset: number, delivery: Delivery): void {
     this.#deliveries.set(offset, delivery);
+    if (delivery.attempts > (delivery.holder === null ? 0 : 1)) this.#failing.add(offset);
+    else this.#failing.delete(offset);
     if (delivery.holder === null) {
       this.#claimed.delete(offset);
       this.#indexer?.index.release(offset);
@@ -490,14 +516,20 @@ export class StoredWorkQueue {
       this.#claimed.add(offset);
       this.#indexer?.index.claim(offset);
     }
-    batch.changes.push([this.#key(KeySpace.delivery, offset), value]);
   }
 
   #status(): StoredWorkQueue["committed"] {
     const { counters } = this;
     const inflight = this.#claimed.size;
+    assert(inflight <= this.#deliveries.size, "each claimed message has a delivery");
     const lowestReturned = this.#deliveries.size > inflight ? 0 : counters.next;
-    return { ...counters, appendedBy: { ...counters.appendedBy }, inflight, lowestReturned };
+    return {
+      ...counters,
+      appendedBy: { ...counters.appendedBy },
+      inflight,
+      failing: this.#failing.size,
+      lowestReturned,
+    };
   }
 
   #key(space: KeySpace, offset: number): Buffer {

@@ -72,6 +72,12 @@ export interface AvailableMessage {
   readonly returnedAt: number;
 }
 
+/** A message that has failed, and is being retried. */
+export interface FailingMessage extends Pick<AvailableMessage, "offset" | "message" | "absence" | "failedAttempts"> {
+  /** The messages of the same key that wait for this message. */
+  readonly heldBack: number;
+}
+
 /** A message that has used up its attempts. */
 export interface QueueDeadLetter {
   readonly offset: number;
@@ -154,6 +160,8 @@ interface Reads {
     { readonly id: number; readonly slot: number; readonly claim: number; readonly offsets: readonly number[] },
     readonly (readonly [offset: number, attempt: number, isBlocked: boolean])[] | null,
   ];
+  /** A node of an earlier release responds with undefined. */
+  failing: [QueueRange, QueuePage<FailingMessage> | null | undefined];
   deadLetters: [QueueRange, QueuePage<QueueDeadLetter> | null];
 }
 

@@ -1,3 +1,4 @@
+import { assert } from "../../base/mod.ts";
 import { timestampAt, withStep } from "../clock-steps.ts";
 import { EntryList } from "../engine/entries.ts";
 import { appendedLayout, eventHead, EventType, messageLayout, numberBytes } from "../events/event-type.ts";
@@ -165,6 +166,7 @@ export class StreamStore {
     if (request.kind === "watch") return this.#watch(request.after, request.noticesAfter);
     const version = request.kind === "available" ? (request.search?.version ?? 0) : 0;
     if (version > this.#catalog.version) await this.#watch(version - 1);
+    assert(version <= this.#catalog.version, "a search is never older than the notices of its shard");
     if (request.kind === "supports") return true;
     if (request.kind === "cursorsOfSession") return this.#cursors.ofSession(request.session);
     if (request.kind === "cursorsOfStream") {
@@ -199,6 +201,10 @@ export class StreamStore {
         return groupProgress(database, { ...queue.committed, id: queue.id }, shared);
       case "available": {
         const page = queue && (await queue.available(source, request, time.now()));
+        return page !== null && shared instanceof StoredStream ? withMessages(page, shared) : page;
+      }
+      case "failing": {
+        const page = queue && (await queue.failing(source, request));
         return page !== null && shared instanceof StoredStream ? withMessages(page, shared) : page;
       }
       case "granted":
