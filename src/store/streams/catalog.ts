@@ -153,9 +153,9 @@ export class Catalog {
     const destination = { id, definition, declaredBy: declaredBy(known?.destination.declaredBy ?? null) };
     const data = known?.data ?? this.#dataOf(id, counters);
     this.#entries.set(id, { destination, data, changedAt: 0 });
-    if (known?.data instanceof StoredStream) known.data.keepRemoved(now);
+    if (known?.data instanceof StoredStream) known.data.retention.keepRemoved(now);
     if (data instanceof StoredStream && definition.kind === "stream")
-      data.limitPerTopic(definition.messagesPerTopicMax);
+      data.purges.limitPerTopic(definition.messagesPerTopicMax);
     this.#uncopied.add(id);
     configure(data, destination);
     this.change(id);
@@ -242,7 +242,7 @@ export class Catalog {
       const entry = this.#entries.get(id);
       if (entry === undefined) {
         const gone = this.#committed.get(id)?.data;
-        if (gone instanceof StoredStream) gone.close();
+        if (gone instanceof StoredStream) gone.compaction.close();
         this.#committed.delete(id);
         this.deleted.add(id);
         continue;
@@ -281,9 +281,9 @@ function isSame(one: DestinationDefinition, other: DestinationDefinition): boole
 function configure(data: CatalogEntry["data"], { definition, declaredBy }: Destination): void {
   if (data instanceof StoredWorkQueue && definition.kind === "queue") data.configure(definition);
   if (!(data instanceof StoredStream && definition.kind === "stream")) return;
-  data.name = definition.name;
+  data.blocks.name = definition.name;
   // Removing a stream from the configuration must not delete its data, not even by age.
-  data.retention = declaredBy?.length === 0 ? { ...definition, ageSecondsMax: null } : definition;
+  data.retention.limits = declaredBy?.length === 0 ? { ...definition, ageSecondsMax: null } : definition;
 }
 
 function valueOf(entry: CatalogEntry | undefined): CatalogValue {

@@ -14,7 +14,7 @@ export async function lastPerTopic(
   const filterBytes = filter === null ? null : Buffer.from(filter);
   const last = new Map<string, number>();
   let [to, bytes] = [Math.min(before, stream.tail.committed.next), 0];
-  for await (const records of stream.scan(Math.max(from, (await stream.first()).offset), to, filter)) {
+  for await (const records of stream.blocks.scan(Math.max(from, (await stream.first()).offset), to, filter)) {
     for (const record of records) {
       if (filterBytes !== null && !recordMatches(record, filterBytes)) continue;
       const key = topicKeyOf(record);

@@ -10,7 +10,7 @@ import { groupOf } from "./consumer-group.ts";
 import { countQueue } from "./count-queue.ts";
 import type { DestinationDefinition, StreamCursor } from "./destination.ts";
 import { newQueueCounters, type StoredQueueCounters } from "./stored-queue.ts";
-import type { RetentionRecord } from "./stored-stream.ts";
+import type { RetentionRecord } from "./stream-retention.ts";
 import { countOf, isGap, positionRange, readSummary, recordEnd, timestampOf } from "./stream-block.ts";
 import type { StreamCounters } from "./stream-tail.ts";
 import {

@@ -5,7 +5,8 @@ import { KeySpace } from "../events/store-keys.ts";
 import { sealValue } from "../events/value-checksum.ts";
 import type { Catalog } from "./catalog.ts";
 import type { QueueAudit } from "./queue-audit.ts";
-import { type RetentionRecord, StoredStream } from "./stored-stream.ts";
+import { StoredStream } from "./stored-stream.ts";
+import type { RetentionRecord } from "./stream-retention.ts";
 import type { StreamStoreDependencies } from "./stream-host.ts";
 import { StreamRewriter } from "./stream-rewriter.ts";
 import { dataSpaces, idKey, jsonValue, offsetKey, rangeOf, trimmedKey } from "./stream-values.ts";
@@ -88,7 +89,8 @@ export class StreamMaintenance {
   }
 
   appended({ tail, retention }: StoredStream, bytes: number): void {
-    if (retention.bytesMax !== null && tail.counters.position > retention.bytesMax) this.#expiredBytes += bytes;
+    if (retention.limits.bytesMax !== null && tail.counters.position > retention.limits.bytesMax)
+      this.#expiredBytes += bytes;
   }
 
   /** True if commits should wait for {@link catchUp}. */
@@ -155,11 +157,11 @@ export class StreamMaintenance {
     const first = await stream.first();
     while (progress.oldestEnd <= first.offset) {
       const { tailStart } = tail.committed;
-      const summaries = await stream.summariesFrom(progress.deletedTo, blocksPerDeletion);
+      const summaries = await stream.blocks.summariesFrom(progress.deletedTo, blocksPerDeletion);
       const expired = summaries.filter(({ end }) => end <= first.offset);
       const kept = summaries[expired.length];
       const to = expired.at(-1)?.end ?? Math.max(progress.deletedTo, Math.min(first.offset, kept?.start ?? tailStart));
-      stream.trimmedTo = Math.max(stream.trimmedTo, to);
+      stream.retention.trimmedTo = Math.max(stream.retention.trimmedTo, to);
       const batch = retentionBatch(stream, first.offset);
       for (const { end } of expired) for (const space of blockSpaces) batch.delete(offsetKey(space, id, end));
       await database.write(batch, "later");
@@ -203,7 +205,7 @@ export class StreamMaintenance {
   }
 }
 
-function retentionBatch({ id, trimmedTo }: StoredStream, first: number): EntryList {
+function retentionBatch({ id, retention: { trimmedTo } }: StoredStream, first: number): EntryList {
   const record: RetentionRecord = { offset: trimmedTo, first };
   return new EntryList().put(trimmedKey(id), sealValue(trimmedKey(id), jsonValue(record)));
 }

@@ -61,14 +61,15 @@ export class StreamRewriter {
     }
     if (pass.rules.length > 0) {
       await this.#database.scrub(this.#stream.id);
-      await this.#stream.rules.delete(this.#database, pass.rules);
+      await this.#stream.purges.rules.delete(this.#database, pass.rules);
     }
     this.#pass = null;
     return false;
   }
 
   async #begin(): Promise<Pass | null> {
-    const { id, index, tail, committedRules } = this.#stream;
+    const { id, tail, compaction, purges } = this.#stream;
+    const [{ index }, { committedRules }] = [compaction, purges];
     const rules = committedRules.filter(({ before }) => before <= tail.committed.tailStart);
     if (rules.length === 0 && (index === null || index.garbageBytes < Math.max(garbageBytesMin, index.bytes / 2)))
       return null;
@@ -87,12 +88,12 @@ export class StreamRewriter {
     let to = pass.end;
     let read = 0;
     let keptBytes = 0;
-    for (const summary of await stream.summariesFrom(pass.offset, 32)) {
+    for (const summary of await stream.blocks.summariesFrom(pass.offset, 32)) {
       const first = merged[0] ?? summary;
       const span = Math.max(summary.end - first.start, summary.position + summary.size - first.position);
       const fits = summary.start === to && span < blockSpanMax && keptBytes < blockBytes * 0.75;
       if (summary.start >= pass.end || (merged.length > 0 && !fits)) break;
-      const block = await stream.block(summary);
+      const block = await stream.blocks.block(summary);
       to = summary.end;
       if (block === null) break;
       const records = recordsOf(block).filter((record) => !hides(record));

@@ -289,7 +289,7 @@ export class StreamStore {
       case "purge":
         return this.#changeQueue(command.id)?.purge(command.offsets, batch);
       case "erase":
-        return catalog.changeHistory(command.id)?.erase(command, batch.changes);
+        return catalog.changeHistory(command.id)?.purges.erase(command, batch.changes);
       case "gap":
         return catalog.changeHistory(command.id)?.tail.appendGap(command.count, batch.changes);
       case "group":
