@@ -11,6 +11,7 @@ import type { BridgeStorage } from "./bridge-storage.ts";
 import { Bridges } from "./bridges.ts";
 import { changeFlow, type FlowChange } from "./change-flow.ts";
 import { CrashSuspects } from "./crash-suspects.ts";
+import { FlowTable } from "./flow-table.ts";
 import { Flow, type FlowStatus, type FlowTap } from "./flow.ts";
 import type { ConnectionDefinition, FlowDefinition } from "../definition/flow-definition.ts";
 import { type FlowFolder, folderSignature, pathOfFlow, readFlowFolder } from "../definition/flow-files.ts";
@@ -66,24 +67,6 @@ export interface ConnectionStatus {
   readonly problem: string;
 }
 
-interface OpenFlow {
-  readonly number: number;
-  readonly flow: Flow | IncomingFlow;
-  /** The serialized definition, for detecting changes. */
-  readonly text: string;
-  /** Shadow module statistics, by step index. */
-  readonly shadows: Map<number, ShadowStats>;
-}
-
-/** The state that a flow continues with after a move into its queue. */
-interface SuspendedFlow {
-  /** The serialized definition. A changed file ends a manual pause. */
-  readonly text: string;
-  states: StepStates;
-  /** Null if the flow is not paused. */
-  pauseReason: string | null;
-}
-
 /** The statistics of a flow's shadow module. */
 export interface FlowShadow extends ShadowStats {
   /** Zero-based index of the step. */
@@ -126,7 +109,7 @@ export class Flows {
   /** Null while no trace is running. */
   tap: FlowTap | null = null;
   readonly #dependencies: FlowsDependencies;
-  readonly #flows = new Map<string, OpenFlow>();
+  readonly #flows = new FlowTable();
   readonly #directory: string | null;
   /** The directory as it was last read. */
   #folder: FlowFolder = { flows: [], problems: new Map(), connections: new Map() };
@@ -144,16 +127,8 @@ export class Flows {
   readonly #thread: WriterThread;
   readonly #timer: Timer | null = null;
   #last = 0;
-  /** Flows whose close the thread has not confirmed yet, by number. */
-  readonly #closing = new Map<number, Flow | IncomingFlow>();
-  /** Replacements for closing flows, by name. Each starts after the old flow has stopped writing, to preserve order. */
-  readonly #next = new Map<string, FlowDefinition>();
   readonly #inactive: InactiveQueues;
   readonly #bridges: Bridges;
-  /** The target flows of moves, by name. */
-  readonly #suspended = new Map<string, SuspendedFlow>();
-  /** The flows that {@link whileClosed} keeps closed. */
-  readonly #held = new Set<string>();
   #stopping = false;
 
   constructor(dependencies: FlowsDependencies) {
@@ -191,7 +166,9 @@ export class Flows {
   /** The status of all flows, including those that are invalid or orphaned. */
   read(): readonly FlowStatus[] {
     const statuses = new Map(
-      Array.from(this.#flows, ([name, { flow }]) => [name, this.#bridges.describe(flow.definition, flow.read())]),
+      this.#flows
+        .all("running")
+        .map(({ flow }) => [flow.definition.name, this.#bridges.describe(flow.definition, flow.read())]),
     );
     for (const inactive of this.#inactive.read(this.#problems.keys())) {
       const { name, queuedMessages, queuedBytes, deadLetters, orphanedMessages = 0 } = inactive;
@@ -214,7 +191,7 @@ export class Flows {
     const placeholders = this.#dependencies.share?.away.map(movingStatus) ?? [];
     return [...placeholders, ...this.read()].map((status) => ({
       ...status,
-      shadows: Array.from(this.#flows.get(status.name)?.shadows ?? [], ([step, stats]) => ({ step, ...stats })),
+      shadows: Array.from(this.#flows.running(status.name)?.shadows ?? [], ([step, stats]) => ({ step, ...stats })),
     }));
   }
 
@@ -260,25 +237,25 @@ export class Flows {
 
   /** Closes a flow, runs `work` on its queues, and reopens the flow. Returns null if the queues stay in use. */
   async whileClosed<Result>(name: string, work: () => Promise<Result>): Promise<Result | null> {
-    if (this.#held.has(name) || this.#inactive.isMoving(name)) return null;
+    if (this.#flows.get(name).isLocked || this.#inactive.isMoving(name)) return null;
     const flow = this.get(name);
-    this.#held.add(name);
+    this.#flows.update(name, { isLocked: true });
     try {
       if (flow !== null) this.#suspend(flow);
       while (this.#isClosing(name) && !this.#stopping) await pause(this.#dependencies.clock, 10);
       this.#inactive.release(name);
       return this.#stopping ? null : await work();
     } finally {
-      this.#held.delete(name);
+      this.#flows.update(name, { isLocked: false });
       this.#beginNext(name);
     }
   }
 
   /** Closes a flow, which continues with its state when its queue is free again. */
   #suspend({ definition, pauseReason }: Flow): void {
-    this.#suspended.set(definition.name, { text: JSON.stringify(definition), states: {}, pauseReason });
+    this.#flows.update(definition.name, { suspended: { text: JSON.stringify(definition), states: {}, pauseReason } });
     this.#close(definition.name);
-    this.#next.set(definition.name, definition);
+    this.#flows.setNext(definition.name, definition);
   }
 
   /** Removes the Sparkplug births and the samples of a deleted tenant. */
@@ -301,27 +278,27 @@ export class Flows {
 
   /** Publishes a message received over HTTP. Returns null if there is no such flow with an HTTP source. */
   send(name: string, message: SentMessage): Promise<SentReport> | null {
-    const flow = this.#flows.get(name)?.flow;
+    const flow = this.#flows.running(name)?.flow;
     if (flow !== undefined) return flow instanceof IncomingFlow && flow.takesMessages ? flow.send(message) : null;
     // The flow is restarting. Ask the sender to retry, because many senders drop a message after a 404.
-    return this.#next.get(name)?.source?.connection === null ? Promise.resolve(later) : null;
+    return this.#flows.next(name)?.source?.connection === null ? Promise.resolve(later) : null;
   }
 
   /** The running flow with this name, or null if there is none or it has no queue. */
   get(name: string): Flow | null {
-    const flow = this.#flows.get(name)?.flow;
+    const flow = this.#flows.running(name)?.flow;
     return flow instanceof Flow ? flow : null;
   }
 
   /** Pauses or resumes a running flow. Returns false if there is no such flow. */
   control(name: string, action: "pause" | "resume"): boolean {
-    const flow = this.#flows.get(name)?.flow;
+    const flow = this.#flows.running(name)?.flow;
     flow?.[action]();
     this.#storePause(flow);
     if (flow !== undefined && action === "resume") this.#bridges.tryNow(flow.definition);
-    const suspended = this.#suspended.get(name);
-    if (suspended !== undefined) suspended.pauseReason = action === "pause" ? "" : null;
-    return flow !== undefined || suspended !== undefined;
+    const { suspended } = this.#flows.get(name);
+    if (suspended !== null) suspended.pauseReason = action === "pause" ? "" : null;
+    return flow !== undefined || suspended !== null;
   }
 
   #storePause(flow: Flow | IncomingFlow | undefined): void {
@@ -331,13 +308,13 @@ export class Flows {
 
   /** The names of the flows that are running, closing or about to restart on this shard. */
   get active(): readonly string[] {
-    const closing = Array.from(this.#closing.values(), ({ definition }) => definition.name);
-    return [...this.#flows.keys(), ...this.#next.keys(), ...closing];
+    const closing = this.#flows.all("closing").map(({ flow }) => flow.definition);
+    return [...this.#flows.definitions, ...closing].map(({ name }) => name);
   }
 
   /** True while a flow waits for its previous version to close, or for a move into its queue. */
   isRestarting(name: string): boolean {
-    return this.#next.has(name);
+    return this.#flows.next(name) !== null;
   }
 
   /** True if flows are spread over the nodes of a cluster. */
@@ -360,32 +337,27 @@ export class Flows {
    * @throws AkasaError if that fails, in which case nothing has changed
    */
   async change(name: string, change: FlowChange): Promise<boolean> {
-    const definition = this.#definitionOf(name);
+    const definition = this.#flows.definitionOf(name);
     if (this.#directory === null || (definition === null && !this.#problems.has(name))) return false;
     await changeFlow({ directory: this.#directory, name, definition }, change);
     this.reload();
-    const number = this.#flows.get(name)?.number;
+    const number = this.#flows.running(name)?.number;
     if (change.step !== null && number !== undefined) this.#thread.post({ kind: "reload", flow: number });
     return true;
-  }
-
-  /** The definition of a flow that is running, or that restarts because its file has just changed. */
-  #definitionOf(name: string): FlowDefinition | null {
-    return this.#flows.get(name)?.flow.definition ?? this.#next.get(name) ?? null;
   }
 
   /** Loads the flows and modules that have changed, without waiting for the next poll. */
   async loadChanges(): Promise<void> {
     if (this.#directory === null || this.#stopping) return;
     this.#checkFiles();
-    for (const { number } of this.#flows.values()) this.#thread.post({ kind: "reload", flow: number });
+    for (const { number } of this.#flows.all("running")) this.#thread.post({ kind: "reload", flow: number });
     await this.#dependencies.share?.distributed();
     await this.streamsOpened();
   }
 
   /** Resolves when the flows have their positions in their streams, or after a timeout if the store is failing. */
   async streamsOpened(): Promise<void> {
-    const opening = Array.from(this.#flows.keys()).flatMap((name) => this.get(name)?.streamsOpened ?? []);
+    const opening = this.#flows.definitions.flatMap(({ name }) => this.get(name)?.streamsOpened ?? []);
     if (opening.length === 0) return;
     const timeout = Promise.withResolvers<void>();
     const timer = this.#dependencies.clock.after(streamsWaitMilliseconds, timeout.resolve);
@@ -395,15 +367,15 @@ export class Flows {
 
   /** Path of a flow's file; null if there is no such flow. */
   pathOf(name: string): string | null {
-    const hasFile = this.#definitionOf(name) !== null || this.#problems.has(name);
+    const hasFile = this.#flows.definitionOf(name) !== null || this.#problems.has(name);
     return this.#directory === null || !hasFile ? null : pathOfFlow(this.#directory, name);
   }
 
   /** Validates a draft of a flow file and runs it on the latest messages. Returns null if there is no such flow. */
   async try(name: string, text: string): Promise<FlowDraft | null> {
-    const flow = this.#flows.get(name)?.flow;
+    const flow = this.#flows.running(name)?.flow;
     const directory = this.#directory;
-    const current = this.#definitionOf(name);
+    const current = this.#flows.definitionOf(name);
     if ((current === null && !this.#problems.has(name)) || directory === null) return null;
     // Start sampling even if the draft is invalid, so that messages are available once it is fixed.
     const messages = flow instanceof Flow ? flow.takeRecent() : null;
@@ -484,14 +456,14 @@ export class Flows {
     this.#connections = connections;
     for (const [flow, problem] of problems) {
       if (this.#problems.get(flow) === problem) continue;
-      const stays = this.#flows.has(flow) ? "running the previous version" : "not running; messages stay queued";
+      const stays = this.#flows.running(flow) ? "running the previous version" : "not running; messages stay queued";
       logger.error("invalid flow file", { flow, problem, stays });
     }
     this.#problems = problems;
     const names = new Set(flows.map(({ name }) => name));
-    const removed = [...this.#flows.keys(), ...this.#next.keys()].filter(
-      (name) => !names.has(name) && !problems.has(name),
-    );
+    const removed = this.#flows.definitions
+      .map(({ name }) => name)
+      .filter((name) => !names.has(name) && !problems.has(name));
     for (const definition of flows) this.#open(definition);
     for (const name of removed) {
       if (share?.isElsewhere(name) === true) {
@@ -501,7 +473,7 @@ export class Flows {
       }
       // In the same turn in which a renamed flow subscribes, so that each message is in exactly one of the two queues.
       this.get(name)?.unsubscribe();
-      this.#suspended.delete(name);
+      this.#flows.update(name, { suspended: null });
       this.#close(name);
     }
     this.#updateInactive();
@@ -510,14 +482,14 @@ export class Flows {
 
   /** Stops all flows. Unwritten messages stay queued for the next start. */
   async stop(): Promise<void> {
-    for (const { flow } of this.#flows.values()) this.#storePause(flow);
+    for (const { flow } of this.#flows.all("running")) this.#storePause(flow);
     this.#stopping = true;
     this.#timer?.cancel();
     this.#inactive.stop();
-    const flows = Array.from(this.#flows.values(), ({ flow }) => flow);
+    const flows = this.#flows.all("running").map(({ flow }) => flow);
     await Promise.all(flows.map((flow) => new Promise<void>((end) => flow.finish(end))));
-    for (const flow of this.#closing.values()) flow.close();
-    this.#flows.clear();
+    for (const { flow } of this.#flows.all("closing")) flow.close();
+    this.#flows.stopAll();
     await this.#bridges.stop();
     await this.#thread.stop();
     this.#suspects.close();
@@ -527,9 +499,9 @@ export class Flows {
   #open(definition: FlowDefinition): void {
     const { name } = definition;
     const text = JSON.stringify(definition);
-    if (this.#flows.get(name)?.text === text) return;
+    if (this.#flows.running(name)?.text === text) return;
     this.#close(name);
-    if (this.#isClosing(name)) this.#next.set(name, definition);
+    if (this.#isClosing(name)) this.#flows.setNext(name, definition);
     else this.#begin(definition);
   }
 
@@ -537,13 +509,13 @@ export class Flows {
   #begin(definition: FlowDefinition, states: StepStates = {}): void {
     const { name } = definition;
     if (this.#stopping) return;
-    if (hasQueue(definition) && (this.#inactive.isMoving(name) || this.#held.has(name))) {
-      this.#next.set(name, definition);
+    if (hasQueue(definition) && (this.#inactive.isMoving(name) || this.#flows.get(name).isLocked)) {
+      this.#flows.setNext(name, definition);
       return;
     }
     if (hasQueue(definition)) this.#inactive.release(name);
-    const suspended = this.#suspended.get(name);
-    this.#suspended.delete(name);
+    const { suspended } = this.#flows.get(name);
+    this.#flows.update(name, { suspended: null });
     const number = ++this.#last;
     const record = this.#bridges.recordOf(definition);
     this.#thread.post({ kind: "open", flow: number, definition, directory: this.#directory ?? ".", states, ...record });
@@ -564,7 +536,8 @@ export class Flows {
     const flow = isIncoming
       ? new IncomingFlow(definition, { send, control, clock, logger })
       : new Flow(definition, { ...births, ...services, send, tryNow, skip, tap: () => this.tap });
-    this.#flows.set(name, { number, flow, text: JSON.stringify(definition), shadows: new Map() });
+    const open = { number, flow, text: JSON.stringify(definition), shadows: new Map() };
+    this.#flows.update(name, { phase: { kind: "running", open } });
     const isSuspended = suspended?.text === JSON.stringify(definition);
     const pauseReason = isSuspended ? suspended.pauseReason : this.#dependencies.share?.pauses.read(definition);
     if (pauseReason === null) flow.resume();
@@ -578,27 +551,22 @@ export class Flows {
   }
 
   #close(name: string, milliseconds?: number): void {
-    this.#next.delete(name);
-    const open = this.#flows.get(name);
-    if (open === undefined) return;
+    const open = this.#flows.running(name);
+    if (open === undefined) return this.#flows.setNext(name, null);
     const { number, flow } = open;
-    this.#flows.delete(name);
+    this.#flows.update(name, { phase: { kind: "closing", open, next: null } });
     this.#storePause(flow);
-    this.#closing.set(number, flow);
     flow.finish(() => this.#thread.post({ kind: "close", flow: number }), milliseconds);
   }
 
   #isClosing(name: string): boolean {
-    return [...this.#closing.values()].some((flow) => flow.definition.name === name);
+    return this.#flows.get(name).phase.kind === "closing";
   }
 
   /** Starts the flow that waits for its previous version to close, or for a move. */
-  #beginNext(name: string, states: StepStates = this.#suspended.get(name)?.states ?? {}): void {
-    const next = this.#next.get(name);
-    if (next !== undefined && !this.#isClosing(name)) {
-      this.#next.delete(name);
-      this.#begin(next, states);
-    }
+  #beginNext(name: string, states: StepStates = this.#flows.get(name).suspended?.states ?? {}): void {
+    const { phase } = this.#flows.get(name);
+    if (phase.kind === "waiting") this.#begin(phase.next, states);
     // If the flow was deleted or now has a source, its queue is orphaned now that its client is closed.
     this.#updateInactive();
     this.#updateBridges();
@@ -606,9 +574,9 @@ export class Flows {
 
   #ownerOf(name: string): QueueOwner {
     // A flow that is about to restart must keep receiving messages.
-    const definition = this.#flows.get(name)?.flow.definition ?? this.#next.get(name);
-    if (definition !== undefined && hasQueue(definition)) return { kind: "active" };
-    if (definition !== undefined) return { kind: "none", reason: "the flow now has a source and reads no queue" };
+    const definition = this.#flows.definitionOf(name);
+    if (definition !== null && hasQueue(definition)) return { kind: "active" };
+    if (definition !== null) return { kind: "none", reason: "the flow now has a source and reads no queue" };
     if (this.#dependencies.share?.isElsewhere(name) === true) return { kind: "active" };
     const problem = this.#problems.get(name);
     if (problem !== undefined) return { kind: "invalid", problem };
@@ -619,8 +587,8 @@ export class Flows {
   #updateBridges(): void {
     if (this.#stopping) return;
     this.#bridges.update({
-      flows: [...Array.from(this.#flows.values(), ({ flow }) => flow.definition), ...this.#next.values()],
-      closing: Array.from(this.#closing.values(), ({ definition }) => definition),
+      flows: this.#flows.definitions,
+      closing: this.#flows.all("closing").map(({ flow }) => flow.definition),
       connections: this.#connections,
       problems: this.#problems,
     });
@@ -644,7 +612,7 @@ export class Flows {
     if (this.#stopping) return { ok: false, error: "the broker is shutting down" };
     // The operator may have just renamed the file.
     this.#checkFiles();
-    if (this.#held.has(name)) return { ok: false, error: "a tenant is being deleted; try again" };
+    if (this.#flows.get(name).isLocked) return { ok: false, error: "a tenant is being deleted; try again" };
     if (this.#inactive.isMoving(name)) return { ok: false, error: `the queue of ${name} is being moved` };
     const { kind } = this.#ownerOf(name);
     if (kind !== "none") return { ok: false, error: `${name} is not orphaned; remove or rename its file first` };
@@ -661,7 +629,7 @@ export class Flows {
     this.#endTests();
     if (this.#stopping) return;
     const paused = this.#pausedFlows();
-    const crashed = this.#byNumber(number)?.flow;
+    const crashed = this.#flows.byNumber("running", number)?.flow;
     const culprit = crashed?.definition.name;
     // A shadow module must not cause dead letters. Another attempt at a blocking message would stall all flows again.
     const hasShadow = crashed?.definition.steps.some(({ shadow }) => shadow !== undefined) === true;
@@ -674,13 +642,13 @@ export class Flows {
         problem,
       });
     }
-    const running = Array.from(this.#flows.values(), ({ flow }) => flow);
-    const definitions = [...running.map(({ definition }) => definition), ...this.#next.values()];
-    for (const flow of [...running, ...this.#closing.values()]) flow.close();
-    for (const known of [this.#flows, this.#closing, this.#next]) known.clear();
+    const running = this.#flows.all("running").map(({ flow }) => flow);
+    const { definitions } = this.#flows;
+    for (const { flow } of [...this.#flows.all("running"), ...this.#flows.all("closing")]) flow.close();
+    this.#flows.stopAll();
     for (const definition of definitions) this.#begin(definition);
     for (const { definition } of running) {
-      const flow = this.#flows.get(definition.name)?.flow;
+      const flow = this.#flows.running(definition.name)?.flow;
       const reason = paused.get(definition.name);
       if (reason !== undefined) flow?.pause(reason);
       // An operator resumed the flow after its file was loaded.
@@ -700,13 +668,14 @@ export class Flows {
   /** Pause reasons by flow name. Without them, two flows with endless modules would unpause each other in turns. */
   #pausedFlows(): Map<string, string> {
     const paused = new Map<string, string>();
-    for (const [name, { flow }] of this.#flows) if (flow.pauseReason !== null) paused.set(name, flow.pauseReason);
+    for (const { flow } of this.#flows.all("running"))
+      if (flow.pauseReason !== null) paused.set(flow.definition.name, flow.pauseReason);
     return paused;
   }
 
   #receive(message: FromFlowThread, reply: (message: ToFlowThread) => void): void {
     if (message.kind === "publish") {
-      const flow = this.#byNumber(message.flow)?.flow;
+      const flow = this.#flows.byNumber("running", message.flow)?.flow;
       void publishOutput({ ...this.#dependencies, flows: this.#flows }, flow, message.bytes).then((result) =>
         reply({ kind: "published", batch: message.batch, ...result }),
       );
@@ -732,13 +701,13 @@ export class Flows {
       this.#dependencies.logger[message.level](message.message, message.fields);
       return;
     }
-    const open = this.#byNumber(message.flow);
+    const open = this.#flows.byNumber("running", message.flow);
     if (message.kind === "shadow") {
       open?.shadows.set(message.step, message.reading);
       return;
     }
     // A closing flow may still receive results.
-    const flow = open?.flow ?? this.#closing.get(message.flow);
+    const flow = open?.flow ?? this.#flows.byNumber("closing", message.flow)?.flow;
     if (message.kind === "done" && flow instanceof IncomingFlow)
       this.#suspects.onCompleted(flow.definition.name, Infinity);
     if (flow === undefined) return;
@@ -749,22 +718,19 @@ export class Flows {
   }
 
   #onClosed(number: number, states: StepStates): void {
-    const closed = this.#closing.get(number);
-    this.#closing.delete(number);
+    const closed = this.#flows.byNumber("closing", number)?.flow;
     if (closed === undefined) return;
     const { name } = closed.definition;
-    const suspended = this.#suspended.get(name);
-    if (suspended !== undefined) suspended.states = states;
+    const next = this.#flows.next(name);
+    this.#flows.update(name, { phase: next === null ? { kind: "stopped" } : { kind: "waiting", next } });
+    const { suspended } = this.#flows.get(name);
+    if (suspended !== null) suspended.states = states;
     this.#beginNext(name, states);
-  }
-
-  #byNumber(wanted: number): OpenFlow | undefined {
-    return [...this.#flows.values()].find(({ number }) => number === wanted);
   }
 
   #poll(): void {
     this.#checkFiles();
-    for (const { flow } of this.#flows.values()) {
+    for (const { flow } of this.#flows.all("running")) {
       if (flow instanceof Flow) flow.watchQueue();
       // A flow can pause itself.
       this.#storePause(flow);

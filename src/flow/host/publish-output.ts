@@ -2,6 +2,7 @@
 import type { Logger } from "../../base/mod.ts";
 import { readBatch } from "../batch.ts";
 import { isDeadlocked } from "./deadlock.ts";
+import type { FlowTable } from "./flow-table.ts";
 import { Flow } from "./flow.ts";
 import type { IncomingFlow } from "./incoming-flow.ts";
 import { type PublishedMessage, publishedMessageOf, servesSeveralTenants } from "./published-message.ts";
@@ -15,8 +16,8 @@ export interface OutputDependencies {
     mustTake?: (message: PublishedMessage) => boolean,
   ) => Promise<number>;
   readonly logger: Logger;
-  /** The flows that are running on this shard. */
-  readonly flows: ReadonlyMap<string, { readonly flow: Flow | IncomingFlow }>;
+  /** The flows of this shard. */
+  readonly flows: FlowTable;
 }
 
 /** The result of {@link publishOutput}. */
@@ -44,9 +45,9 @@ export async function publishOutput(
   };
   let taken = await publish(messages, onImpossible);
   // Messages from a source wait at the source, so they cannot be part of a deadlock.
-  if (!(flow instanceof Flow) || flows.get(flow.definition.name)?.flow !== flow) return { taken, overLimit };
+  if (!(flow instanceof Flow) || flows.running(flow.definition.name)?.flow !== flow) return { taken, overLimit };
   const isInCycle = (message: PublishedMessage): boolean => {
-    const running = Array.from(flows.values(), (open) => open.flow);
+    const running = flows.all("running").map((open) => open.flow);
     flow.refusedBy(running.filter((other): other is Flow => other instanceof Flow && other.refuses(message)));
     return isDeadlocked(flow);
   };
