@@ -120,11 +120,12 @@ export class RetryLater extends Error {
   }
 }
 
-/** The sink failed to write these rows, which may be retried only a limited number of times. */
+/** The sink failed to write these rows, possibly because of one of them. */
 export class LimitedRetry extends Error {
   override readonly name = "LimitedRetry";
   /** The rows of the failed request. They precede the other rows that are still to be written. */
   readonly rows: readonly Row[];
+  /** Infinity if no row becomes a dead letter. */
   readonly retriesMax: number;
 
   constructor(cause: Error, rows: readonly Row[], retriesMax: number) {

@@ -1,4 +1,4 @@
-import type { Random } from "../base/mod.ts";
+import { assert, type Random } from "../base/mod.ts";
 import { parseFilter, type Qos, type TopicFilter } from "../protocol/mod.ts";
 import type { DeliveryOptions, Router } from "../router/mod.ts";
 import { firstFlowNumber, type Journal, type Publication, type StateRecord } from "../store/mod.ts";
@@ -48,7 +48,6 @@ export interface LocalClientOptions {
  * are queued in the store while it is offline or slow, and are redelivered until it acknowledges them.
  */
 export class LocalClient implements ClientWriter {
-  readonly sendQuota: number;
   readonly session: LocalSession;
   readonly #dependencies: LocalClientDependencies;
   readonly #options: LocalClientOptions;
@@ -58,6 +57,8 @@ export class LocalClient implements ClientWriter {
   /** Arrival times, in monotonic milliseconds. */
   readonly #receivedAt: Float64Array;
   readonly #numbers: Float64Array;
+  /** The packet identifiers of the messages that were set aside, by message number. */
+  readonly #aside = new Map<number, number>();
   #oldest = 0;
   #count = 0;
   #windowBytes = 0;
@@ -69,7 +70,6 @@ export class LocalClient implements ClientWriter {
     const { clientId, queueLimits, refusesWhenFull = false, filtersOut = () => false, windowMessages } = options;
     this.#options = options;
     this.#dependencies = dependencies;
-    this.sendQuota = windowMessages;
     this.#packetIds = new Uint16Array(windowMessages);
     this.#bytes = new Float64Array(windowMessages);
     this.#receivedAt = new Float64Array(windowMessages);
@@ -85,7 +85,11 @@ export class LocalClient implements ClientWriter {
       dependencies.router.setInternal(this.session, this.session.subscriptions, { isInternal });
   }
 
-  /** Number of unacknowledged messages. */
+  get sendQuota(): number {
+    return Math.min(0xffff, this.#packetIds.length + this.#aside.size);
+  }
+
+  /** Number of unacknowledged messages, without those that were set aside. */
   get taken(): number {
     return this.#count;
   }
@@ -99,13 +103,13 @@ export class LocalClient implements ClientWriter {
   message(index: number): Publication | null {
     const { outbox } = this.session;
     if (outbox === null || index >= this.#count) return null;
-    const packetId = this.#packetIds[(this.#oldest + index) % this.sendQuota] as number;
+    const packetId = this.#packetIds[(this.#oldest + index) % this.#packetIds.length] as number;
     return outbox.publication(outbox.find(packetId));
   }
 
   /** Returns the number that `receive` got with the message at `index`. */
   numberOf(index: number): number {
-    return this.#numbers[(this.#oldest + index) % this.sendQuota] as number;
+    return this.#numbers[(this.#oldest + index) % this.#packetIds.length] as number;
   }
 
   /** Returns the age of the oldest unacknowledged message in seconds. @param now monotonic milliseconds */
@@ -149,19 +153,47 @@ export class LocalClient implements ClientWriter {
     this.pumpLater();
   }
 
+  /** Moves the oldest message out of the window without acknowledging it, and returns it. */
+  setAside(): Publication {
+    const { outbox } = this.session;
+    const packetId = this.#packetIds[this.#oldest] as number;
+    outbox?.unshare(outbox.find(packetId));
+    const message = this.message(0);
+    assert(message !== null, "the window has a message");
+    this.#aside.set(this.numberOf(0), this.#shift());
+    this.pumpLater();
+    return message;
+  }
+
+  /** Removes the oldest message from the window, and returns its packet identifier. */
+  #shift(): number {
+    const index = this.#oldest;
+    this.#oldest = (index + 1) % this.#packetIds.length;
+    this.#count--;
+    this.#windowBytes -= this.#bytes[index] as number;
+    return this.#packetIds[index] as number;
+  }
+
+  /** Acknowledges messages that were set aside. */
+  acknowledgeAside(numbers: readonly number[]): void {
+    if (this.#closed) return;
+    this.#dependencies.beginTurn();
+    this.#dependencies.journal.begin();
+    for (const number of numbers) {
+      const packetId = this.#aside.get(number);
+      this.#aside.delete(number);
+      if (packetId !== undefined) this.session.puback(packetId);
+    }
+    this.pumpLater();
+  }
+
   /** Acknowledges the oldest `count` messages, which removes them permanently. */
   acknowledge(count: number): void {
     const { journal, beginTurn } = this.#dependencies;
     if (this.#closed) return;
     beginTurn();
     journal.begin();
-    for (let left = Math.min(count, this.#count); left > 0; left--) {
-      const index = this.#oldest;
-      this.#oldest = (index + 1) % this.sendQuota;
-      this.#count--;
-      this.#windowBytes -= this.#bytes[index] as number;
-      this.session.puback(this.#packetIds[index] as number);
-    }
+    for (let left = Math.min(count, this.#count); left > 0; left--) this.session.puback(this.#shift());
     this.session.noteRoom();
     if (this.session.queued > 0) this.pumpLater();
   }
@@ -204,7 +236,7 @@ export class LocalClient implements ClientWriter {
   sendPublish(publication: Publication, _: DeliveryOptions, _flags: number, packetId: number): SendResult {
     const { outbox } = this.session;
     const sequence = outbox?.sequence(outbox.find(packetId)) ?? 0;
-    const index = (this.#oldest + this.#count) % this.sendQuota;
+    const index = (this.#oldest + this.#count) % this.#packetIds.length;
     const bytes = publication.keptBytes;
     this.#count++;
     this.#packetIds[index] = packetId;

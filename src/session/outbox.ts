@@ -358,6 +358,11 @@ export class Outbox {
     return { count, bytes };
   }
 
+  /** Copies a message that stays long, so that it does not keep the buffer of its neighbors alive. */
+  unshare(position: number): void {
+    this.#publications[position & this.#mask] = this.publication(position)?.copy() ?? null;
+  }
+
   /** The packet identifier for the next message, unless it is still in use. */
   get nextPacketId(): number {
     return this.#nextPacketId;

@@ -140,6 +140,12 @@ export class Publication implements PublishBody {
     return this;
   }
 
+  /** Returns a copy that keeps no shared buffer alive. */
+  copy(): Publication {
+    const kept = this.keep();
+    return new PackedPublication(kept, kept.bytes.toString("latin1", kept.propertiesStart, kept.propertiesEnd)).keep();
+  }
+
   /** The size that byte limits count. */
   get storedBytes(): number {
     return this.keptBytes;

@@ -18,6 +18,8 @@ import type { FlowDefinition } from "../definition/flow-definition.ts";
 import { streamAddressOf } from "../definition/stream-address.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
 import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
+import type { HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
+import { HeldTopics, type QueuedMessage } from "./held-topics.ts";
 import { RecentMessages } from "./recent-messages.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
 import type { RetainedAccess } from "./retained-births.ts";
@@ -73,6 +75,8 @@ export interface FlowStatus {
   /** Set when usage reaches 0.8, and cleared when it falls below 0.7. */
   readonly almostFull: boolean;
   readonly deadLetters: number;
+  /** Messages that keep failing, and hold back their topics. Absent if none. */
+  readonly failing?: number;
   /** True if further rejected messages are dropped. */
   readonly deadLettersFull: boolean;
   /** The error in the flow's file or its connection file. An earlier version may still be running. Absent if none. */
@@ -106,6 +110,8 @@ export interface FlowDependencies {
   readonly tryNow: () => void;
   /** Makes the flow thread give up on the message whose write keeps failing. */
   readonly skip?: (request: number) => void;
+  /** Passes a request for held messages to the flow thread. */
+  readonly sendHeld?: (request: HeldRequest) => void;
   /** Converts a monotonic timestamp to milliseconds since 1970. The result is stable across redeliveries. */
   readonly wallTimeOf: (timestamp: number) => number;
   /** Absent: no message is suspected of a crash. */
@@ -147,6 +153,7 @@ const finishMilliseconds = 2000;
 export class Flow implements WaitingFlow {
   readonly definition: FlowDefinition;
   readonly skips: MessageSkips;
+  readonly held: HeldTopics;
   /** Flows whose full queues refused this flow's last publish. */
   #refusedBy: readonly Flow[] = [];
   readonly #dependencies: FlowDependencies;
@@ -194,6 +201,13 @@ export class Flow implements WaitingFlow {
     this.#isPaused = definition.paused;
     this.#pausePolicy = new PausePolicy(definition);
     this.skips = new MessageSkips(dependencies.clock, (request) => dependencies.skip?.(request));
+    this.held = new HeldTopics({
+      batch: definition.batch,
+      send: (request) => dependencies.sendHeld?.(request),
+      onFinished: (messages, result) => this.#finishHeld(messages, result),
+      isPaused: () => this.#isPaused,
+      clock: dependencies.clock,
+    });
     this.#recent = new RecentMessages(dependencies.wallTimeOf);
     const { name, queue, batch, dead_letters: deadLetters } = definition;
     const { openClient } = dependencies;
@@ -260,6 +274,7 @@ export class Flow implements WaitingFlow {
     const expired = session.dropped[DropReason.expired] as number;
     const dropped = session.dropped.reduce((sum, count) => sum + count, this.#deadDropped) - expired;
     const detail = this.#errorDetail;
+    const failing = this.held.failing.length;
     return {
       name,
       connection: connection.name,
@@ -273,12 +288,13 @@ export class Flow implements WaitingFlow {
       expired,
       dropped: dropped + (this.#sources?.lost ?? 0),
       errors: this.#errors,
-      queuedMessages: session.queued + taken,
-      queuedBytes: session.queuedBytes + this.#client.takenBytes,
+      queuedMessages: session.queued + taken + this.held.total.messages,
+      queuedBytes: session.queuedBytes + this.#client.takenBytes + this.held.total.queuedBytes,
       oldestSeconds: this.#client.oldestSeconds(this.#dependencies.clock.now()),
       queueFilled: Math.round(session.filled * 1000) / 1000,
       almostFull: this.#almostFull,
       deadLetters: this.#deadLetters.messages,
+      ...(failing > 0 && { failing }),
       deadLettersFull: this.#deadLetters.isFull,
       ...(this.#sources === null ? {} : { streamLag: this.#sources.lag }),
     };
@@ -300,12 +316,13 @@ export class Flow implements WaitingFlow {
       const publication = this.#client.message(index);
       if (publication !== null) this.#client.session.drop(DropReason.expired, publication);
     }
-    if (dead.length > 0) this.#moveToDeadLetters(dead, deadSummary);
+    if (dead.length > 0) this.#moveToDeadLetters(dead, deadSummary, (index) => this.#queuedAt(index));
     this.#requeue(deferred, result.deferredSummary ?? "");
     if (result.births !== undefined) this.#births?.store(result.births);
     // Acknowledge in the same turn that adds the dead letters, so that a crash leaves each message in one of the
     // queues.
-    this.#client.acknowledge(
+    this.#acknowledge(
+      result.held ?? [],
       written + filtered + unparsable + expired.length + new Set([...dead, ...deferred].map(({ index }) => index)).size,
     );
     if (written > 0) this.#pausePolicy.onWritten();
@@ -314,6 +331,46 @@ export class Flow implements WaitingFlow {
     this.#advance();
     this.#sources?.wake();
     if (this.#sent === 0) this.#onIdle();
+  }
+
+  /** Removes the oldest batch from the window. @param finished the number of its messages that are not held */
+  #acknowledge(held: readonly HeldMessage[], finished: number): void {
+    let next = 0;
+    for (const message of held) {
+      this.#client.acknowledge(message.index - next);
+      this.held.add({ number: this.#client.numberOf(0), publication: this.#client.setAside() }, message);
+      next = message.index + 1;
+    }
+    this.#client.acknowledge(finished + held.length - next);
+    if (held.length === 0) return;
+    this.held.schedule();
+    const fields = { flow: this.definition.name, messages: held.filter(({ reason }) => reason !== "").length };
+    if (fields.messages > 0)
+      this.#dependencies.logger.warn("flow messages keep failing; holding back their topics", fields);
+  }
+
+  #finishHeld(messages: readonly QueuedMessage[], { expired, dead }: Pick<HeldResult, "expired" | "dead">): void {
+    const tap = this.#dependencies.tap?.();
+    const problems = problemsOf({ expired, dead });
+    for (const [index, { publication }] of messages.entries()) {
+      tap?.done(this.definition.name, contentOf(publication), problems.get(index) ?? null);
+      if (expired.includes(index)) this.#client.session.drop(DropReason.expired, publication);
+    }
+    this.#written += messages.length - problems.size;
+    if (dead.length > 0) this.#moveToDeadLetters(dead, "rejected or skipped after retries", (index) => messages[index]);
+    this.#client.acknowledgeAside(messages.map(({ number }) => number));
+    this.#advance();
+    this.#sources?.wake();
+  }
+
+  #queuedAt(index: number): QueuedMessage | undefined {
+    const publication = this.#client.message(index);
+    return publication === null ? undefined : { number: this.#client.numberOf(index), publication };
+  }
+
+  /** The topic of the oldest message, if a failing write blocks the whole flow. */
+  get blockedTopic(): TopicName | undefined {
+    return this.#update.state === "running" ? undefined : this.#client.message(0)?.topic.name;
   }
 
   onUpdate(update: WriterUpdate): void {
@@ -358,6 +415,7 @@ export class Flow implements WaitingFlow {
     this.#pausedBy = undefined;
     this.#pausePolicy.reset();
     if (this.#update.state !== "running") this.#dependencies.tryNow();
+    this.held.retryNow();
     this.#advance();
     this.#sources?.wake();
   }
@@ -432,9 +490,12 @@ export class Flow implements WaitingFlow {
   }
 
   /** Makes a dead letter of the message whose write keeps failing. */
-  skip(): Promise<SkipResult> {
-    if (!this.#deadLetters.isFull) return this.skips.request();
-    return Promise.resolve({ ok: false, error: "the dead-letter queue is full; retry or delete dead letters first" });
+  async skip(): Promise<SkipResult> {
+    if (this.#deadLetters.isFull)
+      return { ok: false, error: "the dead-letter queue is full; retry or delete dead letters first" };
+    const outcome = this.held.skip();
+    if (outcome === "writing") return { ok: false, error: "the message is being retried right now; try again" };
+    return outcome === "none" ? this.skips.request() : { ok: true, messages: 1, isComplete: true };
   }
 
   /** Stops queuing new messages. */
@@ -462,6 +523,7 @@ export class Flow implements WaitingFlow {
     this.#sent = 0;
     this.#timer?.cancel();
     this.skips.close();
+    this.held.close();
     this.#deadLetters.close();
     this.#births?.close();
     this.#sources?.close();
@@ -502,7 +564,7 @@ export class Flow implements WaitingFlow {
 
   /** Sends batches that are full or due to the flow thread, while it has capacity. */
   #advance(): void {
-    while (!this.#isPaused && !this.#isLoadingBirths && this.#sent <= this.#writesMax) {
+    while (!this.#isPaused && !this.#isLoadingBirths && !this.held.isFull && this.#sent <= this.#writesMax) {
       // A suspect is alone in the flow thread, so that a crash cannot be the fault of its neighbors.
       if (this.#sent > 0 && (this.#treatment !== "normal" || (this.#ready[0]?.treatment ?? "normal") !== "normal"))
         return;
@@ -541,10 +603,12 @@ export class Flow implements WaitingFlow {
     if (this.#sent > 0) this.#dependencies.send(batch);
   }
 
-  #trace(tap: FlowTap, { written, filtered, unparsable = 0, expired, dead, deferred = [] }: BatchResult): void {
-    const problems = new Map(expired.map((index) => [index, "message expired"]));
-    for (const { index, reason } of dead) problems.set(index, reason);
-    const waiting = new Set(deferred.map(({ index }) => index).filter((index) => !problems.has(index)));
+  #trace(
+    tap: FlowTap,
+    { written, filtered, unparsable = 0, expired, dead, deferred = [], held = [] }: BatchResult,
+  ): void {
+    const problems = problemsOf({ expired, dead });
+    const waiting = new Set([...deferred, ...held].map(({ index }) => index).filter((index) => !problems.has(index)));
     for (let index = 0; index < written + filtered + unparsable + problems.size + waiting.size; index++) {
       const publication = waiting.has(index) ? null : this.#client.message(index);
       if (publication !== null) tap.done(this.definition.name, contentOf(publication), problems.get(index) ?? null);
@@ -575,8 +639,12 @@ export class Flow implements WaitingFlow {
     });
   }
 
-  #moveToDeadLetters(dead: readonly DeadMessage[], summary: string): void {
-    const stored = dead.filter((message) => this.#addDeadLetters(message)).length;
+  #moveToDeadLetters(
+    dead: readonly DeadMessage[],
+    summary: string,
+    messageAt: (index: number) => QueuedMessage | undefined,
+  ): void {
+    const stored = dead.filter((message) => this.#addDeadLetters(message, messageAt(message.index))).length;
     const dropped = dead.length - stored;
     this.#dead += stored;
     this.#deadDropped += dropped;
@@ -593,13 +661,12 @@ export class Flow implements WaitingFlow {
   }
 
   /** Returns false if the dead-letter queue had no room for the message, or for one of its parts. */
-  #addDeadLetters(dead: DeadMessage): boolean {
-    const { index, reason, parts } = dead;
-    const queued = this.#client.message(index);
-    if (queued === null) return true;
-    const { publication, retry } = unwrap(queued) ?? {
-      publication: queued,
-      retry: { id: this.#client.numberOf(index), modules: 0 },
+  #addDeadLetters(dead: DeadMessage, queued: QueuedMessage | undefined): boolean {
+    const { reason, parts } = dead;
+    if (queued === undefined) return true;
+    const { publication, retry } = unwrap(queued.publication) ?? {
+      ...queued,
+      retry: { id: queued.number, modules: 0 },
     };
     this.#pausePolicy.onDead(publication, dead);
     for (const part of parts ?? [{ retry, reason }]) {
@@ -620,4 +687,11 @@ export class Flow implements WaitingFlow {
     const { logger } = this.#dependencies;
     logger.error("flow paused: too many consecutive dead letters", { flow, reason });
   }
+}
+
+/** Returns why messages were not written, by index. */
+function problemsOf({ expired, dead }: Pick<BatchResult, "expired" | "dead">): Map<number, string> {
+  const problems = new Map(expired.map((index) => [index, "message expired"]));
+  for (const { index, reason } of dead) problems.set(index, reason);
+  return problems;
 }

@@ -24,6 +24,7 @@ import type { DeadLetters } from "./dead-letters.ts";
 import { InactiveQueues, type QueueCounts, type QueueOwner } from "./inactive-queues.ts";
 import { type OutputDependencies, publishOutput } from "./publish-output.ts";
 import { readDraft } from "./read-draft.ts";
+import type { HeldRequest } from "../worker/held-rows.ts";
 import type { FromFlowThread, ToFlowThread } from "../worker/thread-message.ts";
 import type { FlowShare } from "../placement/flow-share.ts";
 import { movingStatus } from "../placement/moving-status.ts";
@@ -527,6 +528,7 @@ export class Flows {
     const isIncoming = !hasQueue(definition);
     const tryNow = (): void => this.#thread.post({ kind: "tryNow", flow: number });
     const skip = (request: number): void => this.#thread.post({ kind: "skip", flow: number, request });
+    const sendHeld = (request: HeldRequest): void => this.#thread.post({ kind: "held", flow: number, request });
     const control = (kind: "pause" | "resume"): void => this.#thread.post({ kind, flow: number });
     const births = {
       retained: this.#dependencies.storage,
@@ -535,7 +537,7 @@ export class Flows {
     };
     const flow = isIncoming
       ? new IncomingFlow(definition, { send, control, clock, logger })
-      : new Flow(definition, { ...births, ...services, send, tryNow, skip, tap: () => this.tap });
+      : new Flow(definition, { ...births, ...services, send, sendHeld, tryNow, skip, tap: () => this.tap });
     const open = { number, flow, text: JSON.stringify(definition), shadows: new Map() };
     this.#flows.update(name, { phase: { kind: "running", open } });
     const isSuspended = suspended?.text === JSON.stringify(definition);
@@ -714,7 +716,9 @@ export class Flows {
     if (message.kind === "done") flow.done(message.result);
     else if (message.kind === "update") flow.onUpdate(message.update);
     else if (message.kind === "record") this.#bridges.saveRecordOf(flow.definition, message.record);
-    else if (flow instanceof Flow) flow.skips.settle(message.request, message.outcome);
+    else if (!(flow instanceof Flow)) return;
+    else if (message.kind === "held") flow.held.done(message.result);
+    else flow.skips.settle(message.request, message.outcome);
   }
 
   #onClosed(number: number, states: StepStates): void {

@@ -54,6 +54,9 @@ interface Progress {
 /** Statuses that concern the addressed resource. If the message chose it, they must not block other messages. */
 const resourceStatuses: ReadonlySet<number> = new Set([403, 404, 409, 410, 414, 431]);
 
+/** Statuses that concern the server, whatever the message. */
+const outageStatuses: ReadonlySet<number> = new Set([408, 425, 429, 502, 503, 504]);
+
 /** Sends each run of rows with the same path and headers as one request. */
 export class HttpDriver implements Driver {
   readonly #settings: DriverSettings<HttpSettings, HttpTarget>;
@@ -153,7 +156,8 @@ export class HttpDriver implements Driver {
     }
     // A server that asks for a delay has no objection to the message.
     const isLimited = !(error instanceof RowError || error instanceof SetupError || error instanceof RetryLater);
-    throw isLimited && target.max_retries !== null ? new LimitedRetry(error, rows, target.max_retries) : error;
+    if (!isLimited || (target.max_retries === null && outageStatuses.has(response.status))) throw error;
+    throw new LimitedRetry(error, rows, target.max_retries ?? Infinity);
   }
 }
 

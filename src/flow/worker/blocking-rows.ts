@@ -1,6 +1,6 @@
 // Decides when a writer gives up on a row whose write keeps failing: at the retry limit, or at an operator's request.
 // The sink does not report which row of a write is the cause, so the write is bisected first, and only a row that fails
-// alone becomes a dead letter.
+// alone becomes a dead letter. Without a retry limit, that row is held back instead; see held-rows.ts.
 import { LimitedRetry, PartlyWritten, type Refusal, type Row } from "../driver.ts";
 import { problemOf } from "../problem.ts";
 
@@ -9,6 +9,7 @@ export type Verdict =
   | { readonly kind: "retry" }
   /** The first `count` rows are written again in two halves. */
   | { readonly kind: "bisect"; readonly count: number }
+  | { readonly kind: "hold"; readonly row: Row }
   | { readonly kind: "refuse"; readonly refusal: Refusal };
 
 /** The result of a request to skip a message. `recovered`: the write succeeded this time, so nothing was skipped. */
@@ -50,8 +51,16 @@ export class BlockingRows {
     this.#endSkip("recovered");
   }
 
-  /** @param left the rows of the failed write that are still to be written */
-  onFailure(error: unknown, left: readonly Row[]): Verdict {
+  /** True if a row belongs to a request that has used up its retries. */
+  isSuspect(row: Row | undefined): boolean {
+    return row !== undefined && this.#suspects.has(row);
+  }
+
+  /**
+   * @param left the rows of the failed write that are still to be written
+   * @param retriesBeforeHold Infinity if no row can be held back
+   */
+  onFailure(error: unknown, left: readonly Row[], retriesBeforeHold: number): Verdict {
     const cause = error instanceof PartlyWritten ? error.cause : error;
     const [oldest] = left;
     if (this.#skip?.isDone === false && oldest !== undefined) {
@@ -66,11 +75,12 @@ export class BlockingRows {
     if (first === undefined) return { kind: "retry" };
     const count = rows.length;
     if (this.#request?.first !== first || this.#request.count !== count) this.#request = { first, count, failures: 0 };
-    const isExhausted = ++this.#request.failures > retriesMax;
+    const isExhausted = ++this.#request.failures > (retriesMax === Infinity ? retriesBeforeHold : retriesMax);
     if (count > 1 && (isExhausted || this.#suspects.has(first))) {
       for (const row of rows) this.#suspects.add(row);
       return { kind: "bisect", count };
     }
+    if (retriesMax === Infinity && (isExhausted || this.#suspects.has(first))) return { kind: "hold", row: first };
     return isExhausted ? refuse(first, "retry limit reached", error) : { kind: "retry" };
   }
 

@@ -22,6 +22,7 @@ import { addUnparsable, noUnparsable, samplesOf, type UnparsableCount } from "..
 import type { BeginWork } from "./batch-mark.ts";
 import { BlockingRows, type SkipOutcome, type WritePhase } from "./blocking-rows.ts";
 import { type DeadMessage, deadMessageOf, type Rejection, withoutValues } from "./dead-message.ts";
+import { type HeldMessage, HeldRows } from "./held-rows.ts";
 import { OverlappingWrites, type PendingBatch } from "./overlapping-writes.ts";
 import { DeadlineExceeded, withDeadline } from "./with-deadline.ts";
 
@@ -34,6 +35,8 @@ export interface BatchResult extends Partial<UnparsableCount> {
   readonly dead: readonly DeadMessage[];
   /** Messages to append to the queue again. A message with several parts may also be in `dead`. Absent: none. */
   readonly deferred?: readonly DeadMessage[];
+  /** Messages that stay queued, because their topics are held back, in ascending order. Absent: none. */
+  readonly held?: readonly HeldMessage[];
   /** Why the first message is deferred. Safe for the log. */
   readonly deferredSummary?: string;
   /** Replaces the reason of the last dead message in the log and for viewers. Absent: there is no dead message. */
@@ -48,6 +51,8 @@ export interface BatchResult extends Partial<UnparsableCount> {
 interface Outcome {
   readonly expire: (row: Row) => void;
   readonly refuse: (refusal: Refusal) => void;
+  /** Holds a row back if it has failed for `reason`, or if its topic is held back. Returns true if it does. */
+  readonly hold: (row: Row, reason?: string) => boolean;
 }
 
 /** The result of one write attempt. */
@@ -56,6 +61,8 @@ interface Progress extends Pick<PartlyWritten, "refusals"> {
   readonly left: readonly Row[];
   /** The number of rows at the start of `left` that must be written in two halves. */
   readonly suspects?: number;
+  /** A row that is not in `left`, because it is to be held back. */
+  readonly failing?: { readonly row: Row; readonly reason: string };
 }
 
 /** The writer's state. `paused`: a configuration error, which is retried only once a minute. */
@@ -87,6 +94,8 @@ export interface FlowWriterOptions {
   readonly workOn?: ((batch: readonly BatchMessage[]) => BeginWork) | undefined;
   /** Null or absent: one batch is in flight at a time. */
   readonly overlap?: WriteOverlap | null;
+  /** True if a message that keeps failing holds back only its topic. The steps must not split messages. */
+  readonly holdsTopics?: boolean;
 }
 
 const firstPauseMilliseconds = 100;
@@ -109,6 +118,7 @@ export class WriterClosed extends Error {
  * isolate the bad row. With `overlap`, the first attempt of a batch may start early; results are returned in order.
  */
 export class FlowWriter {
+  readonly held: HeldRows;
   readonly #options: FlowWriterOptions;
   readonly #closing = new AbortController();
   readonly #overlapping: OverlappingWrites | null;
@@ -137,6 +147,7 @@ export class FlowWriter {
     };
     const withTimeout = this.#withTimeout.bind(this);
     this.#overlapping = overlap === null ? null : new OverlappingWrites({ overlap, open, withTimeout, mayStart });
+    this.held = new HeldRows({ open, withTimeout, clock, redact: (text) => this.#redact(text) });
     // Each write in flight listens to the signal.
     if (overlap !== null) setMaxListeners(0, this.#closing.signal);
   }
@@ -146,7 +157,7 @@ export class FlowWriter {
     const { steps, workOn } = this.#options;
     const queued = readBatch(batch);
     const beginWork = workOn?.(queued);
-    const messages = queued.map(unwrapped);
+    const messages = queued.map(this.held.isEmpty ? unwrapped : (message) => this.held.unshared(unwrapped(message)));
     // Evaluate expressions now, while the previous batch is being written. Modules may be asynchronous, so they wait.
     const prepared = steps.hasModules ? null : steps.run(messages, beginWork);
     const pending = this.#overlapping?.add(prepared) ?? null;
@@ -191,6 +202,7 @@ export class FlowWriter {
     this.#closing.signal.throwIfAborted();
     const rejections: Rejection[] = [];
     const deferrals: Rejection[] = [];
+    const held: HeldMessage[] = [];
     const expired = new Set<number>();
     // The number of rows by message. A message may produce several rows, or none.
     const written = new Map<number, number>();
@@ -209,6 +221,14 @@ export class FlowWriter {
         expire: (row) => {
           storedRows--;
           expired.add(rows.get(row) ?? 0);
+        },
+        hold: (row, reason) => {
+          const index = rows.get(row) ?? 0;
+          const message = messages[index] as BatchMessage;
+          if (reason === undefined && !this.held.holdsTopicOf(message)) return false;
+          storedRows--;
+          held.push({ index, bytes: this.held.add(message, row), reason: reason ?? "" });
+          return true;
         },
         refuse: ({ row, isSkipped = false, isDeferred = false, ...why }) => {
           assert(row instanceof StepRow, "a driver may refuse only rows that it was given");
@@ -232,6 +252,7 @@ export class FlowWriter {
       slice = next === null ? null : await this.#awaitSteps(next());
     }
     this.#overlapping?.finishOldest();
+    if (held.length > 0) this.#markRecovered();
     const reasons = Map.groupBy(rejections, ({ message }) => message.source.place);
     const dead = Array.from(reasons, ([index, some]) =>
       deadMessageOf(index, messages[index] as BatchMessage, some, (text) => this.#redact(text)),
@@ -241,7 +262,7 @@ export class FlowWriter {
       Map.groupBy(deferrals, ({ message }) => message.source.place),
       ([index, some]) => deadMessageOf(index, messages[index] as BatchMessage, some, (text) => text),
     );
-    const unwritten = new Set([...dead, ...deferred].map(({ index }) => index));
+    const unwritten = new Set([...dead, ...deferred, ...held].map(({ index }) => index));
     for (const index of unwritten) expired.delete(index);
     // The parts of a message may have different outcomes. It counts as written only if nothing went wrong.
     for (const index of [...unwritten, ...expired]) unparsable.delete(index);
@@ -254,6 +275,7 @@ export class FlowWriter {
       expired: [...expired],
       dead,
       ...(deferred.length > 0 && { deferred, deferredSummary: deferrals[0]?.summary ?? "" }),
+      ...(held.length > 0 && { held: held.toSorted((one, other) => one.index - other.index) }),
       ...(sampled.unparsableSamples.length > 0 && { ...sampled, unparsable: unparsable.size }),
       ...(written.size === 0 && storedRows > 0 && { isPartlyWritten: true }),
     };
@@ -334,6 +356,7 @@ export class FlowWriter {
     for (let rows = given; ;) {
       // Check expiry before each attempt, because the sink may have been unavailable for a long time.
       rows = this.#withoutExpired(rows, outcome);
+      if (!this.held.isEmpty) rows = rows.filter((row) => !outcome.hold(row));
       if (rows.length === 0) return;
       const some = rows.length > this.#rowsMax ? rows.slice(0, this.#rowsMax) : rows;
       const result = await this.#try(some);
@@ -342,7 +365,8 @@ export class FlowWriter {
         rows = rows.slice(some.length);
       } else {
         for (const refusal of result.refusals) outcome.refuse(refusal);
-        const { left, suspects = 0 } = result;
+        const { left, suspects = 0, failing } = result;
+        if (failing !== undefined) outcome.hold(failing.row, failing.reason);
         if (suspects > 0) {
           await this.#writeRows(left.slice(0, suspects >> 1), outcome);
           await this.#writeRows(left.slice(suspects >> 1, suspects), outcome);
@@ -433,7 +457,15 @@ export class FlowWriter {
 
   /** Backs off, unless the rows have failed too often. */
   async #afterFailedWrite(error: unknown, rows: readonly Row[], progress: Progress): Promise<Progress> {
-    const verdict = this.#blocking.onFailure(error, progress.left);
+    const { holdsTopics = false } = this.#options;
+    const wasSuspect = this.#blocking.isSuspect(progress.left[0]);
+    const verdict = this.#blocking.onFailure(
+      error,
+      progress.left,
+      holdsTopics ? this.held.retriesBeforeHold : Infinity,
+    );
+    // The search for the cause starts a new backoff, which grows again if the sink takes no other topic either.
+    if (holdsTopics && verdict.kind !== "retry" && !wasSuspect) this.#failures = Math.min(this.#failures, 1);
     if (verdict.kind === "refuse") {
       this.#markRecovered();
       const { refusal } = verdict;
@@ -443,7 +475,9 @@ export class FlowWriter {
     // The sink is making progress, so reset the backoff.
     if (progress.left.length < rows.length) this.#failures = 0;
     await this.#backOff(error, "writing");
-    return progress;
+    if (verdict.kind === "retry" || this.#blocking.isSkipping) return progress;
+    const failing = { row: verdict.row, reason: this.#redact(problemOf(error).text) };
+    return { ...progress, left: progress.left.filter((row) => row !== failing.row), failing };
   }
 
   /** Returns the ambiguously rejected rows whose grace period is over. Any other error restarts the period. */

@@ -11,6 +11,9 @@ import { type TriedMessage, tryFlow } from "../steps/flow-trial.ts";
 import { localName } from "../../protocol/mod.ts";
 import type { BatchMarker } from "./batch-mark.ts";
 import { FlowWriter, WriterClosed, type WriterUpdate } from "./flow-writer.ts";
+import type { HeldRequest } from "./held-rows.ts";
+import { hasQueue } from "../definition/has-queue.ts";
+import { decodesSparkplug } from "../steps/decode-step.ts";
 import { openSource } from "../sources/source-types.ts";
 import { problemOf } from "../problem.ts";
 import { ConnectionSecrets } from "../definition/connection-secrets.ts";
@@ -78,6 +81,9 @@ export function runFlowThread(
         return;
       case "skip":
         void thread.skip(message.flow, message.request);
+        return;
+      case "held":
+        void thread.settleHeld(message.flow, message.request);
         return;
       case "reload":
         thread.reload(message.flow);
@@ -177,7 +183,13 @@ class FlowThread {
       live,
       valuesMax: definition.max_values,
     });
+    // Modules and Sparkplug B have state that spans topics, and the parts of split messages may not fit in memory.
+    const needsOrder =
+      steps.hasModules ||
+      decodesSparkplug(definition.steps) ||
+      definition.steps.some((step) => step.for_each !== undefined);
     const writer = new FlowWriter({
+      holdsTopics: hasQueue(definition) && !needsOrder && target["max_retries"] === null,
       steps,
       open: (signal) => {
         const settings = connection.system === "broker" ? { ...own } : { ...secrets.resolve(), ...shared };
@@ -218,6 +230,12 @@ class FlowThread {
   async skip(flow: number, request: number): Promise<void> {
     const outcome = (await this.#flows.get(flow)?.writer.skip()) ?? "notBlocked";
     this.#post({ kind: "skipped", flow, request, outcome });
+  }
+
+  async settleHeld(flow: number, { action, numbers }: HeldRequest): Promise<void> {
+    const held = this.#flows.get(flow)?.writer.held;
+    if (action === "forget") held?.forget(numbers);
+    else if (held !== undefined) this.#post({ kind: "held", flow, result: await held.write(numbers) });
   }
 
   reload(flow: number): void {

@@ -9,6 +9,7 @@ import type { TriedMessage } from "../steps/flow-trial.ts";
 import type { MarkTargets } from "./batch-mark.ts";
 import type { SkipOutcome } from "./blocking-rows.ts";
 import type { BatchResult, WriterUpdate } from "./flow-writer.ts";
+import type { HeldRequest, HeldResult } from "./held-rows.ts";
 
 /** The `workerData` of the flow thread. */
 export interface FlowThreadData {
@@ -34,6 +35,7 @@ export type ToFlowThread =
   | { readonly kind: "births"; readonly flow: number; readonly records: readonly BirthRecord[] }
   | { readonly kind: "tryNow"; readonly flow: number }
   | { readonly kind: "skip"; readonly flow: number; readonly request: number }
+  | { readonly kind: "held"; readonly flow: number; readonly request: HeldRequest }
   /** A module file of the flow has changed. */
   | { readonly kind: "reload"; readonly flow: number }
   /** Pauses or resumes the flow's source. */
@@ -104,6 +106,7 @@ export type FromFlowThread =
   | { readonly kind: "done"; readonly flow: number; readonly result: BatchResult }
   | { readonly kind: "update"; readonly flow: number; readonly update: WriterUpdate }
   | { readonly kind: "skipped"; readonly flow: number; readonly request: number; readonly outcome: SkipOutcome }
+  | { readonly kind: "held"; readonly flow: number; readonly result: HeldResult }
   /** Statistics of a step's shadow module. */
   | { readonly kind: "shadow"; readonly flow: number; readonly step: number; readonly reading: ShadowStats }
   | { readonly kind: "publish"; readonly flow: number; readonly batch: number; readonly bytes: Uint8Array }
