@@ -127,6 +127,24 @@ groups:
         annotations:
           summary: The store is almost full.
           description: Delete messages, free up space in `data_dir` or raise `max_store_bytes`.
+      - alert: AkasaQueueFailing
+        expr: akasa_problems{problem="queueFailing"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: queueFailing
+        annotations:
+          summary: A queue is retrying failed messages.
+          description: List them with `akasa queues failures`. Repair the workers, or use `akasa queues skip`.
+      - alert: AkasaGroupFailing
+        expr: akasa_problems{problem="groupFailing"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: groupFailing
+        annotations:
+          summary: Failed messages hold back their keys in a consumer group.
+          description: List them with `akasa streams failures`. Repair the members, or use `akasa streams skip`.
       - alert: AkasaQueueDeadLetters
         expr: max by (queue) (akasa_queue_dead_letters) > 0
         labels:
@@ -281,6 +299,23 @@ groups:
         annotations:
           summary: A flow cannot write to its sink.
           description: Correct the error that `akasa flows` shows. The messages stay queued.
+      - alert: AkasaFlowFailing
+        expr: akasa_problems{problem="flowFailing"} > 0
+        for: 5m
+        labels:
+          severity: warning
+          problem: flowFailing
+        annotations:
+          summary: Failed messages hold back their topics in a flow.
+          description: List them with `akasa flows failures`. Repair the sink, or use `akasa flows skip`.
+      - alert: AkasaFlowDeadLetters
+        expr: akasa_problems{problem="flowDeadLetters"} > 0
+        labels:
+          severity: warning
+          problem: flowDeadLetters
+        annotations:
+          summary: A flow has dead letters.
+          description: List them with `akasa flows failures`. Correct the flow and run `akasa flows retry`, or delete them.
       - alert: AkasaFlowSlow
         expr: akasa_problems{problem="flowSlow"} > 0
         for: 5m

@@ -417,6 +417,15 @@ export interface ApiSchemas {
     readonly failure: "rejected" | "timeout" | "disconnected";
     readonly failureTime: string;
   };
+  readonly FailedMessage: {
+    readonly offset: number | null;
+    readonly topic: string;
+    readonly tenant?: string;
+    readonly state: "retrying" | "dead";
+    readonly attempts: number | null;
+    readonly heldBack: number;
+    readonly reason: string;
+  };
   readonly Subscription: {
     readonly filter: string;
     readonly qos: number;
@@ -848,7 +857,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "queueFull" | "noLeader" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "queueFull" | "noLeader" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;

@@ -28,6 +28,7 @@ import { addExplainRoutes } from "./routes/explain-routes.ts";
 import { fieldProblems } from "./field-problems.ts";
 import { replicating } from "./files/cluster-changes.ts";
 import { FileThread } from "./files/file-thread.ts";
+import { addFailureRoutes } from "./routes/failure-routes.ts";
 import { addFlowFileRoutes } from "./routes/flow-file-routes.ts";
 import { addFlowRoutes } from "./routes/flow-routes.ts";
 import { type Build, MetricHistory, type Reading, StatusMonitor } from "../telemetry/mod.ts";
@@ -168,6 +169,7 @@ export async function addApi(app: FastifyInstance, dependencies: ApiDependencies
       addOneRetainedRoutes(api, broker);
       addRetainedRoutes(api, broker);
       addStreamRoutes(api, broker);
+      addFailureRoutes(api, broker);
       addSubscriptionRoutes(api, broker);
       addTenantRoutes(api, broker);
       addTopicRoutes(api, broker);

@@ -75,6 +75,14 @@ import {
   type PreviewFlowArgs,
   testDraftConnection,
 } from "./flows.ts";
+import {
+  type FailureList,
+  flowFailures,
+  type FlowFailuresArgs,
+  type RetriedFailures,
+  type RetryFlowArgs,
+  retryFlowFailures,
+} from "./failures.ts";
 import { joinSamples, type SampleArgs, sampleMessages, sampleMillisecondsMax } from "./samples.ts";
 import {
   onAllShards,
@@ -137,7 +145,10 @@ import type {
   PurgedStream,
   PurgeQueueArgs,
   PurgeStreamArgs,
+  ListFailuresArgs,
   ResetGroupArgs,
+  RetryFailuresArgs,
+  SkipFailuresArgs,
   RemoveQueueDeadLettersArgs,
   StreamExcessArgs,
   SettleArgs,
@@ -316,6 +327,10 @@ export interface Operations extends TenantOperations {
   readonly steerFlow: Single<SetFlowPausedArgs, true | null>;
   /** Makes a dead letter of the message that blocks a flow. Returns null if there is no such flow with a queue. */
   readonly skipFlowMessage: Single<FlowArgs, SkipResult | null>;
+  /** Lists the failed messages of a flow. Returns null if there is no such flow with a queue. */
+  readonly flowFailures: Single<FlowFailuresArgs, FailureList | null>;
+  /** Retries the failed messages of a flow now. Returns null if there is no such flow with a queue. */
+  readonly retryFlowFailures: Single<RetryFlowArgs, RetriedFailures | null>;
   /** Replaces a flow's file. Returns an error message, "" on success, or null if the flow does not exist. */
   readonly changeFlow: Single<ChangeFlowArgs, string | null>;
   /** Returns a flow's definition, or null if the flow does not exist. */
@@ -381,6 +396,12 @@ export interface Operations extends TenantOperations {
   readonly resetStreamGroup: Fallible<ResetGroupArgs, { readonly offset: number }>;
   /** Deletes a consumer group that has no connected members. */
   readonly deleteStreamGroup: Fallible<GroupArgs, object>;
+  /** Lists the failed messages of a queue or consumer group. */
+  readonly failures: Fallible<ListFailuresArgs, FailureList>;
+  /** Retries the failed messages of a queue or consumer group now. */
+  readonly retryFailures: Fallible<RetryFailuresArgs, RetriedFailures>;
+  /** Skips failing messages of a queue or consumer group. */
+  readonly skipFailures: Fallible<SkipFailuresArgs, { readonly messages: number; readonly offsets: readonly number[] }>;
   /** Returns what other limits would delete from a stream now. */
   readonly streamExcess: Fallible<StreamExcessArgs, { readonly messages: number; readonly bytes: number }>;
   /** Internal: makes all shards load the current streams and queues. Returns false if a shard has not confirmed it. */
@@ -516,6 +537,8 @@ const operations: Operations = {
   ),
   steerFlow: onFlowsShard(steerFlow, 5000),
   skipFlowMessage: onFlowsShard(skipFlowMessage, 7000),
+  flowFailures: onFlowsShard(flowFailures),
+  retryFlowFailures: onFlowsShard(retryFlowFailures, 30_000),
   changeFlow: onFlowsShard(changeFlow),
   flowFile: onFlowsShard(flowFile),
   tryFlow: onFlowsShard(tryFlow, 5000),
@@ -547,6 +570,9 @@ const operations: Operations = {
   streamGroups: fallible(({ groups }, args) => groups.list(args)),
   resetStreamGroup: fallible(({ groups }, args) => groups.reset(args)),
   deleteStreamGroup: fallible(({ groups }, args) => groups.delete(args)),
+  failures: fallible(({ failures }, args) => failures.list(args)),
+  retryFailures: fallible(({ failures }, args) => failures.retry(args)),
+  skipFailures: fallible(({ failures }, args) => failures.skip(args)),
   streamExcess: fallible(({ changes }, args) => changes.excess(args)),
   refreshDestinations: onAllShards(
     false,

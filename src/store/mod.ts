@@ -101,6 +101,7 @@ export type {
 export type { DeliveryFailure, Release, StreamCommand } from "./streams/stream-command.ts";
 export type {
   AvailableMessage,
+  FailingMessage,
   QueueDeadLetter,
   QueuePage,
   ReadStreams,

@@ -80,9 +80,9 @@ export class StreamAccess {
     this.loop.wake();
   }
 
-  /** Records a command. Resolves with true when it is durable, or with false if the store is failing. */
-  commit(command: StreamCommand): Promise<boolean> {
-    this.record(command);
+  /** Records commands. Resolves with true when they are durable, or with false if the store is failing. */
+  commit(...commands: StreamCommand[]): Promise<boolean> {
+    for (const command of commands) this.record(command);
     return this.#journal.attempted();
   }
 

@@ -139,8 +139,12 @@ const impossible = [
   // These need an orphaned queue; flow-orphans.test.ts covers them.
   "POST /flows/{flow}/move",
   "DELETE /flows/{flow}",
-  // This needs a blocked flow; flow-skip.test.ts covers it.
-  "POST /flows/{flow}/skip",
+  // These need failed messages; failure-policy.test.ts covers them.
+  ...["/flows/{flow}", "/queues/{name}", "/streams/{name}/groups/{group}"].flatMap((path) => [
+    `GET ${path}/failures`,
+    `POST ${path}/retry`,
+    `POST ${path}/skip`,
+  ]),
   // These need a store; stream-api.test.ts covers them.
   ...["GET", "PUT", "DELETE"].flatMap((method) => [`${method} /streams/{name}`, `${method} /queues/{name}`]),
   ...["readers", "messages", "excess", "groups"].map((list) => `GET /streams/{name}/${list}`),

@@ -144,6 +144,31 @@ describe("a queue", () => {
     assert.deepEqual((await payloads(await worker(broker, 3), 3)).toSorted(), ["a", "b", "new"]);
   });
 
+  it("does not count prefetched jobs when a worker disconnects after one job", async () => {
+    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", max_attempts: 1 } } })();
+    await submit(broker, numbers(0, 4));
+    for (let left = 4; left > 0; left--) {
+      const client = await worker(broker, 10);
+      const { packetId } = await take(client);
+      for (let more = left - 1; more > 0; more--) assert.match((await take(client)).job, /#1$/);
+      client.send(packets.puback(packetId));
+      await client.disconnect();
+    }
+  });
+
+  it("counts only the first job when a worker disconnects without finishing any", async () => {
+    await using broker = await durableBrokers({ queues: { jobs: { filter: "jobs/#", retry_delay_seconds: 0 } } })();
+    await submit(broker, ["a", "b"]);
+    for (const expected of [
+      ["a#1", "b#1"],
+      ["a#2", "b#1"],
+    ]) {
+      const client = await worker(broker, 10);
+      assert.deepEqual([(await take(client)).job, (await take(client)).job].toSorted(), expected);
+      await client.disconnect();
+    }
+  });
+
   it("deletes a dead letter that is acknowledged after its last timeout", async () => {
     await using broker = await durableBrokers({
       queues: { jobs: { filter: "jobs/#", max_attempts: 2, ack_timeout_seconds: 1, max_messages: 2 } },

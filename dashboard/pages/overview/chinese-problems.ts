@@ -12,6 +12,14 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   storeAlmostFull: ["存储即将写满。", "请删除消息、释放 `data_dir` 的空间或调高 `max_store_bytes`。"],
   storeLostData: ["启动时发现已确认的数据丢失。", "请检查磁盘，必要时从备份恢复。重启后此提示消失。"],
   queueFull: ["队列已满，发布会被拒绝。", "请增加消费者，或用 `akasa queues update` 调高上限。"],
+  queueFailing: [
+    "队列正在重试失败的消息。",
+    "请用 `akasa queues failures` 查看，然后修复消费者或使用 `akasa queues skip`。",
+  ],
+  groupFailing: [
+    "消费组中失败的消息阻塞了同键的消息。",
+    "请用 `akasa streams failures` 查看，然后修复成员或使用 `akasa streams skip`。",
+  ],
   queueDeadLetters: ["队列中有死信。", "请用 `akasa queues dead-letters` 查看，然后重试或删除。"],
   streamReaderSkips: [
     "消息流中的消息在被读取前已删除或损坏。",
@@ -55,6 +63,14 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   ],
   flowPaused: ["数据流因错误而暂停。", "请修正 `akasa flows` 显示的错误，然后运行 `akasa flows resume`。"],
   flowRetrying: ["数据流无法写入目标系统。", "请修正 `akasa flows` 显示的错误。消息仍在排队。"],
+  flowFailing: [
+    "数据流中失败的消息阻塞了同主题的消息。",
+    "请用 `akasa flows failures` 查看，然后修复目标系统或使用 `akasa flows skip`。",
+  ],
+  flowDeadLetters: [
+    "数据流存在死信。",
+    "请用 `akasa flows failures` 查看，修正数据流后运行 `akasa flows retry`，或删除死信。",
+  ],
   flowSlow: ["数据流落后超过两分钟。", "请加快目标系统，或增大批次。"],
   flowStreamUnreadable: ["数据流无法读取消息流。", "请创建该消息流，或修正 `akasa flows` 显示的错误。"],
   flowInvalid: ["数据流的文件或其连接文件有误。", "请修正 `akasa flows` 显示的错误。"],

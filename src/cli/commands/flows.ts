@@ -11,6 +11,7 @@ import { payloadText } from "../output/payload-text.ts";
 import { pollDelay } from "../poll-delay.ts";
 import { safeText, tableLines } from "../safe-text.ts";
 import { addDefinitionCommands } from "./definitions.ts";
+import { addFailureCommands } from "./failures.ts";
 import { addFlowTest } from "./flow-test.ts";
 
 type FlowItem = ApiSchemas["Flow"];
@@ -114,6 +115,12 @@ export function addFlows(program: Command): void {
     .addOption(new Option("--retry", "retry them").conflicts("delete"))
     .option("--delete", "delete them");
   addApiOptions(letters).action(deadLetters);
+  addFailureCommands({
+    noun: "flow",
+    command: (name, description) =>
+      addApiOptions(flows.command(name).description(description).argument("<flow>", "name of the flow")),
+    pathOf: ([name = ""]) => `/flows/${nameInProxiedPath(name)}`,
+  });
   const skip = flows
     .command("skip")
     .description("Move the message that blocks a flow to the dead letters.")

@@ -18,6 +18,7 @@ import {
   requestBatches,
   requestJson,
 } from "./destinations.ts";
+import { addFailureCommands, addSkipCommand, type FailureTarget } from "./failures.ts";
 import { addQueueWork } from "./queue-work.ts";
 
 interface DeadLetterOptions extends ApiOptions {
@@ -50,6 +51,13 @@ export function addQueues(program: Command): void {
     ],
   });
   addQueueWork(queues);
+  const target: FailureTarget = {
+    noun: "queue",
+    command: (name, description) => addDestinationOptions(namedCommand(queues, name, description)),
+    pathOf: ([name = ""]) => pathOf("queue", name),
+  };
+  addFailureCommands(target);
+  addSkipCommand(target, "as a dead letter");
   const workers = namedCommand(queues, "workers", "List the workers of a queue, busiest first.");
   addDestinationOptions(workers).action((name: string, options: ApiOptions) =>
     printList<ApiSchemas["QueueWorker"]>(options, `${pathOf("queue", name)}/workers?limit=1000`, {

@@ -18,6 +18,7 @@ import {
   printList,
   requestJson,
 } from "./destinations.ts";
+import { addFailureCommands, addSkipCommand, type FailureTarget } from "./failures.ts";
 
 interface ReadOptions extends ApiOptions {
   readonly from: string;
@@ -108,6 +109,13 @@ function addGroupCommands(streams: Command): void {
     namedCommand(streams, name, description)
       .argument("<group>", "name of the consumer group", parseGroup)
       .option("--filter <filter>", "the group's filter, if it has one");
+  const target: FailureTarget = {
+    noun: "consumer group",
+    command: (name, description) => addDestinationOptions(groupCommand(name, description)),
+    pathOf: ([name = "", group = ""]) => `${pathOf("stream", name)}/groups/${nameInProxiedPath(group)}`,
+  };
+  addFailureCommands(target);
+  addSkipCommand(target, "in the stream");
   const reset = groupCommand("reset-group", "Move a consumer group to a position.");
   reset.requiredOption(
     "--to <position>",

@@ -19,7 +19,7 @@ import { streamAddressOf } from "../definition/stream-address.ts";
 import type { DeadMessage } from "../worker/dead-message.ts";
 import type { BatchResult, WriterUpdate } from "../worker/flow-writer.ts";
 import type { HeldMessage, HeldRequest, HeldResult } from "../worker/held-rows.ts";
-import { HeldTopics, type QueuedMessage } from "./held-topics.ts";
+import { type FlowFailure, HeldTopics, type QueuedMessage } from "./held-topics.ts";
 import { RecentMessages } from "./recent-messages.ts";
 import { contentOf, publicationFrom, unwrap, wrap } from "../retry-envelope.ts";
 import type { RetainedAccess } from "./retained-births.ts";
@@ -368,9 +368,12 @@ export class Flow implements WaitingFlow {
     return publication === null ? undefined : { number: this.#client.numberOf(index), publication };
   }
 
-  /** The topic of the oldest message, if a failing write blocks the whole flow. */
-  get blockedTopic(): TopicName | undefined {
-    return this.#update.state === "running" ? undefined : this.#client.message(0)?.topic.name;
+  /** The messages that are being retried. The oldest message stands for a failing write that blocks the whole flow. */
+  get failures(): FlowFailure[] {
+    const topic = this.#update.state === "running" ? undefined : this.#client.message(0)?.topic.name;
+    if (topic === undefined) return this.held.failing;
+    const heldBack = this.#client.session.queued + this.#client.taken - 1;
+    return [...this.held.failing, { topic, attempts: null, heldBack, reason: this.#errorDetail ?? this.#error }];
   }
 
   onUpdate(update: WriterUpdate): void {

@@ -20,6 +20,17 @@ export interface QueuedMessage {
   readonly publication: Publication;
 }
 
+/** A message that a flow is retrying. */
+export interface FlowFailure {
+  readonly topic: TopicName;
+  /** Null if the attempts are not counted. */
+  readonly attempts: number | null;
+  /** It may quote payloads. */
+  readonly reason: string;
+  /** The messages that wait for this message. */
+  readonly heldBack: number;
+}
+
 interface HeldTopic {
   readonly name: TopicName;
   /** Oldest first; never empty. */
@@ -66,7 +77,7 @@ export class HeldTopics {
   }
 
   /** The oldest message of each topic, if it has failed. */
-  get failing(): { topic: TopicName; attempts: number; reason: string; heldBack: number }[] {
+  get failing(): FlowFailure[] {
     return [...this.#topics.values()].flatMap(({ name, failure, messages }) =>
       failure === null ? [] : [{ topic: name, ...failure, heldBack: messages.length - 1 }],
     );

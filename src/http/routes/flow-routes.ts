@@ -294,7 +294,8 @@ function addDeadLetterRoutes(api: FastifyInstance, broker: Broker): void {
   );
 }
 
-function known<Result>(flow: string, result: Result | null): Result {
+/** Returns the result of an operation on a flow. @throws Problem if there is no such flow */
+export function known<Result>(flow: string, result: Result | null): Result {
   if (result === null) throw new Problem("flow-not-found", `no flow named ${flow} is running, or it has no queue`);
   return result;
 }

@@ -449,8 +449,8 @@ const problemsByCause = {
   invalid: "bad-request",
 } as const;
 
-/** @throws Problem if the operation has failed */
-function accepted<Success extends { readonly ok: true }>(
+/** Returns the result of an operation on a stream or queue. @throws Problem if the operation has failed */
+export function accepted<Success extends { readonly ok: true }>(
   kind: Kind,
   result: Success | StreamFailure,
   part: "query" | "body" = "query",

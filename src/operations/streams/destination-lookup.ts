@@ -127,10 +127,10 @@ export class DestinationLookup {
     throw new OperationFailure("not_found", `the ${known.destination.definition.kind} has been deleted`);
   }
 
-  /** Resolves when the command is durable. A store at `max_store_bytes` still takes commands that free space. */
+  /** Resolves when the commands are durable. A store at `max_store_bytes` still takes commands that free space. */
   async commit(
     { access }: Streams,
-    command: StreamCommand,
+    commands: StreamCommand | readonly StreamCommand[],
     { freesSpace }: { readonly freesSpace: boolean },
   ): Promise<void> {
     const { journal } = this.context.dependencies;
@@ -138,7 +138,7 @@ export class DestinationLookup {
       const reason = "the store is full or failing, or the cluster has no quorum";
       throw new OperationFailure("unavailable", `${reason}; nothing was changed`);
     }
-    if (await this.within(access.commit(command)).catch(() => false)) return;
+    if (await this.within(access.commit(...[commands].flat())).catch(() => false)) return;
     throw new OperationFailure("unavailable", `${noResponse}; the change may still take effect later`);
   }
 

@@ -127,7 +127,7 @@ export class DestinationMessages {
         .map(({ offset }) => offset)
         .filter((offset) => offset < end && (wanted?.includes(offset) ?? true));
       if (args.retry)
-        this.#requireRoom(
+        this.requireRoom(
           found,
           page.messages.filter(({ offset }) => offsets.includes(offset)),
         );
@@ -139,12 +139,12 @@ export class DestinationMessages {
     return { messages, next: cursorOf({ from, end }) };
   }
 
-  /** A retry copies each message, and a commit that does not fit on the disk would block all later commits. */
-  #requireRoom({ streams }: Found, letters: readonly { readonly message: Uint8Array | null }[]): void {
+  /** A retry or skip copies each message, and a commit that does not fit on the disk would block all later commits. */
+  requireRoom({ streams }: Found, letters: readonly { readonly message: Uint8Array | null }[]): void {
     const { journal } = this.#lookup.context.dependencies;
     if (!letters.some(({ message }) => message !== null && journal.lacksRoomFor(streams.access.decode(message), 1)))
       return;
-    throw new OperationFailure("unavailable", "the disk has too little space to retry a dead letter of this size");
+    throw new OperationFailure("unavailable", "the disk has too little space to move a message of this size");
   }
 
   /** Returns the number of deleted messages and dead letters, and a cursor if there may be more. */
@@ -255,7 +255,7 @@ function readCursor({ known }: Found, cursor: string | null = null): Range | nul
 }
 
 /** Returns the offsets in ascending order; null for all. */
-function checkedOffsets(offsets: readonly number[] | undefined): readonly number[] | null {
+export function checkedOffsets(offsets: readonly number[] | undefined): readonly number[] | null {
   if (offsets === undefined) return null;
   if (offsets.length > offsetsMax || !offsets.every((offset) => Number.isSafeInteger(offset) && offset >= 0)) {
     throw invalid("offsets", `at most ${offsetsMax} integers`);

@@ -315,7 +315,7 @@ function streamReport(
 function queueReport({ destination, status: { next, queue } }: KnownDestination, usage: Usage): WorkQueueReport[] {
   const { definition } = destination;
   if (definition.kind !== "queue" || queue === null) return [];
-  const { inflight, deadLetters, acknowledged, redelivered, expired } = queue;
+  const { inflight, deadLetters, acknowledged, redelivered, expired, failing = 0 } = queue;
   const report: WorkQueueReport = {
     ...identityOf(destination),
     settings: {
@@ -337,6 +337,7 @@ function queueReport({ destination, status: { next, queue } }: KnownDestination,
     waiting: queue.messages - inflight,
     inflight,
     deadLetters,
+    ...(failing > 0 && { failing }),
     workers: usage.consumers,
     acknowledged,
     redelivered,

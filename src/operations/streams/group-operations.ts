@@ -20,7 +20,7 @@ export class GroupOperations {
   /** Returns the group's new offset. */
   async reset(args: ResetGroupArgs): Promise<{ readonly offset: number }> {
     const lookup = this.#lookup;
-    const { found, group } = await this.#find(args);
+    const { found, group } = await findGroup(this.#lookup, args);
     const { streams, id } = found;
     const parsed = streams.parsePosition(args.to);
     if (!parsed.ok || parsed.position.kind === "last-per-topic") {
@@ -37,7 +37,7 @@ export class GroupOperations {
   }
 
   async delete(args: GroupArgs): Promise<object> {
-    const { found, group } = await this.#find(args);
+    const { found, group } = await findGroup(this.#lookup, args);
     const { id } = group.destination;
     const { parts } = await this.#lookup.call("destinationUsage", [id]);
     if (parts.flat().some(({ consumers }) => consumers > 0)) {
@@ -47,15 +47,19 @@ export class GroupOperations {
     await this.#lookup.call("refreshDestinations", null);
     return {};
   }
+}
 
-  async #find(args: GroupArgs): Promise<{ readonly found: Found; readonly group: KnownGroup }> {
-    const filter = checkedFilter(args, args.filter);
-    const found = await this.#lookup.find("stream", args);
-    const group = found.streams.destinations.findGroup({ stream: found.id, name: args.group, filter });
-    if (group !== null) return { found, group };
-    const which = filter === null ? "without a filter" : "with that filter";
-    throw new OperationFailure("group_not_found", `no consumer group ${which} is named ${args.group}`.slice(0, 200));
-  }
+/** Returns a consumer group and its stream. @throws OperationFailure */
+export async function findGroup(
+  lookup: DestinationLookup,
+  args: GroupArgs,
+): Promise<{ readonly found: Found; readonly group: KnownGroup }> {
+  const filter = checkedFilter(args, args.filter);
+  const found = await lookup.find("stream", args);
+  const group = found.streams.destinations.findGroup({ stream: found.id, name: args.group, filter });
+  if (group !== null) return { found, group };
+  const which = filter === null ? "without a filter" : "with that filter";
+  throw new OperationFailure("group_not_found", `no consumer group ${which} is named ${args.group}`.slice(0, 200));
 }
 
 /** Reports the groups that still exist. */
@@ -67,12 +71,14 @@ export async function groupReports(
     const progress = await access.read({ kind: "groupProgress", id });
     const stream = destinations.all.get(identity.stream)?.destination.definition.name;
     if (progress === null || queue === null || stream === undefined) return [];
-    const { inflight, acknowledged, redelivered, workersBy } = queue;
+    const { inflight, acknowledged, redelivered, failing = 0, workersBy } = queue;
     const others = Object.entries(workersBy).filter(([slot]) => Number(slot) !== access.slot);
     const members = others.reduce((sum, [, { count }]) => sum + count, pumps.get(id)?.workers.size ?? 0);
     const names = { stream: localName(stream), ...tenantField(stream), name: identity.name };
     const filter = identity.filter === null ? null : localName(identity.filter);
-    return [{ ...names, filter, members, ...progress, inflight, acknowledged, redelivered }];
+    return [
+      { ...names, filter, members, ...progress, inflight, acknowledged, redelivered, ...(failing > 0 && { failing }) },
+    ];
   });
   return (await Promise.all(reports)).flat();
 }

@@ -107,6 +107,8 @@ export interface GroupReport {
   readonly inflight: number;
   readonly acknowledged: number;
   readonly redelivered: number;
+  /** Messages that have failed and are being retried. Absent if none. */
+  readonly failing?: number;
   /** Messages that retention deleted before the group finished them. */
   readonly skipped: number;
 }
@@ -116,6 +118,21 @@ export interface GroupArgs extends DestinationArgs {
   readonly group: string;
   /** The filter after the stream's name, if the members subscribe with a filter. */
   readonly filter?: string;
+}
+
+/** Identifies a queue, or with `group` a consumer group of the stream `name`. */
+export interface FailuresArgs extends DestinationArgs, Partial<Pick<GroupArgs, "group" | "filter">> {}
+
+/** Selects the first failed messages. */
+export interface ListFailuresArgs extends FailuresArgs, Pick<PageArgs, "limit"> {}
+
+/** Retries all failed messages. */
+export interface RetryFailuresArgs extends FailuresArgs, Pick<PageArgs, "after"> {}
+
+/** Skips messages that are being retried. */
+export interface SkipFailuresArgs extends FailuresArgs {
+  /** At most 1,000. Default: the oldest such message. */
+  readonly offsets?: readonly number[];
 }
 
 /** Moves a consumer group. */
@@ -142,6 +159,8 @@ export interface WorkQueueReport extends DestinationReport {
   readonly waiting: number;
   readonly inflight: number;
   readonly deadLetters: number;
+  /** Messages that have failed and are being retried. Absent if none. */
+  readonly failing?: number;
   readonly workers: number;
   readonly acknowledged: number;
   readonly redelivered: number;

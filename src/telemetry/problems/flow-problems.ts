@@ -26,6 +26,8 @@ type Name =
   | "flowDeadLettersFull"
   | "flowPaused"
   | "flowRetrying"
+  | "flowFailing"
+  | "flowDeadLetters"
   | "flowSlow"
   | "flowStreamUnreadable"
   | "flowInvalid"
@@ -71,6 +73,25 @@ export const flowProblems: ProblemRows<Name> = {
     find: flowsWhere(
       ({ state }) => state === "retrying",
       (flow) => (flow.oldestSeconds > retrySecondsMax ? `cannot write; ${waits(flow)}` : null),
+    ),
+  },
+  flowFailing: {
+    severity: "warning",
+    summary: "Failed messages hold back their topics in a flow.",
+    remedy: "List them with `akasa flows failures`. Repair the sink, or use `akasa flows skip`.",
+    alert: { forMinutes: 5 },
+    find: flowsWhere(
+      ({ failing = 0 }) => failing > 0,
+      () => "messages are failing",
+    ),
+  },
+  flowDeadLetters: {
+    severity: "warning",
+    summary: "A flow has dead letters.",
+    remedy: "List them with `akasa flows failures`. Correct the flow and run `akasa flows retry`, or delete them.",
+    find: flowsWhere(
+      ({ state, deadLetters, deadLettersFull }) => state === "running" && deadLetters > 0 && !deadLettersFull,
+      () => "has dead letters",
     ),
   },
   flowSlow: {

@@ -14,6 +14,8 @@ type Name =
   | "storeAlmostFull"
   | "storeLostData"
   | "queueFull"
+  | "queueFailing"
+  | "groupFailing"
   | "queueDeadLetters"
   | "streamReaderSkips"
   | "streamDrift";
@@ -49,13 +51,41 @@ export const storeProblems: ProblemRows<Name> = {
         .filter((queue) => queue.full && queue.source !== "removed" && queue.settings.when_full === "refuse")
         .map((queue) => inDestination(queue, (name) => `queue ${name}: full; publishes are rejected`)),
   },
+  queueFailing: {
+    severity: "warning",
+    summary: "A queue is retrying failed messages.",
+    remedy: "List them with `akasa queues failures`. Repair the workers, or use `akasa queues skip`.",
+    alert: { forMinutes: 5 },
+    find: ({ destinations }) =>
+      (destinations?.queues ?? [])
+        .filter(({ failing = 0 }) => failing > 0)
+        .map((queue) => inDestination(queue, (name) => `queue ${name}: messages are failing`)),
+  },
+  groupFailing: {
+    severity: "warning",
+    summary: "Failed messages hold back their keys in a consumer group.",
+    remedy: "List them with `akasa streams failures`. Repair the members, or use `akasa streams skip`.",
+    alert: { forMinutes: 5 },
+    find: ({ destinations }) =>
+      (destinations?.groups ?? [])
+        .filter(({ failing = 0 }) => failing > 0)
+        .map(({ stream, name: group, filter, tenant = "" }) => ({
+          ...inDestination(
+            { name: `${stream}/${group}`, tenant },
+            (name) => `consumer group ${name}: messages are failing`,
+          ),
+          subject: `${stream}/${group}${filter === null ? "" : `/${filter}`}`,
+        })),
+  },
   queueDeadLetters: {
     severity: "warning",
     summary: "A queue has dead letters.",
     remedy: "Inspect them with `akasa queues dead-letters`, then retry or delete them.",
     alert: { expression: "max by (queue) (akasa_queue_dead_letters) > 0" },
     find: ({ destinations }) =>
-      (destinations?.queues ?? []).filter(({ deadLetters }) => deadLetters > 0).map((queue) => inDestination(queue)),
+      (destinations?.queues ?? [])
+        .filter(({ deadLetters }) => deadLetters > 0)
+        .map((queue) => inDestination(queue, (name) => `queue ${name}: has dead letters`)),
   },
   streamReaderSkips: {
     severity: "warning",
