@@ -1,7 +1,7 @@
 // Finds the rules that earlier rules hide. A rule is split into cases: one action, and one value of each condition. A
 // case is evaluated for a client that has only the named attributes, so a rule that applies to that client applies to
 // every client of the case.
-import type { TopicName } from "../protocol/mod.ts";
+import { earlier as firstOf } from "./decide.ts";
 import { Action, bindRule, type BoundRule, inOrder, type Rule } from "./rule.ts";
 import type { RuleSet } from "./rule-set.ts";
 import { concerns, type Conditions, type Subject } from "./subject.ts";
@@ -109,12 +109,12 @@ class Search {
 
   /** Returns the first earlier rule that matches all topics of the case, or null. */
   #covering({ own, action, earlier }: Case): Rule | null {
-    const { shared } = this.#rules;
-    const ofAll = own.pattern === null ? shared?.connect() : shared?.topic(action, sampleOf(own.pattern));
-    const found = [...earlier, ...(ofAll ? [ofAll] : [])].flatMap(({ rule, pattern }) =>
-      (rule.actions & action) !== 0 && inOrder(rule, own.rule) < 0 && covers(pattern, own.pattern) ? [rule] : [],
-    );
-    return found.toSorted(inOrder)[0] ?? null;
+    const matches = ({ rule, pattern }: BoundRule): boolean => {
+      this.#work++;
+      return (rule.actions & action) !== 0 && inOrder(rule, own.rule) < 0 && covers(pattern, own.pattern);
+    };
+    const topic = own.pattern?.levels.map((level) => level ?? any).join("/") ?? "";
+    return firstOf(earlier.find(matches) ?? null, this.#rules.shared?.first(topic, matches) ?? null)?.rule ?? null;
   }
 
   /** Returns the first rule above `covering` that allows some topic of the case, or null. */
@@ -126,7 +126,7 @@ class Search {
       (rule.actions & action) !== 0 &&
       inOrder(rule, covering) < 0 &&
       overlaps(pattern, own.pattern);
-    return [earlier, shared].flatMap((list) => list.find(allows)?.rule ?? []).toSorted(inOrder)[0] ?? null;
+    return firstOf(earlier.find(allows) ?? null, shared.find(allows) ?? null)?.rule ?? null;
   }
 }
 
@@ -151,11 +151,6 @@ function* placesOf(who: Conditions): Generator<Pick<Subject, "groups" | "listene
 function appliesToAll(outer: Conditions, { addresses }: Conditions, subject: Subject): boolean {
   if (outer.addresses === null) return concerns(outer, subject);
   return addresses !== null && concerns({ ...outer, addresses: null }, subject) && outer.addresses.covers(addresses);
-}
-
-/** A topic of the pattern that only patterns with wildcards in the same places match. */
-function sampleOf({ levels, open }: TopicPattern): TopicName {
-  return [...levels.map((level) => level ?? any), ...Array<string>(open ? 16 : 0).fill(any)].join("/") as TopicName;
 }
 
 /** True if `outer` matches every topic of `inner`. `$` topics count only if `inner` names them. Null: any topic. */

@@ -46,12 +46,12 @@ export class SharedRules {
 
   /** Returns the first rule that matches the action (publish or receive) and the topic, or null. */
   topic(action: number, topic: TopicName): BoundRule | null {
-    return this.#first(topic, (bound) => ruleMatchesTopic(bound, action, topic));
+    return this.first(topic, (bound) => ruleMatchesTopic(bound, action, topic));
   }
 
   /** Returns the first subscribe rule that matches the filter, or null. */
   subscribe(filter: TopicFilter): BoundRule | null {
-    let found = this.#first(filter, (bound) => ruleMatchesFilter(bound, filter));
+    let found = this.first(filter, (bound) => ruleMatchesFilter(bound, filter));
     if (!/[+#]/.test(filter)) return found;
     for (const bound of this.#denials) {
       if (earlier(found, bound) === bound && ruleMatchesFilter(bound, filter)) found = bound;
@@ -59,7 +59,8 @@ export class SharedRules {
     return found;
   }
 
-  #first(text: string, matches: (bound: BoundRule) => boolean): BoundRule | null {
+  /** Returns the first rule that `matches` accepts, among the rules whose literal prefix begins the text. */
+  first(text: string, matches: (bound: BoundRule) => boolean): BoundRule | null {
     let found: BoundRule | null = null;
     let end = 0;
     for (let level = 0; level <= levelsMax && end <= this.#longestPrefix; level++) {
