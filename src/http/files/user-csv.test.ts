@@ -60,3 +60,7 @@ it("a password that could be misread is an error that names its line and does no
     assert.throws(() => parsePasswordList(`${header}\nb,c`, "x"), /line 1: the first row must be a header/);
   }
 });
+
+it("a space after every separator is not part of an imported password", () => {
+  assert.deepEqual(parsePasswordList("user_name, password\na, b c", "x"), [{ userName: "a", password: "b c" }]);
+});

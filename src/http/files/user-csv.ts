@@ -94,12 +94,19 @@ export function parsePasswordList(text: string, source: string, options: UserLis
   const problem = headerProblem(header.with(passwordAt, ""), nameAt, options);
   if (problem !== null) throw malformed(first?.number ?? 1, problem);
   const columns = { nameAt, tenantAt: header.indexOf("tenant") };
-  return rows.map((row) => {
+  // Spaces around the header's cell show that the file pads its cells.
+  const isPadded = first?.written[passwordAt]?.text !== first?.cells[passwordAt];
+  return rows.map((given) => {
+    const row = isPadded ? withoutPadding(given) : given;
     const isHeader = [nameAt, passwordAt].every((at) => row.cells[at]?.toLowerCase() === header[at]);
     const wrong = isHeader ? "only the first row can be a header" : passwordProblem(row, header, passwordAt);
     if (wrong !== null) throw malformed(row.number, wrong);
     return { ...userIn(row, columns, options, malformed), password: row.written[passwordAt]?.text ?? "" };
   });
+}
+
+function withoutPadding(row: Row): Row {
+  return { ...row, written: row.written.map((cell) => (cell.isQuoted ? cell : { ...cell, text: cell.text.trim() })) };
 }
 
 /** A misread password would lock its device out, so every ambiguous form is an error. */

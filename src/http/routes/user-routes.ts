@@ -235,7 +235,7 @@ function addImportRoute(api: FastifyInstance, files: ConfiguredFiles): void {
     "/user-imports",
     {
       config: { role: "admin" },
-      bodyLimit: 2 * usersBytesMax,
+      bodyLimit: usersBytesMax,
       schema: {
         summary: "Add users with existing passwords",
         description: "Adds all users or none. The caller hashes the passwords, as akasa users import does.",
@@ -245,7 +245,12 @@ function addImportRoute(api: FastifyInstance, files: ConfiguredFiles): void {
       },
     },
     async ({ query, body: { users } }, reply) => {
-      const items = await addUsers(files, query, users, (args) => files.thread.call("importUsers", args));
+      const items = await addUsers(files, query, users, (args) =>
+        files.thread.call("importUsers", args).catch((error: unknown) => {
+          const isInvalid = error instanceof AkasaError && error.code === "usage";
+          throw isInvalid ? wrongField("body.users", `valid users: ${error.message}`) : error;
+        }),
+      );
       return reply.code(201).send({ items });
     },
   );
