@@ -78,6 +78,19 @@ scenario(
 );
 
 scenario(
+  "check-config needs no temporary folder before the first start, and still reports a missing file",
+  async () => {
+    using folder = new UserFolder();
+    writeFileSync(join(folder.path, "akasa.yaml"), "managed_files: true\nauth: { enable: true }\n");
+    const check = (...variables: string[]) =>
+      folder.spawn(["check-config", "akasa.yaml"], ["TMPDIR=/dev/null", ...variables]).finished;
+    assert.match((await check("AKASA_LISTENERS_HTTP_ADDR=127.0.0.1:0")).output, /no errors/);
+    assert.match((await check("AKASA_ACL_FILE=akasa-data/managed/other.acl")).errors, /other\.acl/);
+  },
+  within,
+);
+
+scenario(
   "check-config accepts managed files that the next start creates beside an existing directory of flows",
   async () => {
     using folder = new UserFolder();

@@ -1,10 +1,10 @@
-import { mkdtempSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { devNull } from "node:os";
+import { resolve } from "node:path";
 import type { Command } from "commander";
 
 import { formatDuration } from "../../base/mod.ts";
-import { type Config, createManagedFiles, hasManagedFiles, loadConfig } from "../../config/mod.ts";
+import { type Config, hasManagedFiles, managedFolder } from "../../config/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { asRootOption, loadConfigAsOwner } from "../load-config-file.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
@@ -24,8 +24,7 @@ export function addCheckConfig(program: Command): void {
 
 async function checkConfig(file: string, options: { readonly asRoot?: boolean }): Promise<void> {
   const { config: loaded, warnings } = loadConfigAsOwner(file, options);
-  using scratch = new DisposableStack();
-  const config = loaded.managed_files && !hasManagedFiles(loaded) ? withScratchFiles(file, scratch) : loaded;
+  const config = loaded.managed_files && !hasManagedFiles(loaded) ? withEmptyFiles(loaded) : loaded;
   for (const warning of warnings) process.stdout.write(`warning: ${warningLine(warning)}\n`);
   const logger = createLineLogger({ level: "warn", format: "text", nodeId: config.node_id });
   // Loaded on demand, so that `akasa --help` does not load the broker.
@@ -48,11 +47,28 @@ async function checkConfig(file: string, options: { readonly asRoot?: boolean })
   process.stdout.write(`${file}: no errors\n`);
 }
 
-/** Creates the files of the first start in a temporary directory, because a check must not write to data_dir. */
-function withScratchFiles(file: string, scratch: DisposableStack): Config {
-  const folder = mkdtempSync(join(tmpdir(), "akasa-check-"));
-  scratch.defer(() => rmSync(folder, { recursive: true, force: true }));
-  const { config } = loadConfig({ file, env: { ...process.env, AKASA_DATA_DIR: folder } });
-  createManagedFiles(config);
-  return config;
+/**
+ * Replaces the managed files that the first start creates by empty input. A check must not write to data_dir, and a
+ * read-only container has no other place for the files.
+ */
+function withEmptyFiles(config: Config): Config {
+  const { auth, acl, listeners } = config;
+  const { http } = listeners;
+  const isPending = (path: string | null, name: string): boolean =>
+    path !== null && resolve(path) === resolve(config.data_dir, managedFolder, name) && !existsSync(path);
+  const orEmpty = (path: string | null, name: string): string | null => (isPending(path, name) ? devNull : path);
+  return {
+    ...config,
+    auth: { ...auth, password_file: orEmpty(auth.password_file, "passwords") },
+    acl: { ...acl, file: orEmpty(acl.file, "access.acl") },
+    listeners: {
+      ...listeners,
+      http: http && {
+        ...http,
+        keys_file: orEmpty(http.keys_file, "api-keys"),
+        users_file: orEmpty(http.users_file, "logins"),
+      },
+    },
+    flows_dir: isPending(config.flows_dir, "flows") ? null : config.flows_dir,
+  };
 }
