@@ -174,3 +174,51 @@ scenario("the Helm chart can store API keys together with other authentication s
   assert.equal(listeners.http?.keys_file, "/var/lib/akasa/managed/api-keys");
   return Promise.resolve();
 });
+
+interface Probe {
+  readonly httpGet?: { readonly scheme: string; readonly path: string };
+  readonly tcpSocket?: object;
+  readonly exec?: { readonly command: readonly string[] };
+}
+
+/** The startup, liveness and readiness probes of a release. */
+function probesOf(resources: ReadonlyMap<string, Resource>): Probe[] {
+  const [container] = resources.get("StatefulSet")?.spec.template.spec.containers ?? [];
+  return ["startupProbe", "livenessProbe", "readinessProbe"].map((name) => container?.[name] as Probe);
+}
+
+const tls = { cert_file: "/tls.crt", key_file: "/tls.key" };
+
+scenario("the probes of the Helm chart use HTTPS if the HTTP listener has TLS", () => {
+  const env = { AKASA_LISTENERS_HTTP_TLS_CERT_FILE: "/tls.crt", AKASA_LISTENERS_HTTP_TLS_KEY_FILE: "/tls.key" };
+  for (const [scheme, values] of [
+    ["HTTP", {}],
+    ["HTTP", { config: { listeners: { http: { tls: null } } } }],
+    ["HTTPS", { config: { listeners: { http: { tls } } } }],
+    ["HTTPS", { config: { listeners: { http: { tls: {} } }, acme: { domains: ["mqtt.example.com"] } } }],
+    ["HTTPS", { replicas: 3, env }],
+  ] as const) {
+    const schemes = probesOf(rendered(values)).map(({ httpGet }) => httpGet?.scheme);
+    assert.deepEqual(schemes, [scheme, scheme, scheme], JSON.stringify(values));
+  }
+  return Promise.resolve();
+});
+
+scenario("the probes of the Helm chart send no request that lacks a required certificate or PROXY header", () => {
+  for (const http of [
+    { tls: { ...tls, ca_file: "/ca.crt", verify_peer: true, fail_if_no_peer_cert: true } },
+    { proxy_mode: "Normal", trusted_proxies: ["10.0.0.0/8"] },
+  ]) {
+    const [startup, liveness, readiness] = probesOf(rendered({ config: { listeners: { http } } }));
+    assert.deepEqual([startup?.tcpSocket, liveness?.tcpSocket], [{ port: "http" }, { port: "http" }]);
+    assert.deepEqual(readiness?.exec?.command, ["akasa", "health", "--config", "/etc/akasa/config/akasa.yaml"]);
+  }
+  return Promise.resolve();
+});
+
+scenario("the probes of the Helm chart follow the HTTP listener to another port", () => {
+  const text = manifests(JSON.stringify({ config: { listeners: { http: { addr: "[::]:8443" } } } }));
+  assert.match(text, /name: http, containerPort: 8443/);
+  assert.doesNotMatch(text, /[pP]ort: 8881/);
+  return Promise.resolve();
+});

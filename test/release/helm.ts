@@ -2,9 +2,19 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { cpSync, globSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { cachedCondaTool } from "../kit/cached-tool.ts";
 import { SkipTest, temporaryFolder } from "../kit/mod.ts";
 
 const original = join(import.meta.dirname, "../../packaging/helm/akasa");
+
+/** Helm from the PATH, or else from conda-forge. */
+async function findHelm(): Promise<string | null> {
+  if (spawnSync("helm", ["version"]).status === 0) return "helm";
+  const installed = await cachedCondaTool("kubernetes-helm");
+  return installed.ok ? join(installed.folder, "bin/helm") : null;
+}
+
+const helm = await findHelm();
 
 /** The equivalent of {@link manifests} for Helm's Python library. */
 const library = `
@@ -39,9 +49,9 @@ export function chartWithInstalled(statefulSet: object): string {
 
 /** Lints the chart with these values, and returns the rendered manifests. */
 export function manifests(values: string, chart: string = original): string {
-  if (spawnSync("helm", ["version"]).error !== undefined) return run("python3", ["-c", library, chart, values]);
+  if (helm === null) return run("python3", ["-c", library, chart, values]);
   const file = join(temporaryFolder("helm"), "values.yaml");
   writeFileSync(file, values);
-  run("helm", ["lint", "--strict", chart, "--values", file]);
-  return run("helm", ["template", "mqtt", chart, "--kube-version", "1.30.0", "--values", file]);
+  run(helm, ["lint", "--strict", chart, "--values", file]);
+  return run(helm, ["template", "mqtt", chart, "--kube-version", "1.30.0", "--values", file]);
 }

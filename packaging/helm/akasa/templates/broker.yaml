@@ -54,15 +54,8 @@ spec:
             {{- range $port, $number := .Values.service.ports }}
             - { name: {{ $port }}, containerPort: {{ $number }} }
             {{- end }}
-            - { name: http, containerPort: 8881 }
-          # A standalone broker responds once it has verified all stored data, and a cluster node while it still joins.
-          startupProbe:
-            httpGet: { path: /health/live, port: http }
-            periodSeconds: 2
-            failureThreshold: {{ div (include "akasa.startSeconds" . | int) 2 }}
-          # A node that is not ready may still serve clients, or be needed by its peers, so it must not be restarted.
-          livenessProbe: { httpGet: { path: /health/live, port: http }, timeoutSeconds: 5, failureThreshold: 6 }
-          readinessProbe: { httpGet: { path: /health/ready, port: http }, timeoutSeconds: 2, periodSeconds: 5 }
+            - { name: http, containerPort: {{ (include "akasa.httpListener" . | fromYaml).port }} }
+          {{- include "akasa.probes" . | nindent 10 }}
           resources: {{- include "akasa.resources" . | nindent 12 }}
           volumeMounts:
             - { name: config, mountPath: /etc/akasa/config }

@@ -27,4 +27,4 @@ spec:
   selector: {{- include "akasa.selector" . | nindent 4 }}
   ports:
     - { name: nodes, port: 7883 }
-    - { name: http, port: 8881 }
+    - { name: http, port: {{ (include "akasa.httpListener" . | fromYaml).port }} }
