@@ -29,7 +29,10 @@ function configInContainer(given: Readonly<Record<string, string>>): Config {
   const [folder, file] = [temporaryFolder("container"), join(packaging, "container/akasa.yaml")];
   writeFileSync(join(folder, "akasa"), "#!/bin/sh\nenv\n", { mode: 0o755 });
   const script = readFileSync(join(packaging, "container/entry-point.sh"), "utf8");
-  const local = script.replaceAll(/\/etc\/akasa\/akasa\.yaml|\/usr\/share\/akasa\/container\.yaml/g, '"$3"');
+  const local = script
+    .replaceAll(/\/etc\/akasa\/akasa\.yaml|\/usr\/share\/akasa\/container\.yaml/g, '"$3"')
+    .replace("/usr/bin/akasa", "akasa")
+    .replace("/var/lib/akasa", folder);
   const env = { ...given, PATH: `${folder}:/usr/bin:/bin` };
   const printed = execFileSync("/bin/sh", ["-c", local, "sh", "start", "--config", file], { env, encoding: "utf8" });
   return loadConfig({ file, env: parseEnv(printed) }).config;

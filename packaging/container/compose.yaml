@@ -3,7 +3,7 @@
 services:
   akasa:
     image: akasa
-    build: { context: ../.., dockerfile: packaging/container/Dockerfile }
+    build: { context: ../.., dockerfile: packaging/container/Dockerfile, args: { WITHOUT_ETCD: "true" } }
     # Use the local image if it exists, otherwise build it. Never pull from a registry.
     pull_policy: never
     restart: unless-stopped
