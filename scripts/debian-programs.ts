@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 
 /** A third-party program that tests run against. */
-interface DebianProgram {
+export interface DebianProgram {
   readonly debianPackage: string;
   /** The tests that are skipped without the program. */
   readonly usedFor: string;
@@ -105,8 +105,8 @@ const policyFile = "/usr/sbin/policy-rc.d";
  * Installs the missing programs when run as root on Debian. Otherwise, or if the installation fails, prints which tests
  * will be skipped.
  */
-export function provideDebianPrograms(): void {
-  const missing = programs.filter((program) => !program.isInstalled());
+export function provideDebianPrograms(wanted: readonly DebianProgram[] = programs): void {
+  const missing = wanted.filter((program) => !program.isInstalled());
   if (missing.length === 0) return;
   const packages = missing.map(({ debianPackage }) => debianPackage);
   const obstacle = whyNotInstallable();

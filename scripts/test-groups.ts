@@ -67,10 +67,21 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   sim: ["test/sim/**/*.test.ts"],
   // Runs only when it is named: it builds and installs the packages of `npm run release`, which takes minutes.
   release: ["test/release/**/*.test.ts"],
+  // Runs for a version tag: these tests need a container engine, or take minutes each.
+  "release-extended": ["test/release/extended/*.test.ts"],
 };
 
 /** A name in {@link testGroups}. */
-export type TestGroup = "unit" | "slow" | "servers" | "conformance" | "system" | "core" | "sim" | "release";
+export type TestGroup =
+  | "unit"
+  | "slow"
+  | "servers"
+  | "conformance"
+  | "system"
+  | "core"
+  | "sim"
+  | "release"
+  | "release-extended";
 
 /** The groups of `npm test`. */
 export const quickGroups: readonly TestGroup[] = ["unit", "conformance", "core"];

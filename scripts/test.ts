@@ -1,10 +1,11 @@
 import { spawnSync } from "node:child_process";
-import { globSync, rmSync, statSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { SkipTest } from "../test/kit/skip-test.ts";
 import { temporaryFolder } from "../test/kit/temporary-folder.ts";
 import { buildDashboard } from "./build-dashboard.ts";
+import { isBuildCurrent } from "./current-build.ts";
 import { provideDebianPrograms } from "./debian-programs.ts";
 import { provideNativeTransport } from "./native-transport.ts";
 import { recordResults, saveDurations } from "./runner/durations.ts";
@@ -49,13 +50,6 @@ function parsePart(name: string): Part {
   const part = parts.find((known) => known === name);
   if (part === undefined) throw new Error(`${name} is not a part\n\n${usage}`);
   return part;
-}
-
-/** True if no source has changed since the last build. bin/akasa.js decides in the same way. */
-function isBuildCurrent(): boolean {
-  const builtAt = statSync(join(root, "dist/built.txt"), { throwIfNoEntry: false })?.mtimeMs ?? 0;
-  const sources = globSync("src/**", { cwd: root, exclude: ["**/*.test.ts"] });
-  return sources.every((file) => statSync(join(root, file)).ctimeMs <= builtAt);
 }
 
 function build(): void {

@@ -1,55 +1,88 @@
-// Entry point of the single executable. Extracts the embedded application to a per-user directory, once per version,
-// and runs it from there, because native addons and worker threads can only be loaded from files.
+// Entry point of the single executable. Extracts the embedded application to a per-user directory, and runs it from
+// there, because native addons and worker threads can only be loaded from files. The directory is only a cache: a
+// cleaner may remove any of its files, and a power failure may truncate them.
 "use strict";
-const { createHash } = require("node:crypto");
+const { randomUUID } = require("node:crypto");
 const fs = require("node:fs");
 const { createRequire } = require("node:module");
 const { homedir, tmpdir } = require("node:os");
-const { dirname, join } = require("node:path");
-const { getRawAsset } = require("node:sea");
+const { dirname, join, resolve } = require("node:path");
+const { getAsset, getRawAsset } = require("node:sea");
 const { gunzipSync } = require("node:zlib");
 
-/** A directory created by another user could contain untrusted code. */
-function isOwn(folder) {
-  const found = fs.lstatSync(folder, { throwIfNoEntry: false });
-  return found !== undefined && found.isDirectory() && found.uid === process.getuid();
+/** A running broker loads some files only on demand, so it keeps them younger than a cleaner's age limit. */
+const refreshMilliseconds = 3_600_000;
+
+/** Creates a directory if it is missing. Another user who can write to the directory could replace the code. */
+function makePrivateFolder(folder) {
+  fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
+  const [link, target] = [fs.lstatSync(folder), fs.statSync(folder)];
+  if (link.uid !== process.getuid() || target.uid !== process.getuid())
+    throw new Error(`${folder} belongs to another user`);
+  if ((target.mode & 0o022) !== 0) fs.chmodSync(folder, 0o700);
 }
 
-function unpack(packed, folder) {
-  const bytes = gunzipSync(packed);
-  const listEnd = 4 + bytes.readUInt32BE(0);
-  let at = listEnd;
-  for (const [path, size] of JSON.parse(bytes.toString("utf8", 4, listEnd))) {
-    const file = join(folder, path);
-    fs.mkdirSync(dirname(file), { recursive: true });
-    fs.writeFileSync(file, bytes.subarray(at, at + size));
-    at += size;
+/** Writes under a temporary name, because another process may be loading the file. */
+function replaceFile(file, content) {
+  const unfinished = `${file}.${randomUUID()}`;
+  fs.mkdirSync(dirname(file), { recursive: true, mode: 0o700 });
+  try {
+    fs.writeFileSync(unfinished, content);
+    fs.renameSync(unfinished, file);
+  } catch (error) {
+    fs.rmSync(unfinished, { force: true });
+    throw error;
   }
 }
 
-function provide(parent, name, packed) {
-  const folder = join(parent, name);
-  if (isOwn(folder)) return folder;
-  fs.mkdirSync(parent, { recursive: true, mode: 0o700 });
-  // Extract under a temporary name, because another process may be starting concurrently.
-  const unfinished = fs.mkdtempSync(`${folder}-`);
-  unpack(packed, unfinished);
+function touch(file, time) {
   try {
-    fs.renameSync(unfinished, folder);
-  } catch (error) {
-    fs.rmSync(unfinished, { recursive: true, force: true });
-    if (!isOwn(folder)) throw error;
+    fs.utimesSync(file, time, time);
+  } catch {
+    // A complete directory also works on a read-only file system.
+  }
+}
+
+/** Extracts the files that are missing or incomplete below `parent`, and returns the application directory. */
+function provide(parent) {
+  const { name, files } = JSON.parse(getAsset("index", "utf8"));
+  const folder = resolve(parent, `akasa-${process.getuid()}`, name);
+  makePrivateFolder(dirname(folder));
+  makePrivateFolder(folder);
+  const now = new Date();
+  let contents;
+  let offset = 0;
+  for (const [path, size] of files) {
+    const file = `${folder}/${path}`;
+    const found = fs.lstatSync(file, { throwIfNoEntry: false });
+    if (found?.size !== size) {
+      contents ??= gunzipSync(getRawAsset("contents"));
+      replaceFile(file, contents.subarray(offset, offset + size));
+    } else if (now - found.mtimeMs > 12 * refreshMilliseconds) {
+      touch(file, now);
+    }
+    offset += size;
   }
   return folder;
 }
 
+function refresh(parent) {
+  try {
+    provide(parent);
+  } catch (error) {
+    process.stderr.write(`akasa: the unpacked files cannot be restored: ${error.message}\n`);
+  }
+}
+
 function applicationFolder() {
-  const packed = Buffer.from(getRawAsset("application"));
-  const name = createHash("sha256").update(packed).digest("hex").slice(0, 16);
   const problems = [];
-  for (const parent of [process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), tmpdir()]) {
+  // homedir throws for a user ID without an account.
+  for (const findParent of [() => process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), tmpdir]) {
     try {
-      return provide(join(parent, `akasa-${process.getuid()}`), name, packed);
+      const parent = resolve(findParent());
+      const folder = provide(parent);
+      setInterval(refresh, refreshMilliseconds, parent).unref();
+      return folder;
     } catch (error) {
       problems.push(error.message);
     }
@@ -58,5 +91,4 @@ function applicationFolder() {
   process.exit(1);
 }
 
-const folder = applicationFolder();
-createRequire(join(folder, "bin/"))("./load.cjs");
+createRequire(join(applicationFolder(), "bin/"))("./load.cjs");

@@ -1,7 +1,9 @@
 import { cpSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { buildNativeAddons, ownSystem } from "./native-addons.ts";
-import { packagesInside } from "./package-places.ts";
+import type { Architecture } from "./build-options.ts";
+import { foreignPackage } from "./foreign-package.ts";
+import { buildNativeAddons, systemOf } from "./native-addons.ts";
+import { type Lock, packagesInside, readLock } from "./package-places.ts";
 import { root } from "./run.ts";
 
 /** Package files that are not needed at run time. */
@@ -15,30 +17,38 @@ interface Manifest {
 }
 
 /**
- * Builds a self-contained application directory for this platform: the package and its dependencies. Includes the
+ * Builds a self-contained application directory for one platform: the package and its dependencies. Includes the
  * optional dependencies, because users cannot add packages to this directory later.
  */
-export async function applicationFolder(packageFolder: string): Promise<string> {
+export async function applicationFolder(packageFolder: string, architecture: Architecture): Promise<string> {
   const folder = join(root, "node_modules/.cache/release/application");
   rmSync(folder, { recursive: true, force: true });
   cpSync(packageFolder, folder, { recursive: true, filter: (file) => !file.endsWith(".d.ts") });
   const file = join(folder, "package.json");
   const { name, version, type } = JSON.parse(readFileSync(file, "utf8")) as Manifest;
+  const lock = readLock();
   for (const path of packagesInside()) {
-    const source = join(root, path);
-    // Packages for other platforms are not installed, and type packages are needed only for development.
-    if (path.includes("@types/") || !existsSync(source)) continue;
+    const source = sourceOf(lock, path, architecture);
+    if (source === null) continue;
     // Packages in a nested node_modules have their own entries.
     const filter = (entry: string): boolean =>
       entry === source || (basename(entry) !== "node_modules" && !isUnneeded(entry));
     cpSync(source, join(folder, path), { recursive: true, filter });
   }
-  // Build only this platform's addon: the others take minutes to compile and cannot run here.
-  await buildNativeAddons(join(folder, "native/prebuilt"), [ownSystem]);
-  removeForeignAddons(folder);
+  await buildNativeAddons(join(folder, "native/prebuilt"), [systemOf(architecture)]);
+  removeForeignAddons(folder, architecture);
   for (const path of ["native/src", "native/install.js"]) rmSync(join(folder, path), { recursive: true });
   writeFileSync(file, `${JSON.stringify({ name, version, type })}\n`);
   return folder;
+}
+
+/** The directory of a locked package. Null if the package only has types, or is for another platform. */
+function sourceOf({ packages }: Lock, path: string, architecture: Architecture): string | null {
+  const { version = "", integrity, os, cpu, libc } = packages[path] ?? {};
+  const matches = [os?.includes("linux"), cpu?.includes(architecture), libc?.includes("glibc")];
+  if (path.includes("@types/") || matches.includes(false)) return null;
+  if (existsSync(join(root, path))) return join(root, path);
+  return cpu === undefined ? null : foreignPackage(path.replace(/^.*node_modules\//, ""), version, integrity);
 }
 
 function isUnneeded(file: string): boolean {
@@ -46,8 +56,8 @@ function isUnneeded(file: string): boolean {
 }
 
 /** Removes addons for other platforms, which some packages include. */
-function removeForeignAddons(folder: string): void {
-  const own = `${process.platform}-${process.arch}`;
+function removeForeignAddons(folder: string, architecture: Architecture): void {
+  const own = `linux-${architecture}`;
   const others = join(folder, "node_modules/classic-level/prebuilds");
   for (const name of readdirSync(others)) if (name !== own) rmSync(join(others, name), { recursive: true });
 }

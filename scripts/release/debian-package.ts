@@ -2,33 +2,41 @@ import { createHash } from "node:crypto";
 import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { gzipSync } from "node:zlib";
+import { architectures, type BuildOptions } from "./build-options.ts";
 import { completion, manualPage, readHelp } from "./command-pages.ts";
+import type { NodeRuntime } from "./node-runtime.ts";
 import { root, run, sourceTime, tell, version } from "./run.ts";
 
 const packaging = join(root, "packaging/debian");
 
-const architectures: Readonly<Record<string, string>> = { x64: "amd64", arm64: "arm64" };
-
-/** Builds the Debian package for this architecture from the application and etcd directories. Returns its file. */
-export function buildDebianPackage(output: string, application: string, etcd: string): string {
-  const architecture = architectures[process.arch];
-  if (architecture === undefined) throw new Error(`there is no Debian package for ${process.arch}`);
+/**
+ * Builds the Debian package from the application directory, and returns its file.
+ * @param etcd the directory with the etcd programs; null for a package without etcd
+ */
+export function buildDebianPackage(
+  options: BuildOptions,
+  application: string,
+  node: NodeRuntime,
+  etcd: string | null,
+): string {
+  const { output, isQuick } = options;
+  const architecture = architectures[options.architecture].debian;
   tell("Debian package");
   const tree = join(root, "node_modules/.cache/release/debian");
   rmSync(tree, { recursive: true, force: true });
-  fillTree(tree, application);
+  fillTree(tree, application, node);
   // Akasa finds etcd beside its Node.js.
-  cpSync(etcd, join(tree, "usr/lib/akasa"), { recursive: true });
+  if (etcd !== null) cpSync(etcd, join(tree, "usr/lib/akasa"), { recursive: true });
   writeControl(tree, architecture);
   tidyModes(tree);
   const file = join(output, `akasa_${version()}_${architecture}.deb`);
   // Level 3 takes a third of the time of the default level, and the output is only a few percent larger.
-  const words = ["--root-owner-group", "-Zxz", "-z3", "--build", tree, file];
+  const words = ["--root-owner-group", ...(isQuick ? ["-Znone"] : ["-Zxz", "-z3"]), "--build", tree, file];
   run("dpkg-deb", words, { env: { SOURCE_DATE_EPOCH: sourceTime() } });
   return file;
 }
 
-function fillTree(tree: string, source: string): void {
+function fillTree(tree: string, source: string, node: NodeRuntime): void {
   const put = (path: string, content: string | Buffer): void => {
     mkdirSync(dirname(join(tree, path)), { recursive: true });
     writeFileSync(join(tree, path), content);
@@ -36,8 +44,7 @@ function fillTree(tree: string, source: string): void {
   const take = (name: string, path: string): void => put(path, readFileSync(join(packaging, name)));
   const application = join(tree, "usr/lib/akasa");
   cpSync(source, application, { recursive: true });
-  cpSync(process.execPath, join(application, "node"));
-  run("strip", ["--strip-unneeded", join(application, "node")]);
+  cpSync(node.program, join(application, "node"));
   take("akasa.sh", "usr/bin/akasa");
   take("akasa.service", "lib/systemd/system/akasa.service");
   take("akasa.yaml", "etc/akasa/akasa.yaml");
@@ -47,17 +54,13 @@ function fillTree(tree: string, source: string): void {
   take("copyright", "usr/share/doc/akasa/copyright");
   take("lintian-overrides", "usr/share/lintian/overrides/akasa");
   // Keep this outside the documentation directory, which container images exclude.
-  put("usr/lib/akasa/node-license.gz", packed(readFileSync(nodeLicense())));
+  put("usr/lib/akasa/node-license.gz", packed(readFileSync(node.license)));
   put("usr/share/doc/akasa/changelog.gz", packed(changelog()));
   const program = join(source, "dist/cli/main.js");
   put("usr/share/man/man1/akasa.1.gz", packed(manualPage(readHelp())));
   put("usr/share/bash-completion/completions/akasa", completion("bash", program));
   put("usr/share/zsh/vendor-completions/_akasa", completion("zsh", program));
   put("usr/share/fish/vendor_completions.d/akasa.fish", completion("fish", program));
-}
-
-function nodeLicense(): string {
-  return join(root, `node_modules/node/node_modules/node-linux-${process.arch}/LICENSE`);
 }
 
 /** Omits the gzip timestamp, for reproducible builds. */
@@ -99,7 +102,7 @@ function writeControl(tree: string, architecture: string): void {
   writeFileSync(join(folder, "conffiles"), "/etc/akasa/akasa.yaml\n/etc/logrotate.d/akasa\n");
   const sums = files.filter((file) => !file.startsWith("etc/")).map((file) => `${md5(join(tree, file))}  ${file}\n`);
   writeFileSync(join(folder, "md5sums"), sums.join(""));
-  for (const name of ["postinst", "prerm", "postrm"]) cpSync(join(packaging, name), join(folder, name));
+  for (const name of ["preinst", "postinst", "prerm", "postrm"]) cpSync(join(packaging, name), join(folder, name));
 }
 
 function md5(file: string): string {
@@ -116,9 +119,7 @@ function filesOf(folder: string): string[] {
 function tidyModes(tree: string): void {
   for (const entry of readdirSync(tree, { recursive: true, withFileTypes: true })) {
     const path = join(entry.parentPath, entry.name);
-    const program = /\/(usr\/bin\/akasa|usr\/lib\/akasa\/(node|etcd-3\.\d+)|DEBIAN\/(postinst|prerm|postrm))$/.test(
-      path,
-    );
+    const program = /\/(usr\/bin\/akasa|usr\/lib\/akasa\/(node|etcd-3\.\d+)|DEBIAN\/(pre|post)(inst|rm))$/.test(path);
     if (!entry.isSymbolicLink()) chmodSync(path, entry.isDirectory() || program ? 0o755 : 0o644);
   }
   chmodSync(tree, 0o755);

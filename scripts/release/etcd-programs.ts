@@ -1,7 +1,9 @@
 // Builds etcd from the Go module that its makers publish.
+import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
+import { type Architecture, architectures, type BuildOptions } from "./build-options.ts";
 import { root, run, runStep, sourceTime } from "./run.ts";
 
 /** The Go module of the etcd server. */
@@ -16,13 +18,21 @@ export function etcdName(release: string): string {
 }
 
 /** The directory of a built release. It is outside node_modules, because a build takes minutes. */
-export function builtEtcdFolder(release: string): string {
-  return join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "akasa-etcd", release, "finished");
+export function builtEtcdFolder(release: string, architecture: string = process.arch): string {
+  const name = architecture === process.arch ? release : `${release}-${architecture}`;
+  return join(process.env["XDG_CACHE_HOME"] ?? join(homedir(), ".cache"), "akasa-etcd", name, "finished");
+}
+
+/** True if all releases are cached, or if Go can build them. From 1.21 on, Go downloads a newer toolchain. */
+export function isEtcdAvailable(architecture: Architecture): boolean {
+  if (etcdReleases.every((release) => existsSync(builtEtcdFolder(release, architecture)))) return true;
+  const { status, stdout } = spawnSync("go", ["version"], { encoding: "utf8" });
+  return status === 0 && Number(/go1\.(\d+)/.exec(stdout)?.[1]) >= 21;
 }
 
 /** Builds a static executable, unless it is cached. Returns a directory with the executable and its licenses. */
-export async function buildEtcd(release: string): Promise<string> {
-  const finished = builtEtcdFolder(release);
+export async function buildEtcd(release: string, architecture?: Architecture): Promise<string> {
+  const finished = builtEtcdFolder(release, architecture);
   const cwd = dirname(finished);
   const unfinished = join(cwd, "unfinished");
   if (existsSync(finished)) return finished;
@@ -30,7 +40,8 @@ export async function buildEtcd(release: string): Promise<string> {
   mkdirSync(unfinished, { recursive: true });
   // `go install` refuses the module, because its go.mod has replace directives.
   writeFileSync(join(cwd, "go.mod"), `module etcd\n\ngo 1.26.0\n\nrequire ${etcdModule} v${release}\n`);
-  const options = { cwd, env: { CGO_ENABLED: "0", GOFLAGS: "-mod=mod -trimpath -buildvcs=false" } };
+  const target = architecture === undefined ? {} : { GOARCH: architectures[architecture].go };
+  const options = { cwd, env: { ...target, CGO_ENABLED: "0", GOFLAGS: "-mod=mod -trimpath -buildvcs=false" } };
   const program = join(unfinished, etcdName(release));
   await runStep(`etcd ${release}`, "go", ["build", "-ldflags=-s -w", "-o", program, etcdModule], options);
   const modules = run("go", ["list", "-deps", "-f", "{{with .Module}}{{.Path}}\t{{.Dir}}{{end}}", etcdModule], options);
@@ -46,16 +57,16 @@ function licensesOf(line: string): string {
 }
 
 /** Returns a directory with all of {@link etcdReleases}. */
-export async function etcdFolder(): Promise<string> {
+export async function etcdFolder(architecture: Architecture): Promise<string> {
   const folder = join(root, "node_modules/.cache/release/etcd");
   rmSync(folder, { recursive: true, force: true });
-  for (const release of etcdReleases) cpSync(await buildEtcd(release), folder, { recursive: true });
+  for (const release of etcdReleases) cpSync(await buildEtcd(release, architecture), folder, { recursive: true });
   return folder;
 }
 
 /** Packs etcd for users of the npm package and of the single executable. Returns the archive. */
-export function buildEtcdArchive(output: string, folder: string): string {
-  const file = join(output, `akasa-etcd-${process.platform}-${process.arch}.tar.gz`);
+export function buildEtcdArchive({ output, architecture, isQuick }: BuildOptions, folder: string): string {
+  const file = join(output, `akasa-etcd-linux-${architecture}.tar.gz`);
   const reproducible = [
     "--owner=0",
     "--group=0",
@@ -63,6 +74,16 @@ export function buildEtcdArchive(output: string, folder: string): string {
     "--mode=u+w,go-w,a+rX",
     `--mtime=@${sourceTime()}`,
   ];
-  run("tar", [...reproducible, "-czf", file, ...readdirSync(folder).toSorted()], { cwd: folder });
+  run(
+    "tar",
+    [
+      ...reproducible,
+      `--use-compress-program=gzip -${isQuick ? 1 : 6}`,
+      "-cf",
+      file,
+      ...readdirSync(folder).toSorted(),
+    ],
+    { cwd: folder },
+  );
   return file;
 }

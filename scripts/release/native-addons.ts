@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import type { Architecture } from "./build-options.ts";
 import { compilerFolder, compilerPackage, python } from "./compiler.ts";
 import { root, runStep } from "./run.ts";
 
@@ -17,21 +18,29 @@ const targets = {
 /** The names of the supported platforms. */
 export const systems: readonly string[] = Object.keys(targets);
 
-/** The platform of the build host. Its Node.js requires glibc. */
-export const ownSystem: string = `linux-${process.arch}-glibc`;
+/** The platform of the Node.js in the packages, which requires glibc. */
+export function systemOf(architecture: Architecture): string {
+  return `linux-${architecture}-glibc`;
+}
 
-/** Builds the native transport for these platforms into `folder`. Reuses cached builds of the same sources. */
+/**
+ * Builds the native transport for these platforms into `folder`. Reuses cached builds of the same sources. A variable
+ * such as CXX_LINUX_ARM64_GLIBC names another compiler for its platform.
+ */
 export async function buildNativeAddons(folder: string, wanted: readonly string[]): Promise<void> {
-  const key = fingerprint();
   mkdirSync(folder, { recursive: true });
   for (const [system, target] of Object.entries(targets)) {
     if (!wanted.includes(system)) continue;
-    const built = join(cache, `${key}-${system}.node`);
+    const compiler = process.env[`CXX_${system.toUpperCase().replaceAll("-", "_")}`];
+    const built = join(cache, `${fingerprint(compiler ?? compilerPackage)}-${system}.node`);
     if (!existsSync(built)) {
-      const env = {
-        CXX: `${python()} -m ziglang c++ -target ${target} -s -Wl,--build-id=none`,
-        PYTHONPATH: await compilerFolder(cache),
-      };
+      const env =
+        compiler !== undefined
+          ? { CXX: compiler }
+          : {
+              CXX: `${python()} -m ziglang c++ -target ${target} -s -Wl,--build-id=none`,
+              PYTHONPATH: await compilerFolder(cache),
+            };
       const step = `native transport for ${system} (minutes at the first time, with the C++ library)`;
       await runStep(step, process.execPath, ["native/install.js", "--output", built], { env });
     }
@@ -39,8 +48,8 @@ export async function buildNativeAddons(folder: string, wanted: readonly string[
   }
 }
 
-function fingerprint(): string {
-  const hash = createHash("sha256").update(compilerPackage).update(process.version);
+function fingerprint(compiler: string): string {
+  const hash = createHash("sha256").update(compiler).update(process.version);
   for (const folder of ["native/src", "native/install.js"].map((name) => join(root, name))) {
     const files = folder.endsWith(".js")
       ? [folder]

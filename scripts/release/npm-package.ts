@@ -1,6 +1,8 @@
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { buildNativeAddons, systems } from "./native-addons.ts";
+import { isBuildCurrent } from "../current-build.ts";
+import type { BuildOptions } from "./build-options.ts";
+import { buildNativeAddons, systemOf, systems } from "./native-addons.ts";
 import { packagePlaces, readLock } from "./package-places.ts";
 import { root, run, runStep, version } from "./run.ts";
 
@@ -25,11 +27,14 @@ function writeManifest(folder: string, manifest: Manifest): void {
 }
 
 /** Builds the npm package from a staging directory. Returns the tarball. */
-export async function buildNpmPackage(output: string, source: string): Promise<string> {
+export async function buildNpmPackage(
+  { output, architecture, isQuick }: BuildOptions,
+  source: string,
+): Promise<string> {
   const folder = join(root, "node_modules/.cache/release/npm");
   rmSync(folder, { recursive: true, force: true });
   cpSync(source, folder, { recursive: true });
-  await buildNativeAddons(join(folder, "native/prebuilt"), systems);
+  await buildNativeAddons(join(folder, "native/prebuilt"), isQuick ? [systemOf(architecture)] : systems);
   for (const place of packagePlaces(readLock().packages, [withScript])) {
     cpSync(join(root, place), join(folder, place), { recursive: true });
   }
@@ -46,11 +51,13 @@ export async function buildNpmPackage(output: string, source: string): Promise<s
 }
 
 /** Builds a staging directory with the package contents, except for the addons. */
-export async function packageFolder(): Promise<string> {
+export async function packageFolder({ isQuick }: BuildOptions): Promise<string> {
   const folder = join(root, "node_modules/.cache/release/package");
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
-  await runStep("JavaScript and dashboard", process.execPath, ["scripts/build.ts"]);
+  // Other tests may be running the current build.
+  const script = isQuick && isBuildCurrent() ? "scripts/build-dashboard.ts" : "scripts/build.ts";
+  await runStep("JavaScript and dashboard", process.execPath, [script]);
   for (const name of files) cpSync(join(root, name), join(folder, name), { recursive: true });
   writeManifest(folder, published());
   return folder;

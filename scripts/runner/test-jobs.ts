@@ -37,7 +37,7 @@ export function testJobs(
 ): TestJob[] {
   const planned = files.map((file) => {
     const text = readFileSync(resolve(root, file), "utf8");
-    const locks: Lock[] = group === "release" ? ["release"] : [];
+    const locks: Lock[] = group.startsWith("release") ? ["release"] : [];
     // On a shared cluster, concurrent files would receive each other's messages.
     const isCluster = /^test\/(?:system|release)\/.*cluster/.test(file) || variant.nodes !== undefined;
     if (isCluster || startsCluster.test(text)) locks.push("cluster");
@@ -56,7 +56,7 @@ export function testJobs(
       variant,
       namePattern,
       locks,
-      secondsMax: group === "release" ? secondsMax.release : secondsMax.other,
+      secondsMax: group.startsWith("release") ? secondsMax.release : secondsMax.other,
     };
   });
 }

@@ -1,117 +1,109 @@
+// Installs the package in a minimal Debian without a running systemd. extended/ has the test with systemd.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, existsSync, globSync, readFileSync, readlinkSync } from "node:fs";
 import { join } from "node:path";
-import { run, temporaryFolder } from "../kit/mod.ts";
+import { etcdName, etcdReleases } from "../../scripts/release/etcd-programs.ts";
+import { temporaryFolder } from "../kit/mod.ts";
 import { scenario } from "../system/scenario.ts";
-import { podman, provideContainers, tryPodman } from "./podman.ts";
-import { needs, released } from "./released.ts";
+import { type Installation, servesFirstDevice } from "./first-device.ts";
+import { IsolatedRoot } from "./isolated-root.ts";
+import { previousPackage } from "./previous-package.ts";
+import { builtOnce, debianBase, outputOf, released, succeed, withBuild } from "./released.ts";
 
-const minutes = 60_000;
+/** A Debian that has only the dependencies that the package declares. */
+async function newDebian(): Promise<IsolatedRoot> {
+  const [base, file] = await Promise.all([debianBase(), released(/\.deb$/)]);
+  const prepared = await builtOnce("debian-with-dependencies", async (folder) => {
+    await succeed("tar", "-xf", base, "-C", folder, "--numeric-owner");
+    for (const path of ["/etc/hosts", "/etc/resolv.conf"]) copyFileSync(path, join(folder, path));
+    const depends = await succeed("dpkg-deb", "--field", file, "Depends");
+    const apt = [folder, "env", "-u", "TMPDIR", "apt-get", "--yes", "--no-install-recommends"];
+    await succeed("chroot", ...apt, "update");
+    await succeed("chroot", ...apt, "satisfy", depends);
+  });
+  const folder = temporaryFolder("debian");
+  await succeed("cp", "--archive", `${prepared}/.`, folder);
+  return IsolatedRoot.open(folder);
+}
 
-const image = "localhost/akasa-debian";
+function install(debian: IsolatedRoot, file: string): Promise<string> {
+  copyFileSync(file, join(debian.folder, "package.deb"));
+  return outputOf(debian.spawn(["dpkg", "--force-unsafe-io", "--force-confold", "--install", "/package.deb"]));
+}
 
-/** A Debian with systemd, in a container without a network. */
-class System implements Disposable {
-  readonly #id: string;
+/** Starts the broker with the command, the user and the directory of the installed unit. */
+function serviceOf(debian: IsolatedRoot): Installation {
+  const setting = (key: string): string => {
+    const unit = readFileSync(join(debian.folder, "lib/systemd/system/akasa.service"), "utf8");
+    return new RegExp(`^${key}=(.*)`, "m").exec(unit)?.[1] ?? assert.fail(key);
+  };
+  return {
+    host: debian,
+    init: (flags) => debian.spawn(["akasa", "init", "--service", ...flags]),
+    start: () =>
+      debian.spawn(setting("ExecStart").split(" "), {
+        user: `${setting("User")}:${setting("Group")}`,
+        directory: setting("WorkingDirectory"),
+      }),
+  };
+}
 
-  private constructor(id: string) {
-    this.#id = id;
-  }
+function etcdVersions(debian: IsolatedRoot): Promise<string[]> {
+  const programs = globSync("usr/lib/akasa/etcd-3.+([0-9])", { cwd: debian.folder }).toSorted();
+  return Promise.all(programs.map((program) => outputOf(debian.spawn([`/${program}`, "--version"]))));
+}
 
-  static async start(folder: string): Promise<System> {
-    // Made once: it takes minutes.
-    if (tryPodman("image", "exists", image).status !== 0) {
-      const packages = "--include=adduser,dbus,libatomic1,libstdc++6,systemd-sysv";
-      const archive = join(folder, "debian.tar");
-      const made = run("mmdebstrap", ["--variant=minbase", packages, "bookworm", archive], { within: 15 * minutes });
-      const { exitCode, errors } = await made.finished;
-      assert.equal(exitCode, 0, errors);
-      podman("import", "--quiet", archive, image);
+scenario(
+  "an upgrade from the last release keeps the configuration, the users and the queued messages",
+  async () => {
+    // The first build installs the compiler. The next steps use one core each, so they run concurrently.
+    await released(/\.deb$/);
+    const [previous] = await Promise.all([
+      previousPackage(),
+      debianBase().then(() => released(/\.deb$/, "without-go")),
+    ]);
+    await using debian = await newDebian();
+    await install(debian, previous);
+    await servesFirstDevice(serviceOf(debian), async () => install(debian, await released(/\.deb$/)));
+    const owned = await outputOf(debian.spawn(["dpkg", "--listfiles", "akasa"]));
+    for (const release of etcdReleases) assert.ok(owned.includes(`/usr/lib/akasa/${etcdName(release)}\n`), release);
+    assert.equal(existsSync(join(debian.folder, "usr/lib/akasa/previous-etcd")), false);
+  },
+  withBuild,
+);
+
+scenario(
+  "a Debian package that was built without Go enables its service, and serves a device",
+  async () => {
+    await using debian = await newDebian();
+    await install(debian, await released(/\.deb$/, "without-go"));
+    assert.deepEqual(await etcdVersions(debian), []);
+    const link = join(debian.folder, "etc/systemd/system/multi-user.target.wants/akasa.service");
+    assert.match(readlinkSync(link), /\/lib\/systemd\/system\/akasa\.service$/);
+    await servesFirstDevice(serviceOf(debian));
+    await purgeLeavesNothing(debian);
+  },
+  withBuild,
+);
+
+scenario(
+  "upgrades to packages without etcd keep the installed etcd, until Akasa is removed",
+  async () => {
+    await using debian = await newDebian();
+    await install(debian, await previousPackage());
+    const before = await etcdVersions(debian);
+    assert.equal(before.length, 3);
+    // In the second upgrade, the programs belong to no package.
+    for (const upgrade of ["first", "second"]) {
+      await install(debian, await released(/\.deb$/, "without-go"));
+      assert.deepEqual(await etcdVersions(debian), before, upgrade);
     }
-    provideContainers(image);
-    const system = new System(podman("run", "--detach", "--systemd=always", "--network=none", image, "/sbin/init"));
-    const isRunning = (): boolean => {
-      const { stdout } = tryPodman("exec", system.#id, "systemctl", "is-system-running", "--wait");
-      return /^(running|degraded)$/.test(stdout.trim());
-    };
-    let tries = 0;
-    while (!isRunning()) assert.ok(++tries < 100, podman("logs", system.#id));
-    return system;
-  }
-
-  /** Runs a program in it; answers what it printed. */
-  run(...words: readonly string[]): string {
-    return podman("exec", this.#id, ...words);
-  }
-
-  put(file: string, path: string): void {
-    podman("cp", file, `${this.#id}:${path}`);
-  }
-
-  [Symbol.dispose](): void {
-    podman("rm", "--force", this.#id);
-  }
-}
-
-/** The same package as an earlier version, to upgrade from, with another configuration. */
-function earlierPackage(file: string, folder: string): string {
-  const [tree, earlier] = [join(folder, "earlier"), join(folder, "earlier.deb")];
-  execFileSync("dpkg-deb", ["--raw-extract", file, tree]);
-  const control = join(tree, "DEBIAN/control");
-  writeFileSync(control, readFileSync(control, "utf8").replace(/^Version: .*$/m, "Version: 0.0.1"));
-  appendFileSync(join(tree, "etc/akasa/akasa.yaml"), "# A line that the next version has no more.\n");
-  execFileSync("dpkg-deb", ["--root-owner-group", "-Znone", "--build", tree, earlier]);
-  return earlier;
-}
-
-scenario(
-  "the Debian package installs, serves, keeps configuration and data over an upgrade, and leaves nothing when purged",
-  async () => {
-    needs("podman", "podman");
-    needs("mmdebstrap", "mmdebstrap");
-    const folder = temporaryFolder("release-deb");
-    const file = released(/\.deb$/);
-    using system = await System.start(folder);
-    system.put(earlierPackage(file, folder), "/earlier.deb");
-    system.put(file, "/new.deb");
-
-    system.run("dpkg", "--install", "/earlier.deb");
-    assert.equal(system.run("systemctl", "is-enabled", "akasa"), "enabled");
-    // It has started: the unit is ready when clients can connect.
-    system.run("akasa", "pub", "-t", "kept", "-m", "over the upgrade", "-r", "-q", "1");
-    system.run("sh", "-c", "echo 'max_connections: 123' >> /etc/akasa/akasa.yaml");
-    system.run("systemctl", "reload", "akasa");
-
-    const processBefore = system.run("systemctl", "show", "--property=MainPID", "akasa");
-
-    // Both have changed the configuration. Without these words, which automatic upgrades use as well, dpkg would ask.
-    system.run("dpkg", "--force-confdef", "--force-confold", "--install", "/new.deb");
-    assert.match(system.run("dpkg-query", "--show", "akasa"), /^akasa\t(?!0\.0\.1$)/);
-    assert.match(system.run("cat", "/etc/akasa/akasa.yaml"), /max_connections: 123$/);
-    assert.equal(system.run("akasa", "sub", "-t", "kept", "-C", "1"), "over the upgrade");
-    assert.notEqual(system.run("systemctl", "show", "--property=MainPID", "akasa"), processBefore);
-
-    system.run("dpkg", "--purge", "akasa");
-    assert.notEqual(system.run("sh", "-c", "systemctl is-active akasa || true"), "active");
-    assert.equal(
-      system.run("find", "/etc", "/usr", "/var", "-name", "*akasa*", "-not", "-path", "/var/lib/dpkg/*"),
-      "",
-    );
+    await purgeLeavesNothing(debian);
   },
-  { within: 30 * minutes },
+  withBuild,
 );
 
-scenario(
-  "lintian finds no errors in the Debian package",
-  async () => {
-    needs("lintian", "lintian");
-    const file = released(/\.deb$/);
-    const { output } = await run("lintian", ["--tag-display-limit=0", file], { within: 10 * minutes }).finished;
-    assert.deepEqual(
-      output.split("\n").filter((line) => line.startsWith("E:")),
-      [],
-    );
-  },
-  { within: 20 * minutes },
-);
+async function purgeLeavesNothing(debian: IsolatedRoot): Promise<void> {
+  await outputOf(debian.spawn(["dpkg", "--purge", "akasa"]));
+  assert.equal(await outputOf(debian.spawn(["find", "/etc", "/usr", "/var", "-path", "*akasa*"])), "");
+}

@@ -1,41 +1,87 @@
+// The packages under test. Each is built by the first test that needs it, in the folder that TEST_RELEASE names.
 import assert from "node:assert/strict";
-import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync } from "node:fs";
+import { execFileSync, spawnSync } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { SkipTest } from "../kit/mod.ts";
+import { buildContainerImage, buildDebianBase } from "../../scripts/release/container-image.ts";
+import { root } from "../../scripts/release/run.ts";
+import { type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { needs } from "./needed-programs.ts";
 
-const root = join(import.meta.dirname, "../..");
+/** The timeout of a test that may have to build its package first. */
+export const withBuild: { readonly within: number } = { within: 25 * 60_000 };
 
-/** The folder with the results of `npm run release`, built by the first test that needs one. */
-export function releaseFolder(): string {
-  const folder = process.env["TEST_RELEASE"] ?? assert.fail("TEST_RELEASE is not set: run npm test -- release");
-  if (!existsSync(join(folder, "SHA256SUMS"))) {
-    for (const [command, debianPackage] of builders) needs(command, debianPackage);
-    const words = ["scripts/release.ts", "--output", folder];
-    // Its progress is seen while the test runs.
-    const { status } = spawnSync(process.execPath, words, { cwd: root, stdio: ["ignore", 2, 2] });
-    assert.equal(status, 0, "npm run release has failed");
-  }
+/** Waits for a program that must succeed, and returns its output. */
+export async function outputOf({ finished }: RealClient): Promise<string> {
+  const { exitCode, output, errors } = await finished;
+  assert.equal(exitCode, 0, output + errors);
+  return output.trim();
+}
+
+/** Runs a program that must succeed, and returns its output. */
+export function succeed(program: string, ...words: readonly string[]): Promise<string> {
+  return outputOf(run(program, words, withBuild));
+}
+
+/** Returns a folder that `build` has filled during this run of the tests. */
+export async function builtOnce(name: string, build: (folder: string) => Promise<unknown>): Promise<string> {
+  const parent = process.env["TEST_RELEASE"] ?? assert.fail("TEST_RELEASE is not set: run npm test -- release");
+  const [folder, unfinished] = [join(parent, name), join(parent, `${name}.unfinished`)];
+  if (existsSync(folder)) return folder;
+  rmSync(unfinished, { recursive: true, force: true });
+  mkdirSync(unfinished, { recursive: true });
+  await build(unfinished);
+  renameSync(unfinished, folder);
   return folder;
 }
 
-/** What `npm run release` needs besides Node.js. */
-const builders = [
-  ["git", "git"],
-  ["dpkg-deb", "dpkg"],
-  ["strip", "binutils"],
-  [`${process.env["PYTHON"] ?? "python3"} -m pip`, "python3-pip"],
-] as const;
+/** The arguments of `npm run release` for each set of packages. The tag workflow provides `own` and `arm64` itself. */
+const builds = {
+  own: [],
+  arm64: ["--arch=arm64", "--without-etcd", "deb", "binary"],
+  "without-go": ["deb"],
+} as const;
 
-/** The result whose name fits. */
-export function released(pattern: RegExp): string {
-  const name = readdirSync(releaseFolder()).find((file) => pattern.test(file));
-  return join(releaseFolder(), name ?? assert.fail(`npm run release has built no ${pattern}`));
+/** Variables that hide Go and the cached etcd. */
+function withoutGo(): string[] {
+  const folder = temporaryFolder("without-go");
+  writeFileSync(join(folder, "go"), "#!/bin/sh\nexit 127\n", { mode: 0o755 });
+  return [`PATH=${folder}:${process.env["PATH"]}`, `XDG_CACHE_HOME=${folder}`];
 }
 
-/** Skips the test where a program is missing. */
-export function needs(command: string, debianPackage: string): void {
-  const [program = "", ...words] = command.split(" ");
-  if (spawnSync(program, [...words, "--version"]).status === 0) return;
-  throw new SkipTest(`${command} is missing (Debian package ${debianPackage})`);
+/** The package whose name matches. */
+export async function released(pattern: RegExp, build: keyof typeof builds = "own"): Promise<string> {
+  const folder = await builtOnce(build, (output) => {
+    needs("git", "dpkg", "binutils", "python3-pip");
+    const command = [process.execPath, join(root, "scripts/release.ts"), "--quick", "--output", output];
+    return succeed("env", ...(build === "without-go" ? withoutGo() : []), ...command, ...builds[build]);
+  });
+  return fileIn(folder, pattern);
+}
+
+/** The file whose name matches. */
+export function fileIn(folder: string, pattern: RegExp): string {
+  return join(
+    folder,
+    readdirSync(folder).find((file) => pattern.test(file)) ?? assert.fail(`${folder} has no ${pattern}`),
+  );
+}
+
+/** A tar archive of a minimal Debian, whose apt accepts the same mirrors as the apt of this machine. */
+export async function debianBase(): Promise<string> {
+  if (spawnSync("unshare", ["--mount", "--net", "true"]).status !== 0)
+    throw new SkipTest("a Debian root file system needs root, with the permission to create namespaces");
+  needs("mmdebstrap");
+  const keys = ["http::Proxy", "Check-Valid-Until", "Check-Date"].map((key) => `Acquire::${key}`);
+  const settings = execFileSync("apt-config", ["dump", "--no-empty", ...keys], { encoding: "utf8" }).match(/.+/g) ?? [];
+  return join(await builtOnce("debian", (folder) => buildDebianBase(join(folder, "base.tar"), settings)), "base.tar");
+}
+
+/** The archive of the container image. */
+export async function releasedImage(): Promise<string> {
+  needs("buildah");
+  const [base, debianPackage] = await Promise.all([debianBase(), released(/\.deb$/)]);
+  const hasEtcd = readdirSync(join(debianPackage, "..")).some((file) => file.startsWith("akasa-etcd-"));
+  const folder = await builtOnce("image", (output) => buildContainerImage({ output, hasEtcd }, debianPackage, base));
+  return fileIn(folder, /\.tar$/);
 }

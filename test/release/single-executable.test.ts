@@ -1,23 +1,32 @@
 import assert from "node:assert/strict";
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import {
+  chownSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { setImmediate as turn } from "node:timers/promises";
-import { freePort, mosquittoPub, mosquittoSub, type RealClient, run, temporaryFolder } from "../kit/mod.ts";
+import { freePort, mosquittoPub, mosquittoSub, type RealClient, run, SkipTest, temporaryFolder } from "../kit/mod.ts";
 import { publishAfterAcmeInit } from "../system/acme-init.ts";
 import { scenario } from "../system/scenario.ts";
-import { released } from "./released.ts";
+import { UserFolder } from "../system/user-folder.ts";
+import { installationIn, portOf, servesFirstDevice } from "./first-device.ts";
+import { outputOf, released, withBuild } from "./released.ts";
 
 const minutes = 60_000;
 
 /** Nothing of this machine but the file itself is found by it. */
-function start(folder: string, settings: readonly string[], ...words: readonly string[]): RealClient {
+async function start(folder: string, settings: readonly string[], ...words: readonly string[]): Promise<RealClient> {
   const env = ["-i", "PATH=/none", `HOME=${folder}`, ...settings];
-  return run("/usr/bin/env", [...env, released(/^akasa-linux-/), ...words], { within: 2 * minutes });
-}
-
-async function portOf(broker: RealClient, listener: string): Promise<string> {
-  const line = await broker.line(new RegExp(`listening listener=${listener}`));
-  return /127\.0\.0\.1:(\d+)/.exec(line)?.[1] ?? assert.fail(line);
+  return run("/usr/bin/env", [...env, await released(/^akasa-linux-/), ...words], { within: 2 * minutes });
 }
 
 async function carriesMessage(port: string): Promise<void> {
@@ -33,7 +42,7 @@ scenario(
   async () => {
     const folder = temporaryFolder("release-binary");
     const settings = ["AKASA_LISTENERS_MQTT_ADDR=127.0.0.1:0", "AKASA_SHARDS=2", `AKASA_DATA_DIR=${folder}/data`];
-    await using broker = start(folder, settings, "start");
+    await using broker = await start(folder, settings, "start");
     await broker.line(/transport=(io_uring|epoll)/);
     await carriesMessage(await portOf(broker, "mqtt"));
   },
@@ -72,8 +81,8 @@ hooks:
       writeFileSync(join(folder, path), text);
     }
     const keys = ["api-key", "create", "ann", "--role", "admin", "--path", join(folder, "api-keys")];
-    const key = (await start(folder, [], ...keys).finished).output.trim();
-    await using broker = start(folder, [], "start", "--config", join(folder, "akasa.yaml"));
+    const key = await outputOf(await start(folder, [], ...keys));
+    await using broker = await start(folder, [], "start", "--config", join(folder, "akasa.yaml"));
     await carriesMessage(await portOf(broker, "mqtt"));
     const archive = join(folder, "archive/readings.ndjson");
     while (!existsSync(archive) || readFileSync(archive, "utf8").split("\n").length < 3) await turn();
@@ -95,6 +104,64 @@ hooks:
 
 scenario(
   "three commands lead from the executable to a device that publishes with a certificate from an ACME CA",
-  () => publishAfterAcmeInit(["/usr/bin/env", `HOME=${temporaryFolder("release-home")}`, released(/^akasa-linux-/)]),
+  async () =>
+    publishAfterAcmeInit(["/usr/bin/env", `HOME=${temporaryFolder("release-home")}`, await released(/^akasa-linux-/)]),
   { within: 20 * minutes },
+);
+
+scenario(
+  "the single executable serves a device, also after a cleaner has removed its files and left their folders",
+  async () => {
+    const cache = temporaryFolder("release-cache");
+    using folder = new UserFolder(["env", `XDG_CACHE_HOME=${cache}`, await released(/^akasa-linux-/)]);
+    await servesFirstDevice(installationIn(folder), () => outputOf(run("find", [cache, "-type", "f", "-delete"])));
+  },
+  withBuild,
+);
+
+/** Runs the executable once, and returns the folder into which it has unpacked itself. */
+async function unpack(home: string, ...settings: readonly string[]): Promise<string> {
+  await outputOf(await start(home, settings, "--version"));
+  return globSync(join(home, "{.cache,tmp}/akasa-*/*"))[0] ?? assert.fail("nothing was unpacked");
+}
+
+scenario(
+  "concurrent starts of the single executable restore missing and truncated files, and refresh old files",
+  async () => {
+    const home = temporaryFolder("release-home");
+    const folder = await unpack(home);
+    const [page, old] = [join(folder, "dist/dashboard/index.html"), join(folder, "LICENSE")];
+    const [content, { ino }] = [readFileSync(page), statSync(old)];
+    truncateSync(page);
+    utimesSync(old, 0, 0);
+    rmSync(join(folder, "dist/cli"), { recursive: true });
+    await Promise.all([unpack(home), unpack(home), unpack(home)]);
+    assert.deepEqual(readFileSync(page), content);
+    assert.equal(statSync(old).ino, ino);
+    assert.ok(statSync(old).mtimeMs > 0);
+  },
+  withBuild,
+);
+
+scenario(
+  "the single executable does not unpack into a folder of another user",
+  async () => {
+    if (process.getuid?.() !== 0) throw new SkipTest("only root can give a folder to another user");
+    const home = temporaryFolder("release-home");
+    const foreign = join(home, ".cache/akasa-0");
+    mkdirSync(foreign, { recursive: true });
+    chownSync(foreign, 1883, 1883);
+    await unpack(home, `TMPDIR=${home}/tmp`);
+    assert.deepEqual(readdirSync(foreign), []);
+  },
+  withBuild,
+);
+
+scenario(
+  "the single executable includes the license of Node.js",
+  async () => {
+    const folder = await unpack(temporaryFolder("release-home"));
+    assert.match(readFileSync(join(folder, "node-license.txt"), "utf8"), /^Node\.js is licensed[^]*OpenSSL/);
+  },
+  withBuild,
 );

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync, type SpawnSyncReturns } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { SkipTest, temporaryFolder } from "../kit/mod.ts";
+import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
 
 /** Tests ask for the health themselves, and want no timer of systemd for it: not every machine has one. */
 const env: NodeJS.ProcessEnv = { ...process.env, DISABLE_HC_SYSTEMD: "true" };
@@ -29,7 +29,7 @@ runtime = "runc"
 
 /** Sees to it that podman runs containers of this image; skips the test where it cannot. */
 export function provideContainers(image: string): void {
-  const probe = (): SpawnSyncReturns<string> => tryPodman("run", "--rm", "--network=none", image, "true");
+  const probe = (): SpawnSyncReturns<string> => tryPodman("run", "--rm", "--network=none", "--entrypoint=true", image);
   const { status, stderr } = probe();
   if (status === 0) return;
   env["CONTAINERS_CONF"] = join(temporaryFolder("release-podman"), "containers.conf");

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { parse, parseAllDocuments } from "yaml";
-import { needEtcd } from "../kit/etcd.ts";
-import type { RealClient } from "../kit/mod.ts";
-import { eventually } from "../system/cluster-processes.ts";
-import { scenario } from "../system/scenario.ts";
-import { folderOfFormat } from "../kit/folder-of-format.ts";
-import { manifests } from "./helm.ts";
+import { needEtcd } from "../../kit/etcd.ts";
+import type { RealClient } from "../../kit/mod.ts";
+import { eventually } from "../../system/cluster-processes.ts";
+import { scenario } from "../../system/scenario.ts";
+import { folderOfFormat } from "../../kit/folder-of-format.ts";
+import { manifests } from "../helm.ts";
 import { akasa, NamespaceContainers } from "./namespace-containers.ts";
 
 interface ContainerSpec {
@@ -191,7 +191,7 @@ scenario(
   async () => {
     needEtcd();
     const read = (name: string): string =>
-      readFileSync(join(import.meta.dirname, "../../packaging/container", name), "utf8");
+      readFileSync(join(import.meta.dirname, "../../../packaging/container", name), "utf8");
     const { services } = parse(read("compose-cluster.yaml"), { merge: true }) as {
       readonly services: Readonly<Record<string, { readonly environment: Record<string, string> }>>;
     };

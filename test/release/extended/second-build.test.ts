@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { run, SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { scenario } from "../system/scenario.ts";
-import { releaseFolder } from "./released.ts";
+import { run, SkipTest, temporaryFolder } from "../../kit/mod.ts";
+import { scenario } from "../../system/scenario.ts";
+import { succeed } from "../released.ts";
 
 const minutes = 60_000;
-const root = join(import.meta.dirname, "../..");
+const root = join(import.meta.dirname, "../../..");
 
 /**
  * What is built twice: the packages that hold everything else, but for the addons of other systems. Those come from the
@@ -20,7 +20,9 @@ scenario(
   async () => {
     const changes = execFileSync("git", ["status", "--porcelain"], { cwd: root, encoding: "utf8" });
     if (changes !== "") throw new SkipTest("a clone lacks the changes that are not committed");
-    const first = readFileSync(join(releaseFolder(), "SHA256SUMS"), "utf8").split("\n");
+    const original = temporaryFolder("release-first");
+    await succeed(process.execPath, join(root, "scripts/release.ts"), "--output", original, ...built);
+    const first = readFileSync(join(original, "SHA256SUMS"), "utf8").split("\n");
     const [clone, output] = [join(temporaryFolder("release-clone"), "akasa"), temporaryFolder("release-again")];
     execFileSync("git", ["clone", "--quiet", "--depth=1", `file://${root}`, clone]);
     for (const words of [

@@ -5,14 +5,14 @@ import { spawnSync } from "node:child_process";
 import { symlinkSync } from "node:fs";
 import { join } from "node:path";
 import type { IClientOptions } from "mqtt";
-import { ClusterMachines, loopbackMachines } from "../kit/cluster-machines.ts";
-import { SkipTest, temporaryFolder } from "../kit/mod.ts";
-import { eventually } from "../system/cluster-processes.ts";
-import { MqttJs } from "../system/mqttjs-client.ts";
-import { scenario } from "../system/scenario.ts";
+import { ClusterMachines, loopbackMachines } from "../../kit/cluster-machines.ts";
+import { SkipTest, temporaryFolder } from "../../kit/mod.ts";
+import { eventually } from "../../system/cluster-processes.ts";
+import { MqttJs } from "../../system/mqttjs-client.ts";
+import { scenario } from "../../system/scenario.ts";
 
 const release = "d8ace9a0";
-const root = join(import.meta.dirname, "../..");
+const root = join(import.meta.dirname, "../../..");
 
 /** One node always stops cleanly. `TEST_STOP=SIGTERM` stops the other nodes cleanly too. */
 const stopSignal = process.env["TEST_STOP"] === "SIGTERM" ? "SIGTERM" : "SIGKILL";

@@ -2,11 +2,11 @@
 // and /var/lib/akasa, and a hosts file in place of DNS.
 import { copyFileSync, linkSync, mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type RealClient, run, temporaryFolder } from "../kit/mod.ts";
-import { SplitNetwork } from "../system/split-network.ts";
+import { type RealClient, run, temporaryFolder } from "../../kit/mod.ts";
+import { SplitNetwork } from "../../system/split-network.ts";
 
 /** The entry point of the image. */
-export const akasa: readonly string[] = [process.execPath, join(import.meta.dirname, "../../src/cli/main.ts")];
+export const akasa: readonly string[] = [process.execPath, join(import.meta.dirname, "../../../src/cli/main.ts")];
 
 /** A container to run. */
 export interface Container {
