@@ -14,8 +14,13 @@ concurrency:
 
 jobs:
   test:
+    name: ${{ matrix.part }}
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [check, quick, system, cluster, variants, stress, release]
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     # The tests install Debian 12 packages as root. The privileges are for network namespaces, tmpfs and io_uring.
     container:
       image: node:20-bookworm
@@ -25,9 +30,5 @@ jobs:
         with:
           # The upgrade test runs the last release.
           fetch-depth: 0
-      - uses: actions/setup-go@v5
-        with:
-          # Builds etcd.
-          go-version: "1.26"
-          cache: false
-      - run: bash .ci/run
+      - uses: ./.github/actions/prepare
+      - run: bash .ci/run ${{ matrix.part }}

@@ -19,5 +19,6 @@ jobs:
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
+      - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci --no-audit --no-fund
       - run: npm run fuzz -- --seconds 600
