@@ -3,9 +3,10 @@ import type { Command } from "commander";
 import type { ApiSchemas } from "../../http/mod.ts";
 import type { ApiOptions } from "../api-connection.ts";
 import { ExitCode } from "../exit-code.ts";
+import { counted } from "../output/counted.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
-import { counted, parseOffsets, printList, requestBatches, requestJson } from "./destinations.ts";
+import { parseOffsets, printList, requestBatches, requestJson } from "./destinations.ts";
 
 /** A kind of consumer. */
 export interface FailureTarget {
