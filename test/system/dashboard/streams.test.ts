@@ -106,7 +106,7 @@ scenario("an operator retries and deletes dead letters, which a viewer on a phon
   await worker.subscribe("$queue/q", { qos: 1 });
   await publish(api, `jobs/${"t".repeat(5000)}`, "job a", "job b", "job c", "job d");
   for (let count = 0; count < 4; count++) await worker.take("publish");
-  await worker.disconnect();
+  await worker.cut();
   {
     await using phone = await openAs(api, "viewer", "queues/q", 360);
     await button(phone.page, "Details of message 3").waitFor();
