@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { scene } from "../../../demo/mod.ts";
+import { problemNames, problemTable } from "../../../src/telemetry/mod.ts";
 import { startTestApi } from "../../kit/api-under-test.ts";
 import { dashboardBrowser, goTo, logIn } from "../../kit/dashboard-page.ts";
 import { startTestDemo } from "../../kit/demo-under-test.ts";
@@ -29,6 +30,29 @@ scenario("an alert shows a problem that began before the page was opened, and li
   // The stream reports only the drops after the broker has begun to watch.
   while ((await sentence.count()) === 0) await publish();
   assert.deepEqual(dashboard.errors, []);
+});
+
+scenario("the overview shows every problem with its remedy, until the problems end", async () => {
+  await using api = await startTestApi();
+  await using dashboard = await browser.open(api.admin.url);
+  const { page } = dashboard;
+  // problems.test.ts gets these entries from a broker.
+  const alerts = problemNames.map((kind) => {
+    const { severity, summary, remedy } = problemTable[kind];
+    return { kind, severity, summary, remedy, subject: "a", since: "2026-01-01T00:00:00Z" };
+  });
+  const json = { ...(await api.json("/status")), alerts };
+  await page.route("**/api/v1/status", (route) => route.fulfill({ json }));
+  await logIn(page, api.keys.viewer);
+  await page.getByRole("button", { name: /^Show \d+ more$/ }).click();
+  const items = page.locator(".overview-alerts li");
+  await items.nth(alerts.length - 1).waitFor();
+  const shown = await items.allTextContents();
+  for (const [index, { summary, remedy }] of alerts.entries()) {
+    assert.ok(shown[index]?.startsWith(summary) && shown[index].includes(remedy.replaceAll("`", "")), shown[index]);
+  }
+  json.alerts = [];
+  await page.getByText("All systems healthy.").waitFor();
 });
 
 scenario(
