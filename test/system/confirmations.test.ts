@@ -1,7 +1,8 @@
 // Commands that delete data in bulk ask first. `script` gives them a real pseudo-terminal.
 import assert from "node:assert/strict";
-import { readFileSync } from "node:fs";
+import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { ApiSchemas } from "../../src/http/mod.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { startTestApi, type TestApi } from "../kit/api-under-test.ts";
 import { RawClient, SkipTest, temporaryFolder } from "../kit/mod.ts";
@@ -68,6 +69,21 @@ scenario("sessions end asks before it deletes queued messages", async () => {
   await publish(api, "a", "a");
   await decline(at(api, "sessions end backend"), "2 queued messages of backend");
   assert.equal((await api.json("/clients/backend"))["queuedMessages"], 2);
+});
+
+scenario("a flow's dead letters and orphaned queue stay if the user declines", async () => {
+  const flows_dir = temporaryFolder("confirm");
+  writeFileSync(join(flows_dir, "copy.yaml"), "from: [a]\nto: { topic: payload.target }\n");
+  await using api = await startTestApi({ flows_dir });
+  const flow = async (): Promise<ApiSchemas["Flow"] | undefined> =>
+    ((await api.json("/flows"))["items"] as ApiSchemas["Flow"][])[0];
+  await publish(api, "a", "a");
+  await eventually(async () => assert.equal((await flow())?.deadLetters, 2));
+  await decline(at(api, "flows dead-letters copy --delete"), "2 dead letters of copy");
+  rmSync(join(flows_dir, "copy.yaml"));
+  await api.admin.broker.reload();
+  await decline(at(api, "flows delete copy"), "dead letters of copy");
+  assert.equal((await flow())?.deadLetters, 2);
 });
 
 scenario("a user file stays unchanged if the user declines to replace its users", async () => {

@@ -4,6 +4,8 @@ import { type Command, Option } from "commander";
 import { nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
 import { addApiOptions, type ApiOptions, callApi, readBody, printUpdated } from "../api-connection.ts";
+import { type ConfirmOptions, confirmOnTerminal } from "../confirm.ts";
+import { counted } from "../output/counted.ts";
 import { ExitCode } from "../exit-code.ts";
 import { printShadow } from "../output/print-shadow.ts";
 import { CommandError } from "../report-error.ts";
@@ -18,7 +20,7 @@ type FlowItem = ApiSchemas["Flow"];
 
 type DeadLetterItem = ApiSchemas["DeadLetter"];
 
-interface DeadLetterOptions extends ApiOptions {
+interface DeadLetterOptions extends ApiOptions, ConfirmOptions {
   readonly count: string;
   readonly retry?: boolean;
   readonly delete?: boolean;
@@ -113,7 +115,8 @@ export function addFlows(program: Command): void {
     .argument("<flow>", "name of the flow")
     .option("--count <number>", "number of dead letters, oldest first", "100")
     .addOption(new Option("--retry", "retry them").conflicts("delete"))
-    .option("--delete", "delete them");
+    .option("--delete", "delete them")
+    .option("--yes", "delete without asking on a terminal");
   addApiOptions(letters).action(deadLetters);
   addFailureCommands({
     noun: "flow",
@@ -147,8 +150,10 @@ function addQueueCommands(flows: Command): void {
   const remove = flows
     .command("delete")
     .description("Delete an orphaned queue and its dead letters.")
-    .argument("<flow>", "name of the orphaned flow");
-  addApiOptions(remove).action(async (flow: string, options: ApiOptions) => {
+    .argument("<flow>", "name of the orphaned flow")
+    .option("--yes", "delete without asking on a terminal");
+  addApiOptions(remove).action(async (flow: string, options: ApiOptions & ConfirmOptions) => {
+    await confirmOnTerminal(options, () => `this deletes the orphaned messages and dead letters of ${safeText(flow)}`);
     const response = await callApi(options, `/flows/${nameInProxiedPath(flow)}`, { method: "DELETE" });
     printQueueCounts(options, (await response.json()) as QueueCounts, "deleted");
   });
@@ -241,6 +246,11 @@ async function deadLetters(flow: string, options: DeadLetterOptions): Promise<vo
     return printCount(options, await callApi(options, `${path}/retry${query}`, { method: "POST" }), "requeued");
   }
   if (options.delete === true) {
+    await confirmOnTerminal(options, async () => {
+      const item = (await itemsOf<FlowItem>(options, "/flows")).find(({ name }) => name === flow);
+      const count = Math.min(item?.deadLetters ?? 0, Number(options.count));
+      return count > 0 ? `this deletes ${counted(count, "dead letter")} of ${safeText(flow)}` : null;
+    });
     return printCount(options, await callApi(options, `${path}${query}`, { method: "DELETE" }), "deleted");
   }
   const items = await itemsOf<DeadLetterItem>(options, `${path}${query}`);
