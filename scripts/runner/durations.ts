@@ -1,7 +1,7 @@
 // The seconds that each slow file takes. They decide only the order of the queue, so old values do no harm.
-import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { type Job, labelsOf } from "./job.ts";
+import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { type Job, labelsOf, type TestJob } from "./job.ts";
 import type { Result } from "./report.ts";
 
 const root = join(import.meta.dirname, "../..");
@@ -19,9 +19,16 @@ function readSaved(): Map<string, number> {
 export function durationEstimator(): (job: Job) => number {
   const saved = readSaved();
   return (job) => {
-    const unlisted = job.kind === "script" ? 60 : /^(?:unit|conformance)/.test(job.section) ? 0.5 : savedSecondsMin;
-    return labelsOf(job).reduce((seconds, label) => seconds + (saved.get(label) ?? unlisted), 0);
+    const unlisted = (index: number): number => (job.kind === "script" ? 60 : guessSeconds(job, index));
+    return labelsOf(job).reduce((seconds, label, index) => seconds + (saved.get(label) ?? unlisted(index)), 0);
   };
+}
+
+/** Guesses the seconds of an unlisted file from its group and its size. */
+function guessSeconds({ section, files }: TestJob, index: number): number {
+  if (/^(?:unit|conformance)/.test(section)) return 0.5;
+  if (section === "servers" || section === "sim") return 60;
+  return (statSync(resolve(root, files[index] ?? ""), { throwIfNoEntry: false })?.size ?? 0) / 1000;
 }
 
 /** Keeps the results of a run for {@link saveDurations}, until the next `npm ci`. */

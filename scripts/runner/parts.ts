@@ -79,11 +79,6 @@ export async function jobsOfPart(part: Part, context: PartContext): Promise<Job[
   }
 }
 
-/** The system test files that are repeated with two shards. */
-export function shardedFiles(): string[] {
-  return systemFiles(shardedTests);
-}
-
 function systemFiles(patterns: readonly string[]): string[] {
   return globSync(
     patterns.map((pattern) => `test/system/${pattern}.test.ts`),
@@ -99,7 +94,7 @@ async function variantJobs({ report, namePattern }: PartContext): Promise<Job[]>
   return [
     ...repeat({ listener: "tls" }),
     ...repeat({ listener: "websocket" }),
-    ...repeat({ shards: "2" }, shardedFiles()),
+    ...repeat({ shards: "2" }, systemFiles(shardedTests)),
     ...(await otherTransports(report)).flatMap((transport) => repeat({ transport }, systemFiles(["tls-*"]))),
   ];
 }

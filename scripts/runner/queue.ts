@@ -13,8 +13,13 @@ export class JobQueue<Item extends Pick<Job, "locks">> {
 
   /** Orders the jobs longest first. The jobs of one lock run in series, so they start before the other jobs. */
   constructor(jobs: readonly Item[], cores: number, secondsOf: (job: Item) => number) {
-    const rank = ({ locks }: Item): number => (locks.includes("machine") ? -1 : Math.min(locks.length, 1));
-    this.#waiting = jobs.toSorted((a, b) => rank(b) - rank(a) || secondsOf(b) - secondsOf(a));
+    // A job with two locks holds up two series, so it follows the jobs with one lock.
+    const rank = ({ locks }: Item): number =>
+      locks.includes("machine") ? -1 : locks.length === 0 ? 0 : 1 / locks.length;
+    this.#waiting = jobs
+      .map((job) => ({ job, seconds: secondsOf(job) }))
+      .toSorted((a, b) => rank(b.job) - rank(a.job) || b.seconds - a.seconds)
+      .map(({ job }) => job);
     this.#cores = cores;
   }
 
