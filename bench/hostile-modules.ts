@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 
 import { silentLogger, systemClock } from "../src/base/mod.ts";
-import { GuestTrap, LiveGuest } from "../src/rules/mod.ts";
+import { GuestTrap, LiveGuest, ruleFuelDefault } from "../src/rules/mod.ts";
 import { median } from "./median.ts";
 
 const usage = `node bench/hostile-modules.ts
@@ -23,7 +23,7 @@ interface ModuleText {
 const rounds = 15;
 
 /** The default limits for rules. */
-const limits = { fuel: 100_000, startFuel: 200_000_000, pageFuel: 25_000, memoryMegabytes: 16 };
+const limits = { ...ruleFuelDefault, startFuel: 200_000_000, pageFuel: 25_000, memoryMegabytes: 16 };
 const output = { messages: 1, bytes: 1000 };
 const nothing = Buffer.alloc(0);
 const head = { id: 0, at: 0, topic: "a", publisherId: "", qos: 0, retain: false, expirySeconds: -1 } as const;

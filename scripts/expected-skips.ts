@@ -22,6 +22,7 @@ const expectedReasons: readonly (string | RegExp)[] = [
   /^victoria-metrics is not in PATH/,
   /^TEST_MYSQLD is not set/,
   /^(?:rustc|clang|go) .* does not find what is needed$/,
+  "it is not built: cargo build --release in examples/wasm-model",
   /^its packages are not installed: npm install in examples\//,
 
   // A source archive or a shallow clone has no released code.

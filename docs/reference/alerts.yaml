@@ -386,6 +386,14 @@ groups:
         annotations:
           summary: A hook is failing.
           description: The log has the first error. Correct the hook, then run `akasa reload`.
+      - alert: AkasaRuleFailing
+        expr: akasa_problems{problem="ruleFailing"} > 0
+        labels:
+          severity: warning
+          problem: ruleFailing
+        annotations:
+          summary: A rule is failing.
+          description: By default, its messages are refused. `akasa rules` shows the latest error, and any limit to raise.
       - alert: AkasaEventLoopLate
         expr: akasa_problems{problem="eventLoopLate"} > 0
         for: 5m

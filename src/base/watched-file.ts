@@ -8,6 +8,8 @@ import { AkasaError } from "./akasa-error.ts";
 /** How a {@link WatchedFile} is parsed and named in the log. */
 export interface WatchedFileOptions<Content> {
   readonly path: string;
+  /** Further files that `read` uses. A change of any of them causes a reload. */
+  readonly otherPaths?: readonly string[];
   /** The start of each log message, such as "password file". */
   readonly name: string;
   /** @throws AkasaError the file is invalid; the message must be safe to log */
@@ -73,7 +75,7 @@ export class WatchedFile<Content> {
 
   async #reload(): Promise<void> {
     const { path, name, fields, stays } = this.#options;
-    const signature = await fileSignature(path);
+    const signature = await signatureOf(this.#options);
     const isChanged = signature !== this.#signature;
     if (!(isChanged || this.#needsRetry) || this.#closed) return;
     this.#needsRetry = false;
@@ -114,6 +116,10 @@ interface Loaded<Content> {
 
 async function load<Content>(options: WatchedFileOptions<Content>): Promise<Loaded<Content>> {
   // Take the signature first, so that a change during the read is detected at the next poll.
-  const signature = await fileSignature(options.path);
+  const signature = await signatureOf(options);
   return { content: await options.read(options.path), signature };
+}
+
+async function signatureOf<Content>({ path, otherPaths = [] }: WatchedFileOptions<Content>): Promise<string> {
+  return (await Promise.all([path, ...otherPaths].map(fileSignature))).join("\n");
 }

@@ -1,9 +1,20 @@
 // Lists the configuration files that a cluster replicates or compares, under IDs that are the same on every node.
+import { existsSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { scramUserOfLine, userKeyOfLine, userOfLine } from "../auth/mod.ts";
 import { AkasaError, noUsersLine } from "../base/mod.ts";
 import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.ts";
-import { clientListeners, type Config, type HookReference, namedAuthenticators, ruleFilesIn } from "../config/mod.ts";
+import {
+  clientListeners,
+  type Config,
+  type HookReference,
+  isWebAssembly,
+  type ModuleOption,
+  moduleOptions,
+  modulePathOf,
+  namedAuthenticators,
+  ruleFilesIn,
+} from "../config/mod.ts";
 import {
   flowDocumentsIn,
   flowPathFor,
@@ -30,7 +41,7 @@ const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
 
 const flowPrefix = "flows/";
 const rulePrefix = "rules-dir/";
-const wasmMagic = Buffer.from("\0asm");
+const modulePrefix = "rule-modules/";
 
 /** The configuration files of this node. */
 export class ConfigurationCatalog implements DocumentCatalog {
@@ -60,10 +71,13 @@ export class ConfigurationCatalog implements DocumentCatalog {
   }
 
   creatable(id: string): DocumentFile | null {
-    const pathIn = (prefix: string, folder: string | null): string | null =>
-      folder === null || !id.startsWith(prefix) ? null : flowPathFor(folder, id.slice(prefix.length));
+    const pathIn = (prefix: string, folder: string | null, end?: number): string | null =>
+      folder === null || !id.startsWith(prefix) ? null : flowPathFor(folder, id.slice(prefix.length, end));
     const rule = pathIn(rulePrefix, this.#config.rules_dir);
     if (rule !== null) return directoryRule(id, rule);
+    const option = moduleOptions.find((each) => id.endsWith(`.${each}`));
+    const named = pathIn(modulePrefix, this.#config.rules_dir, id.lastIndexOf("."));
+    if (named !== null && option !== undefined) return directoryModule(named, option);
     const directory = this.#directory;
     if (directory === null) return null;
     const connection = pathIn("connections/", join(directory, "connections"));
@@ -82,7 +96,10 @@ export class ConfigurationCatalog implements DocumentCatalog {
   #rulesOfDirectory(): readonly DocumentFile[] {
     try {
       const files = ruleFilesIn(this.#config.rules_dir);
-      this.#directoryRules = files.map(({ name, path }) => directoryRule(`${rulePrefix}${name}`, path));
+      this.#directoryRules = files.flatMap(({ name, path }) => [
+        ...moduleOptions.map((option) => directoryModule(path, option)).filter((file) => existsSync(file.path)),
+        directoryRule(`${rulePrefix}${name}`, path),
+      ]);
     } catch (error) {
       // The shards report an unreadable directory, and keep their previous rules too.
       if (!(error instanceof AkasaError)) throw error;
@@ -145,13 +162,13 @@ function ruleFilesOf(hooks: readonly HookReference[]): DocumentFile[] {
   for (const { module, options, from } of hooks) {
     if (module !== "akasa:rule") continue;
     const { name, ...keys } = options;
-    for (const key of ["file", "wasm", "shadow"]) {
+    for (const key of ["file", ...moduleOptions] as const) {
       const file = keys[key];
       if (typeof file !== "string") continue;
       let id = typeof name === "string" ? `rules/${name}/${key}` : `rules/${basename(file)}`;
       if (files.some((other) => other.id === id)) id = `${id}/${files.length}`;
       const path = resolve(from, file);
-      files.push(key === "file" ? { id, path, keepsPrevious: true } : moduleFile(id, path));
+      files.push(key === "file" ? { id, path, keepsPrevious: true } : binaryFile(id, path, key));
     }
   }
   return files;
@@ -165,8 +182,17 @@ function directoryRule(id: string, path: string): DocumentFile {
   return { id, path, keepsPrevious: true, isRemovable: true };
 }
 
+function directoryModule(ruleFile: string, option: ModuleOption): DocumentFile {
+  const path = modulePathOf(ruleFile, option);
+  return { ...binaryFile(`${modulePrefix}${basename(path)}`, path, option), isRemovable: true };
+}
+
+function binaryFile(id: string, path: string, option: ModuleOption): DocumentFile {
+  return option === "data" ? { id, path, isBinary: true, keepsPrevious: true } : moduleFile(id, path);
+}
+
 function moduleFile(id: string, path: string): DocumentFile {
   const refusalOf = (content: Buffer): string | null =>
-    content.subarray(0, wasmMagic.length).equals(wasmMagic) ? null : "the new version is not a WebAssembly module";
+    isWebAssembly(content) ? null : "the new version is not a WebAssembly module";
   return { id, path, isBinary: true, keepsPrevious: true, refusalOf };
 }

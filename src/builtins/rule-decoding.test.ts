@@ -15,7 +15,7 @@ const cbor = Buffer.from("a1617415", "hex");
 /** The published payload as Latin-1, or the kind of any other outcome. */
 async function run(rule: object, payload: Buffer | string, file = "rule.yaml"): Promise<string> {
   const trial = await RuleTrial.ofExpressions(JSON.stringify(rule), file);
-  const { outcome } = trial.run({ ...head, payload: Buffer.from(payload) });
+  const { outcome } = await trial.run({ ...head, payload: Buffer.from(payload) });
   return outcome.kind === "published" ? outcome.message.payload.toString("latin1") : outcome.kind;
 }
 

@@ -8,10 +8,12 @@ const head = { topic: "a", qos: 1, retain: false, properties: {}, clientId: "c",
 /** For each payload in turn: the published payload, or the kind of any other outcome. */
 async function run(rule: object, ...payloads: (Buffer | string)[]): Promise<string[]> {
   const trial = await RuleTrial.ofExpressions(JSON.stringify(rule), "rule.yaml");
-  return payloads.map((payload) => {
-    const { outcome } = trial.run({ ...head, payload: Buffer.from(payload) });
-    return outcome.kind === "published" ? outcome.message.payload.toString() : outcome.kind;
-  });
+  return Promise.all(
+    payloads.map(async (payload) => {
+      const { outcome } = await trial.run({ ...head, payload: Buffer.from(payload) });
+      return outcome.kind === "published" ? outcome.message.payload.toString() : outcome.kind;
+    }),
+  );
 }
 
 const limit = { where: "has(payload.setpoint)", refuse_unless: "payload.setpoint < 100" };

@@ -11,7 +11,7 @@ const head = { topic: "a", qos: 1, retain: false, properties: {}, clientId: "c",
 
 it("expressions are tried whatever their file is called", async () => {
   const trial = await RuleTrial.ofExpressions("drop_unless: payload > 1\n", "heiß & kalt.yaml");
-  assert.deepEqual(trial.run({ ...head, payload: Buffer.from("1") }).outcome, { kind: "dropped" });
+  assert.deepEqual((await trial.run({ ...head, payload: Buffer.from("1") })).outcome, { kind: "dropped" });
 });
 
 it("a module has with each message the memory that it has in a broker, also after it has failed", async () => {
@@ -26,7 +26,7 @@ it("a module has with each message the memory that it has in a broker, also afte
   const outcomes: string[] = [];
   for (const payload of ["", "x", "x", "", "x", ""]) {
     await trial.ready();
-    outcomes.push(trial.run({ ...head, payload: Buffer.from(payload) }).outcome.kind);
+    outcomes.push((await trial.run({ ...head, payload: Buffer.from(payload) })).outcome.kind);
   }
   trial.close();
   assert.deepEqual(outcomes, ["dropped", "refused", "refused", "dropped", "refused", "dropped"]);
@@ -35,7 +35,9 @@ it("a module has with each message the memory that it has in a broker, also afte
 for (const key of ["max_text_bytes", "text_bytes_max"]) {
   it(`${key} limits the size of payloads that expressions parse`, async () => {
     const trial = await RuleTrial.ofExpressions(`drop_unless: payload > 1\n${key}: 2\n`, "rule.yaml");
-    const outcomes = ["12", "123"].map((text) => trial.run({ ...head, payload: Buffer.from(text) }).outcome.kind);
+    const outcomes = await Promise.all(
+      ["12", "123"].map(async (text) => (await trial.run({ ...head, payload: Buffer.from(text) })).outcome.kind),
+    );
     assert.deepEqual(outcomes, ["published", "dropped"]);
   });
 }

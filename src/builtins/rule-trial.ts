@@ -63,7 +63,7 @@ export class RuleTrial {
     }
   }
 
-  /** Stops watching the rule files. */
+  /** Stops watching the rule files, and ends the threads of modules. */
   close(): void {
     for (const rule of this.#rules) void rule.stop?.();
   }
@@ -74,19 +74,24 @@ export class RuleTrial {
   }
 
   /**
-   * Creates a trial from the contents of a rule file.
+   * Creates a trial from the contents of a rule file. A rule with a module is left out, unless `loadsModule` is set.
    * @throws AkasaError with the line number if the rule is invalid
    */
-  static async ofExpressions(text: string, file: string): Promise<RuleTrial> {
+  static async ofExpressions(
+    text: string,
+    file: string,
+    options: { readonly loadsModule?: boolean } = {},
+  ): Promise<RuleTrial> {
     const { RuleHooks } = await import("../rules/mod.ts");
-    return new RuleTrial([RuleHooks.ofExpressions(text, file)]);
+    const rule = await RuleHooks.ofExpressions(text, file, options);
+    return new RuleTrial(rule === null ? [] : [rule]);
   }
 
   get ruleCount(): number {
     return this.#rules.length;
   }
 
-  run(given: TrialMessage): Trial {
+  async run(given: TrialMessage): Promise<Trial> {
     const message = messageOf(given);
     const steps: TrialStep[] = [];
     for (const rule of this.#rules) {
@@ -94,7 +99,7 @@ export class RuleTrial {
       const problems: string[] = [];
       rule.countIn(counts);
       rule.reportAll();
-      const verdict = rule.beforePublish?.(message, brokerFor(given, problems)) as Refused | Dropped | null;
+      const verdict = (await rule.beforePublish?.(message, brokerFor(given, problems))) as Refused | Dropped | null;
       steps.push({ rule: rule.ruleName, result: resultOf(counts), problems });
       if (verdict?.kind === "dropped") return { steps, outcome: { kind: "dropped" } };
       if (verdict?.kind === "refused") {

@@ -12,8 +12,6 @@ interface Language {
   readonly module: string;
   /** The required tools. */
   readonly needs: string;
-  /** Options that the rule needs beyond the defaults. */
-  readonly options: string;
 }
 
 /** The languages that have a template. */
@@ -22,26 +20,21 @@ const ruleLanguages = {
     build: "npm install && npm run build",
     module: "rule.wasm",
     needs: "Node.js with npm",
-    options: "",
   },
   rust: {
     build: "cargo build --release --target wasm32-unknown-unknown",
     module: "target/wasm32-unknown-unknown/release/rule.wasm",
     needs: "cargo, and the target: rustup target add wasm32-unknown-unknown",
-    options: "",
   },
   c: {
     build: "clang --target=wasm32 -O2 -mbulk-memory -nostdlib -Wl,--no-entry -o rule.wasm rule.c",
     module: "rule.wasm",
     needs: "clang and lld",
-    options: "",
   },
   go: {
     build: "GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -o rule.wasm .",
     module: "rule.wasm",
     needs: "Go 1.24 or newer",
-    // Go's garbage collector needs extra fuel when it runs.
-    options: ", fuel: 20000000",
   },
 } as const satisfies Readonly<Record<string, Language>>;
 
@@ -69,21 +62,26 @@ function createRule(folder: string, language: keyof typeof ruleLanguages): strin
     throw new AkasaError("usage", `${folder}: is not empty; expected a new folder`);
   }
   cpSync(join(templates, language), folder, { recursive: true });
-  const { build, module, needs, options } = ruleLanguages[language];
+  const { build, module, needs } = ruleLanguages[language];
   // Without a name, every rule would be named after its module, which has the same file name in all projects.
   const name = JSON.stringify(
     basename(resolve(folder))
-      .replaceAll(/[^\p{L}\p{N}_. -]/gu, "-")
-      .slice(0, 100),
+      .replaceAll(/[^\w.-]/g, "-")
+      .replace(/^[_.-]+/, "")
+      .slice(0, 64) || "rule",
   );
   return `${folder}: created. It needs ${needs}.
 
   cd ${folder} && ${build}
 
-builds the module. To use it, add to akasa.yaml:
+builds the module. To add it to a running broker, run in the broker's folder:
+
+  akasa rules create ${name} ${JSON.stringify(resolve(folder, module))} --filter "plant/#"
+
+If the broker already has a configuration file, you can name the module there instead:
 
   hooks:
     - module: akasa:rule
-      options: { name: ${name}, wasm: ${JSON.stringify(join(folder, module))}${options} }
+      options: { name: ${name}, wasm: ${JSON.stringify(join(folder, module))} }
 `;
 }

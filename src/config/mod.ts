@@ -58,7 +58,16 @@ export { memoryBudget, memoryWarning } from "./memory-budget.ts";
 export { memoryForObjects } from "./memory-defaults.ts";
 export { isMapping, withDefaults } from "./defaults.ts";
 export { patchYaml } from "./patch-yaml.ts";
-export { allHooksOf, type RuleDirectoryFile, ruleFilesIn, ruleReferenceOf } from "./rule-directory.ts";
+export {
+  allHooksOf,
+  isWebAssembly,
+  type ModuleOption,
+  moduleOptions,
+  modulePathOf,
+  type RuleDirectoryFile,
+  ruleFilesIn,
+  ruleReferenceOf,
+} from "./rule-directory.ts";
 export { isSection, itemOf, keyAt, type KeySchema, type KeySchemas, section, sentence } from "./key-schema.ts";
 export {
   type ConfigProblem,

@@ -1,6 +1,6 @@
 // The rules in `rules_dir`, as hook modules.
 import { readdirSync } from "node:fs";
-import { join } from "node:path";
+import { join, parse } from "node:path";
 import { AkasaError, systemReason } from "../base/mod.ts";
 import type { Config, HookReference } from "./config.ts";
 
@@ -40,4 +40,21 @@ export function ruleReferenceOf({ name, path }: RuleDirectoryFile): HookReferenc
 /** The modules of `hooks`, followed by the rules in `rules_dir`. @throws AkasaError `file_unreadable` */
 export function allHooksOf({ hooks, rules_dir }: Pick<Config, "hooks" | "rules_dir">): readonly HookReference[] {
   return [...hooks, ...ruleFilesIn(rules_dir).map(ruleReferenceOf)];
+}
+
+/** The options with which a rule file names binary files. Each option is also the extension of its file. */
+export const moduleOptions = ["wasm", "shadow", "data"] as const;
+
+/** One of {@link moduleOptions}. */
+export type ModuleOption = (typeof moduleOptions)[number];
+
+/** The only file that an option in a rule file may name, such as `guard.wasm` beside `guard.yaml`. */
+export function modulePathOf(ruleFile: string, option: ModuleOption): string {
+  const { dir, name } = parse(ruleFile);
+  return join(dir, `${name}.${option}`);
+}
+
+/** True if the content starts like a module in the WebAssembly binary format. */
+export function isWebAssembly(content: Uint8Array): boolean {
+  return Buffer.from("\0asm").equals(content.subarray(0, 4));
 }

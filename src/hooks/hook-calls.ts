@@ -12,7 +12,7 @@ export function hookPoint<Name extends HookPointName>(
     const hook = hooks[name] as HookCall<Name>["run"] | undefined;
     if (hook === undefined) return [];
     const run = (hook as (...args: never[]) => unknown).bind(hooks) as HookCall<Name>["run"];
-    if (isRuleHooks(hooks) || isBuiltIn(hook)) return [{ module, run }];
+    if (isRuleHooks(hooks) || isBuiltIn(hook)) return [{ module, run, isRule: isRuleHooks(hooks) }];
     return [{ module, run: (event, broker) => run(eventData(name, event), broker) }];
   });
   return calls.length === 0 ? null : { name, calls, generation };

@@ -59,6 +59,8 @@ export interface HookModule {
 /** One module's hook at one point. */
 export interface HookCall<Name extends HookPointName> {
   readonly module: string;
+  /** True for a rule. Fuel bounds its work and it limits its own queue, so a publisher waits without a timeout. */
+  readonly isRule?: boolean;
   readonly run: (event: EventOf<Name>, broker: HookBroker) => ReturnOf<Name>;
 }
 

@@ -76,6 +76,11 @@ interface TenantEvent {
   readonly message?: TenantEvent | null;
 }
 
+/** The hooks that have a timeout are done, and the packet now waits for a rule. */
+interface InRule<Verdict> {
+  readonly rest: Promise<Verdict | Refused | null>;
+}
+
 /** Size of the cache of broker views, one per tenant. */
 const tenantBrokersMax = 10_000;
 
@@ -251,19 +256,22 @@ export class HookRunner {
 
   /**
    * Calls the hooks of a point in order until one returns a verdict. Returns a promise only if a hook did; that promise
-   * never rejects and settles within the timeout.
+   * never rejects and, unless it waits for a rule, settles within the timeout.
    */
   decide<Name extends DecidingPoint>(
     point: HookPoint<Name>,
     event: EventOf<Name>,
+    first = 0,
   ): VerdictOf<Name> | Refused | null | Promise<VerdictOf<Name> | Refused | null> {
     const { calls } = point;
-    for (let index = 0; index < calls.length; index++) {
+    for (let index = first; index < calls.length; index++) {
       const call = calls[index] as (typeof calls)[number];
       try {
         const result: unknown = call.run(event, this.#brokerFor(event));
         if (result === undefined || result === null) continue;
-        if (isPromise(result)) return this.#park(point, this.#continueChain(point, event, index, result));
+        if (isPromise(result) && call.isRule === true) return this.#awaitRule(point, event, index, result);
+        if (isPromise(result))
+          return this.#park<VerdictOf<Name>>(point, this.#continueChain(point, event, index, result));
         return validateVerdict(result) as VerdictOf<Name>;
       } catch (error) {
         this.report(point.name, call.module, error);
@@ -346,12 +354,13 @@ export class HookRunner {
     event: EventOf<Name>,
     first: number,
     waiting: Promise<unknown>,
-  ): Promise<VerdictOf<Name> | Refused | null> {
+  ): Promise<VerdictOf<Name> | Refused | null | InRule<VerdictOf<Name>>> {
     let result: unknown = waiting;
     for (const [index, call] of point.calls.entries()) {
       if (index < first) continue;
       try {
         if (index > first) result = call.run(event, this.#brokerFor(event));
+        if (isPromise(result) && call.isRule === true) return { rest: this.#awaitRule(point, event, index, result) };
         result = await result;
         if (result !== undefined && result !== null) return validateVerdict(result) as VerdictOf<Name>;
       } catch (error) {
@@ -362,7 +371,28 @@ export class HookRunner {
     return null;
   }
 
-  async #park<Verdict>(point: HookPoint<DecidingPoint>, result: Promise<Verdict>): Promise<Verdict | Refused | null> {
+  /** Waits for a rule in another thread, then continues the chain. A timeout would turn backpressure into loss. */
+  async #awaitRule<Name extends DecidingPoint>(
+    point: HookPoint<Name>,
+    event: EventOf<Name>,
+    index: number,
+    waiting: Promise<unknown>,
+  ): Promise<VerdictOf<Name> | Refused | null> {
+    point.generation.enter();
+    try {
+      return ((await waiting) as VerdictOf<Name> | null) ?? (await this.decide(point, event, index + 1));
+    } catch (error) {
+      this.report(point.name, "akasa:rule", error);
+      return failed;
+    } finally {
+      point.generation.leave();
+    }
+  }
+
+  async #park<Verdict>(
+    point: HookPoint<DecidingPoint>,
+    result: Promise<Verdict | Refused | null | InRule<Verdict>>,
+  ): Promise<Verdict | Refused | null> {
     const { statistics } = this;
     const { limits = defaultHookLimits, clock } = this.#services;
     point.generation.enter();
@@ -372,7 +402,7 @@ export class HookRunner {
       return tooManyPending;
     }
     statistics.parked++;
-    const { promise, resolve } = Promise.withResolvers<Verdict | Refused | null>();
+    const { promise, resolve } = Promise.withResolvers<Verdict | Refused | null | InRule<Verdict>>();
     const deadline = afterDeadline(clock, limits.timeoutMilliseconds, () => {
       statistics.timeouts++;
       resolve(limits.timeoutVerdict === "refuse" ? timedOut : null);
@@ -381,7 +411,7 @@ export class HookRunner {
     const verdict = await promise;
     deadline.cancel();
     statistics.parked--;
-    return verdict;
+    return verdict instanceof Object && "rest" in verdict ? verdict.rest : verdict;
   }
 
   async #watch(point: HookPoint<ObservingPoint>, module: string, result: Promise<unknown>): Promise<void> {

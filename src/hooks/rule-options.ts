@@ -11,7 +11,7 @@ export type RuleFailure = "refuse" | "drop" | "pass";
 export interface RuleOptions {
   /** Name of the rule in metrics and logs. Default: its filters. */
   readonly name?: string;
-  /** A YAML file with the other options, which is reloaded when it changes. It cannot reference a module. */
+  /** A YAML file with the other options, which is reloaded when it changes. */
   readonly file?: string;
   /** Topic filters that the rule applies to. Default: `#`. */
   readonly filter?: string | readonly string[];
@@ -31,9 +31,13 @@ export interface RuleOptions {
   readonly wasm?: string;
   /** A second module that receives the same messages. Its results are compared with those of `wasm`, then discarded. */
   readonly shadow?: string;
-  /** Fuel limit per message, about one unit per instruction. Default: 100,000, plus 100 per byte up to 512 KiB. */
+  /** A file that the module loads at its start, such as a model. It is reloaded when it changes. */
+  readonly data?: string;
+  /** Runs the module in its own thread, so that other clients do not wait for it. Default: false. */
+  readonly thread?: boolean;
+  /** A fixed fuel limit per message, about one unit per instruction. Default: a limit on the average. */
   readonly fuel?: number;
-  /** Memory limit of the module in MiB. Default: 16. */
+  /** Memory limit of the module in MiB. Default: 16, or 256 with `thread`. */
   readonly memory_mb?: number;
   /** The new payload: an expression, or one for each key of a JSON object. */
   readonly select?: RuleExpression | Readonly<Record<string, RuleExpression>>;
@@ -68,6 +72,8 @@ export const ruleOptionNames: readonly (keyof RuleOptions)[] = [
   "drop_unless",
   "wasm",
   "shadow",
+  "data",
+  "thread",
   "fuel",
   "memory_mb",
   "select",

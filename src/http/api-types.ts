@@ -857,7 +857,7 @@ export interface ApiSchemas {
     readonly tenant?: string;
   };
   readonly Alert: {
-    readonly kind: "storeFailing" | "storeLostData" | "queueFull" | "noLeader" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
+    readonly kind: "storeFailing" | "storeLostData" | "queueFull" | "noLeader" | "nodeDown" | "nodeNotReady" | "certificateMissing" | "certificateExpired" | "flowQueueFull" | "flowDeadLettersFull" | "messagesDropped" | "listenerDown" | "connectionLimit" | "authenticatorDown" | "storeAlmostFull" | "queueFailing" | "groupFailing" | "queueDeadLetters" | "streamReaderSkips" | "streamDrift" | "noFaultTolerance" | "nodeUnreachable" | "nodeDraining" | "nodeBehind" | "nodeClock" | "nodeDrift" | "nodeRefused" | "etcdUnhealthy" | "etcdRestarted" | "storeReplaced" | "certificateExpiring" | "acmeOrderFailed" | "acmeSyncFailed" | "flowPaused" | "flowRetrying" | "flowFailing" | "flowDeadLetters" | "flowSlow" | "flowStreamUnreadable" | "flowInvalid" | "flowOrphaned" | "flowMoving" | "reloadFailed" | "shardCrashed" | "hookErrors" | "ruleFailing" | "eventLoopLate" | "clientIdConflict" | "connectionsRefused";
     readonly severity: "critical" | "warning";
     readonly subject: string;
     readonly tenant?: string;
@@ -880,6 +880,22 @@ export interface ApiSchemas {
     readonly name: string;
     readonly filters: readonly string[];
     readonly file: {
+      readonly path: string;
+      readonly sha256: string;
+      readonly hasPrevious: boolean;
+      readonly kind: "expressions" | "module";
+      /** @deprecated */
+      readonly isText: boolean;
+    } | null;
+    readonly module: {
+      readonly path: string;
+      readonly sha256: string;
+      readonly hasPrevious: boolean;
+      readonly kind: "expressions" | "module";
+      /** @deprecated */
+      readonly isText: boolean;
+    } | null;
+    readonly data: {
       readonly path: string;
       readonly sha256: string;
       readonly hasPrevious: boolean;

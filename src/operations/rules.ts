@@ -96,22 +96,35 @@ export async function tryRule(shard: OperationShard, { rule, file, text }: TryRu
 /** Expressions, and the messages to run them on. */
 export interface PreviewRuleArgs extends Omit<TryRuleArgs, "rule"> {
   readonly messages: readonly TrialMessage[];
+  /** Also compiles the module of the rule. Default: false, because an editor requests previews continuously. */
+  readonly loadsModule?: boolean;
 }
 
 /** The expressions may read only the `.proto` files that `file` already uses. */
-export async function previewRule(_: OperationShard, { file, text, messages }: PreviewRuleArgs): Promise<RuleDraft> {
+export async function previewRule(
+  _: OperationShard,
+  { file, text, messages, loadsModule = false }: PreviewRuleArgs,
+): Promise<RuleDraft> {
   try {
     const builtins = await import("../builtins/mod.ts");
-    const trial = await builtins.RuleTrial.ofExpressions(text, file);
-    return { problem: "", tried: messages.map((message) => tried(trial, message)) };
+    const trial = await builtins.RuleTrial.ofExpressions(text, file, { loadsModule });
+    if (trial.ruleCount === 0) return { problem: "", tried: [] };
+    const results = tryEach(trial, messages);
+    return { problem: "", tried: await results.finally(() => trial.close()) };
   } catch (error) {
     if (error instanceof AkasaError) return { problem: error.message, tried: [] };
     throw error;
   }
 }
 
-function tried(trial: RuleTrial, message: TrialMessage): TriedRule {
-  const { steps, outcome } = trial.run(message);
+async function tryEach(trial: RuleTrial, messages: readonly TrialMessage[]): Promise<TriedRule[]> {
+  const results: TriedRule[] = [];
+  for (const message of messages) results.push(await tried(trial, message));
+  return results;
+}
+
+async function tried(trial: RuleTrial, message: TrialMessage): Promise<TriedRule> {
+  const { steps, outcome } = await trial.run(message);
   const { topic, payload } = message;
   const [step] = steps;
   const output =

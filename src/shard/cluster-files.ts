@@ -19,7 +19,7 @@ export interface RemovalOutcome {
 
 /** The creation, replacement or deletion of a validated flow, connection or rule file. */
 export interface FileSwap {
-  /** Identifies a file that does not exist yet: `flows/NAME`, `connections/NAME` or `rules-dir/NAME`. */
+  /** Identifies a file that does not exist yet, such as `flows/NAME` or `rule-modules/NAME.wasm`. */
   readonly document: string;
   readonly path: string;
   /** The content that the change is based on. Null: the file must not exist. */

@@ -16,6 +16,9 @@ func init() {
 
 // OnMessage is the rule. It is called once for each message.
 func OnMessage(message *Message) {
+	if message.Retain && len(message.Payload) == 0 {
+		return // Clears a retained message.
+	}
 	var reading reading
 	if json.Unmarshal(message.Payload, &reading) != nil || reading.Celsius == nil {
 		message.Refuse(0x99) // Payload format invalid

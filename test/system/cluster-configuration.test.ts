@@ -228,6 +228,17 @@ describe("the configuration of a cluster", () => {
     }
   });
 
+  it("adds and removes a rule with a module on all nodes", async () => {
+    await change(0, "PUT /rules/added/files/wasm", { file: textModule({ run: "unreachable" }) });
+    const json = { name: "added", values: { filter: "guarded", wasm: "added.wasm" } };
+    assert.equal((await api(1, "POST /rules", { json })).status, 201);
+    for (const machine of all) assert.equal(await isPublished(machine, "guarded", "1"), false);
+    await change(2, "PUT /rules/added/file", { file: textModule({}) });
+    for (const machine of all) assert.equal(await isPublished(machine, "guarded", "1"), true);
+    await change(3, "DELETE /rules/added/definition");
+    for (const machine of all) assert.throws(() => readFileSync(pathOf(machine, "rules/added.wasm")), /ENOENT/);
+  });
+
   it("accepts a flow on any node, and changes nothing if the flow is invalid or has a secret", async () => {
     for (const machine of all) await change(machine, "PUT /flows/copy/file", { file: flowTo(`out${machine}`) });
     await expectFlowOutput(1, "out3");

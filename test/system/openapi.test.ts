@@ -127,6 +127,7 @@ const impossible = [
   "DELETE /access/rules/{line}",
   "POST /flows/{flow}/messages",
   "PUT /rules/{rule}/file",
+  "PUT /rules/{rule}/files/{option}",
   "POST /rules/{rule}/promote",
   "POST /rules/{rule}/rollback",
   "POST /rules/{rule}/back",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile, spawnSync } from "node:child_process";
-import { readFileSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, it } from "node:test";
@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 import { textModule } from "../../src/rules/fuzz/text-module.ts";
 import { akasaMain } from "../kit/akasa-main.ts";
 import { temporaryFolder } from "../kit/temporary-folder.ts";
+import { checkOrdinaryRules } from "./ordinary-rules/check-rules.ts";
 
 const root = join(import.meta.dirname, "../..");
 const run = promisify(execFile);
@@ -23,6 +24,7 @@ function akasa(folder: string, ...words: string[]): Promise<{ stdout: string }> 
 const messages = [
   { topic: "plant/7/reading", payload: { celsius: 100 }, expect: { topic: "plant/7/reading", dropped: false } },
   { topic: "plant/7/reading", payload: "no JSON", expect: { refused: 0x99 } },
+  { topic: "plant/7/reading", payload: "", retain: true, expect: { payload: "", retain: true } },
 ];
 
 /** For each language, a program that has to be there, and what it says that tells more than that it is there. */
@@ -37,24 +39,55 @@ const languages = [
   { language: "go", tool: ["go", "version"], has: /go1\.(?:2[4-9]|[3-9]\d)/ },
 ] as const;
 
+/** For each language: the file in ordinary-rules/, the file that it replaces, and how to add its JSON library. */
+const ordinary = {
+  assemblyscript: [
+    "rule.as",
+    "assembly/rule.ts",
+    "npm install --omit=dev --no-audit --prefer-offline assemblyscript-json@1.1.0",
+  ],
+  rust: ["rule.rs", "src/lib.rs", "cargo add serde_json@1"],
+  c: ["rule.c", "rule.c", "cp /usr/include/jsmn.h ."],
+  go: ["rule.go", "rule.go", "true"],
+} as const;
+
+async function newProject(language: string): Promise<{ folder: string; told: string; build: string }> {
+  const folder = temporaryFolder("rules");
+  const told = (await akasa(folder, "rule", "new", "--language", language, "my-rule")).stdout;
+  return { folder, told, build: withoutNetwork(/cd my-rule && (.*)/.exec(told)?.[1] ?? "") };
+}
+
 describe("akasa rule new", () => {
   for (const { language, tool, has } of languages) {
-    it(`writes a rule in ${language} that compiles and works as it says`, async (t) => {
-      const [program, ...words] = tool;
-      const { stdout } = spawnSync(program, words, { encoding: "utf8" });
-      if (typeof stdout !== "string" || !has.test(stdout) || !isThere(language, stdout)) {
-        t.skip(`${tool.join(" ")} does not find what is needed`);
-        return;
-      }
-      const folder = temporaryFolder("rules");
-      const told = (await akasa(folder, "rule", "new", "--language", language, "my-rule")).stdout;
-      const [, build = ""] = /cd my-rule && (.*)/.exec(told) ?? [];
-      await run("sh", ["-c", withoutNetwork(build)], { cwd: join(folder, "my-rule") });
+    const [program, ...words] = tool;
+    const { stdout } = spawnSync(program, words, { encoding: "utf8" });
+    const isMissing = typeof stdout !== "string" || !has.test(stdout) || !isThere(language, stdout);
+    const skip = isMissing && `${tool.join(" ")} does not find what is needed`;
+    const noLibrary =
+      language === "c" &&
+      !existsSync("/usr/include/jsmn.h") &&
+      "clang without libjsmn-dev does not find what is needed";
+
+    it(
+      `runs five ordinary rules in ${language} with default settings`,
+      { skip: skip === false ? noLibrary : skip },
+      async () => {
+        const { folder, told, build } = await newProject(language);
+        const [source, target, addLibrary] = ordinary[language];
+        cpSync(join(import.meta.dirname, "ordinary-rules", source), join(folder, "my-rule", target));
+        await run("sh", ["-c", `${addLibrary} && ${build}`], { cwd: join(folder, "my-rule") });
+        await checkOrdinaryRules(join(folder, /wasm: "(.*)"/.exec(told)?.[1] ?? ""));
+      },
+    );
+
+    it(`writes a rule in ${language} that compiles and works as it says`, { skip }, async () => {
+      const { folder, told, build } = await newProject(language);
+      await run("sh", ["-c", build], { cwd: join(folder, "my-rule") });
       // The configuration that it tells to write.
       writeFileSync(join(folder, "akasa.yaml"), told.slice(told.indexOf("  hooks:")).replaceAll(/^ {2}/gm, ""));
       writeFileSync(join(folder, "messages.ndjson"), messages.map((line) => JSON.stringify(line)).join("\n"));
       const tried = await akasa(folder, "rule", "test", "akasa.yaml", "messages.ndjson");
-      assert.match(tried.stdout, /2 messages, 0 not as expected/);
+      assert.match(tried.stdout, /3 messages, 0 not as expected/);
       if (language === "go") return;
       // Each message is larger than the previous one, so the module replaces its input buffer every time.
       const large = [6, 100, ...Array.from({ length: 40 }, (_value, index) => 472 + index)].map((kilobytes) => {
@@ -130,13 +163,13 @@ describe("akasa rule test", () => {
 describe("akasa rule test with a module alone", () => {
   it("gives it as much fuel as it needs", async () => {
     const folder = temporaryFolder("rules");
-    const count = `(local $left i32) (local.set $left (i32.const 100000))
+    const count = `(local $left i32) (local.set $left (i32.const 10000000))
       (loop $again (br_if $again (local.tee $left (i32.sub (local.get $left) (i32.const 1))))) (i64.const -1)`;
     writeFileSync(join(folder, "slow.wasm"), textModule({ run: count }));
     writeFileSync(join(folder, "messages.ndjson"), '{"topic":"a","payload":"b","expect":{"payload":"b"}}\n');
     const test = ["rule", "test", "slow.wasm", "messages.ndjson"];
     await assert.rejects(akasa(folder, ...test), { code: 1, stdout: /ran out of fuel/ });
-    assert.match((await akasa(folder, ...test, "--fuel", "1000000")).stdout, /1 messages, 0 not as expected/);
+    assert.match((await akasa(folder, ...test, "--fuel", "100000000")).stdout, /1 messages, 0 not as expected/);
   });
 });
 

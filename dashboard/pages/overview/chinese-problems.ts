@@ -85,6 +85,7 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "请修正日志中的错误，然后运行 `akasa reload`，否则下次启动可能失败。",
   ],
   shardCrashed: ["分片崩溃并已被替换。", "错误见日志。请检查阻塞或抛出异常的钩子，否则请报告缺陷。"],
+  ruleFailing: ["规则执行失败。", "默认情况下，相关消息会被拒绝。`akasa rules` 会显示最近的错误以及需要提高的限制。"],
   hookErrors: ["钩子出错。", "首个错误见日志。请修正钩子，然后运行 `akasa reload`。"],
   eventLoopLate: ["事件循环延迟超过 100 毫秒。", "请用 `akasa top` 查找发送过快的客户端，检查耗时的钩子，或增加分片。"],
   clientIdConflict: ["多台设备使用同一个客户端标识符。", "它们会互相挤下线。请为每台设备分配独立的标识符。"],

@@ -1,4 +1,4 @@
-import { ListChecks, Plus } from "lucide-preact";
+import { ListChecks, Plus, Upload } from "lucide-preact";
 import { mayAdminister } from "../../api/client.ts";
 import { links } from "../../app/links.ts";
 import { hrefWith, navigate, queryParameter, route } from "../../app/router.ts";
@@ -12,6 +12,7 @@ import { PageHeader } from "../../ui/page-header.tsx";
 import { Problem } from "../../ui/problem.tsx";
 import { SplitView } from "../../ui/split-view.tsx";
 import { type Column, Table } from "../../ui/table.tsx";
+import { ModuleDialog } from "./module-dialog.tsx";
 import { RuleDetails } from "./rule-details.tsx";
 import { RuleEditor } from "./rule-editor.tsx";
 import { rateText, type Rule, useRules } from "./rule-list.ts";
@@ -27,9 +28,14 @@ export function RulesPage() {
     navigate(hrefWith({ edit: null }, saved === null ? undefined : [saved]), { replace: true });
   };
   const create = mayAdminister() && (
-    <LinkButton variant="primary" icon={Plus} href={links.rules({ edit: "form" })}>
-      {labels.newRule}
-    </LinkButton>
+    <div class="actions">
+      <LinkButton icon={Upload} href={hrefWith({ edit: "module" })}>
+        {labels.addModule}
+      </LinkButton>
+      <LinkButton variant="primary" icon={Plus} href={links.rules({ edit: "form" })}>
+        {labels.newRule}
+      </LinkButton>
+    </div>
   );
   const state = ({ failed, problem: error }: Rule) => (
     <Badge hasDot tone={failed > 0 ? "warning" : "success"} title={error}>
@@ -87,9 +93,13 @@ export function RulesPage() {
           />
         </Card>
       </SplitView>
-      {queryParameter("edit") !== "" && mayAdminister() && (
-        <RuleEditor key={name} name={name ?? null} onClose={closeEditor} />
-      )}
+      {queryParameter("edit") !== "" &&
+        mayAdminister() &&
+        (queryParameter("edit") === "module" ? (
+          <ModuleDialog onClose={closeEditor} />
+        ) : (
+          <RuleEditor key={name} name={name ?? null} onClose={closeEditor} />
+        ))}
     </>
   );
 }

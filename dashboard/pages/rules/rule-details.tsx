@@ -35,10 +35,21 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
       </DetailPane>
     );
   }
-  const { file, last, microseconds, comparison } = rule;
-  const upload = async (chosen: File | undefined): Promise<void> => {
-    const path = `rules/${encodeURIComponent(name)}/file?shadow=true`;
-    if (chosen !== undefined && (await perform(putFile(path, chosen), labels.uploaded))) onChange();
+  const { file, module, data, last, microseconds, comparison } = rule;
+  const uploadField = (label: string, query: string, done: string) => {
+    const upload = async (input: HTMLInputElement): Promise<void> => {
+      const [chosen, path] = [input.files?.[0], `rules/${encodeURIComponent(name)}/file${query}`];
+      if (chosen !== undefined && (await perform(putFile(path, chosen), done))) onChange();
+      // Otherwise, choosing the same file after a rebuild would fire no event.
+      input.value = "";
+    };
+    return (
+      mayAdminister() && (
+        <Field label={label}>
+          <input type="file" onChange={({ currentTarget }) => void upload(currentTarget)} />
+        </Field>
+      )
+    );
   };
   const sample = last !== null && `${last.topic} ${last.payload === undefined ? "" : payloadText(last.payload)}`;
   return (
@@ -61,31 +72,32 @@ export function RuleDetails({ name, rule, onChange }: DetailsProps) {
         items={[
           [labels.lastOutput, sample !== false && <Code isTruncated>{sample}</Code>],
           [labels.file, file === null ? labels.inConfiguration : <Code>{file.path}</Code>],
-          [labels.version, file !== null && <Code>{file.sha256.slice(0, 8)}</Code>],
+          [labels.version, file !== null && <Code>{(module ?? file).sha256.slice(0, 8)}</Code>],
+          [labels.data, data !== null && <Code>{data.sha256.slice(0, 8)}</Code>],
           [labels.shadow, rule.shadow !== null && <Code>{rule.shadow.sha256.slice(0, 8)}</Code>],
         ]}
       />
       {file?.kind === "expressions" && <SavedDefinition collection="rules" name={name} version={file.sha256} />}
+      {module !== null && uploadField(labels.replaceModule, "", labels.replaced)}
+      {data !== null && uploadField(labels.replaceData, "?data=true", labels.replaced)}
       {comparison !== null && (
         <>
           <h3>{labels.shadow}</h3>
           <Differences of={comparison} />
-          {mayAdminister() && (
-            <Field label={labels.tryModule}>
-              <input
-                type="file"
-                accept=".wasm"
-                onChange={({ currentTarget }) => void upload(currentTarget.files?.[0])}
-              />
-            </Field>
-          )}
+          {uploadField(labels.tryModule, "?shadow=true", labels.uploaded)}
         </>
       )}
     </DetailPane>
   );
 }
 
-function Actions({ rule: { name, file, shadow, isRemovable }, onChange }: { rule: Rule; onChange: () => void }) {
+function Actions({
+  rule: { name, file, module, data, shadow, isRemovable },
+  onChange,
+}: {
+  rule: Rule;
+  onChange: () => void;
+}) {
   const [labels, common] = [texts(), commonTexts()];
   const path = `rules/${encodeURIComponent(name)}`;
   const promote = (): Promise<void> => perform(call(`${path}/promote`, "POST"), labels.promoted).then(onChange);
@@ -107,8 +119,8 @@ function Actions({ rule: { name, file, shadow, isRemovable }, onChange }: { rule
           {common.edit}
         </LinkButton>
       )}
-      {shadow !== null && shadow.sha256 !== file?.sha256 && <Button onClick={promote}>{labels.useShadow}</Button>}
-      {file?.hasPrevious === true && (
+      {shadow !== null && shadow.sha256 !== module?.sha256 && <Button onClick={promote}>{labels.useShadow}</Button>}
+      {[file, module, data].some((each) => each?.hasPrevious === true) && (
         <Button icon={Undo2} onClick={() => void rollBack()}>
           {labels.rollBack}
         </Button>

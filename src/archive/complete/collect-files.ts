@@ -148,7 +148,9 @@ export class CollectedFiles {
   }
 
   #addRule(path: string): void {
-    this.#addDocument(path, dirname(path), (values) => referencesMatching(values, /^decode\.(?:\d+\.)?protobuf$/));
+    this.#addDocument(path, dirname(path), (values) =>
+      referencesMatching(values, /^(?:wasm|shadow|data|decode\.(?:\d+\.)?protobuf)$/),
+    );
   }
 
   #addHooks({ hooks }: Config, values: Values): void {
@@ -162,7 +164,7 @@ export class CollectedFiles {
         follow(referenceAt(typeof given?.[index] === "string" ? key : [...key, "module"], module));
       else if (!module.startsWith("akasa:")) this.omissions.add(`the npm package ${module}`);
       const pattern = module.startsWith("akasa:")
-        ? /^(?:file|wasm|shadow|decode\.(?:\d+\.)?protobuf|(?:\w+\.\d+\.)?schema)$/
+        ? /^(?:file|wasm|shadow|data|decode\.(?:\d+\.)?protobuf|(?:\w+\.\d+\.)?schema)$/
         : /(?:^|[._])(?:file|dir|path)$|[a-z](?:File|Dir|Path)$/;
       for (const reference of referencesMatching(options, pattern)) {
         const whole = { ...reference, key: [...key, "options", ...reference.key] };

@@ -9,6 +9,7 @@ import { ExitCode } from "../exit-code.ts";
 import { readWholeText } from "../read-text-file.ts";
 import { CommandError } from "../report-error.ts";
 import { safeText } from "../safe-text.ts";
+import { addRuleFlags, uploadRuleFiles } from "./rule-create.ts";
 
 type Noun = "flow" | "connection" | "rule";
 
@@ -25,15 +26,19 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
   const report = (name: string, done: string, { json }: ApiOptions): void => {
     if (json !== true) process.stdout.write(`${safeText(name)} ${done}\n`);
   };
-  command("create", `Create a ${noun} from a YAML file. An existing ${noun} is never replaced.`)
+  const create = command("create", `Create a ${noun} from a YAML file. An existing ${noun} is never replaced.`)
     .argument("<file>", "the definition")
     .action(async (name: string, file: string, options: ApiOptions) => {
-      await callApi(options, `/${noun}s`, { method: "POST", json: { name, text: readWholeText(file) } });
+      const text = noun === "rule" ? await uploadRuleFiles(name, file, options) : readWholeText(file);
+      await callApi(options, `/${noun}s`, { method: "POST", json: { name, text } });
       report(name, "created", options);
     });
+  if (noun === "rule") addRuleFlags(create);
+  const definitionOf = async (name: string, options: ApiOptions): Promise<ApiSchemas["Definition"]> =>
+    (await (await callApi(options, pathOf(name))).json()) as ApiSchemas["Definition"];
   const masked = noun === "connection" ? " Secrets are shown as asterisks." : "";
   command("show", `Print the definition of a ${noun}.${masked}`).action(async (name: string, options: ApiOptions) => {
-    const definition = (await (await callApi(options, pathOf(name))).json()) as ApiSchemas["Definition"];
+    const definition = await definitionOf(name, options);
     if (options.json === true) process.stdout.write(`${JSON.stringify(definition)}\n`);
     else process.stdout.write(safeLines(definition.text ?? patchYaml("", definition.values)));
   });
@@ -41,7 +46,11 @@ export function addDefinitionCommands(parent: Command, noun: Noun): void {
   command("update", `Replace the definition of a ${noun}.${kept}`)
     .argument("<file>", "the new definition")
     .action(async (name: string, file: string, options: ApiOptions) => {
-      await callApi(options, pathOf(name), { method: "PUT", json: { text: readWholeText(file) } });
+      const text =
+        noun === "rule"
+          ? await uploadRuleFiles(name, file, options, (await definitionOf(name, options)).values)
+          : readWholeText(file);
+      await callApi(options, pathOf(name), { method: "PUT", json: { text } });
       report(name, "updated", options);
     });
   const queue = noun === "flow" ? " Unwritten messages stay in an orphaned queue." : "";

@@ -29,7 +29,7 @@ export function addRuleTest(rule: Command): void {
     .description("Run rules on sample messages and check the results, without a broker.")
     .argument("<rules>", "a configuration file, whose rules run in order, or a .wasm file")
     .argument("<messages>", "NDJSON file with one message per line")
-    .option("--fuel <units>", "fuel per message for a .wasm file; a Go module needs 20000000")
+    .option("--fuel <units>", "a fixed fuel limit per message for a .wasm file")
     .addHelpText("after", more)
     .action((rules: string, messages: string, { fuel }: { readonly fuel?: string }) =>
       printTrial(tryRules(rules, messages, fuel)),
@@ -47,7 +47,7 @@ export async function* tryRules(rules: string, messages: string, fuel?: string):
     for (const line of readMessageLines(messages)) {
       const expected = expectedOf(line);
       await trial.ready();
-      const result = trial.run(line.message);
+      const result = await trial.run(line.message);
       const differences = differencesOf(result, expected);
       const [topic = "", ...rest] = report(line.message, result, differences);
       yield { lines: [`${line.number}: ${topic}`, ...rest], isExpected: differences.length === 0 };

@@ -1,4 +1,4 @@
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 
 import { nameInProxiedPath } from "../../base/mod.ts";
 import type { ApiSchemas } from "../../http/mod.ts";
@@ -20,12 +20,12 @@ Examples:
   akasa rules test akasa.yaml messages.ndjson   run the configured rules on sample messages
   akasa rules                                   list the rules of a running broker, with counters
   akasa rules create guard guard.yaml           add a rule to rules_dir
+  akasa rules create guard guard.wasm --filter "plant/#"
+                                                add a WebAssembly module
   akasa rules upload guard guard.wasm --shadow  run a new version as a shadow of the active module
   akasa rules differences guard                 compare the output of the two modules
   akasa rules promote guard                     make the shadow module active
   akasa rules rollback guard                    restore the previous version
-
-Uploads replace only the files that the configuration names for a rule: wasm, shadow and file of akasa:rule.
 `;
 
 /** `akasa rules` */
@@ -44,7 +44,8 @@ export function addRules(program: Command): void {
     .description("Replace the file of a rule: a WebAssembly module, or expressions in YAML.")
     .argument("<rule>", "name of the rule")
     .argument("<file>", "the new version")
-    .option("--shadow", "run it as a shadow of the active module");
+    .option("--shadow", "run it as a shadow of the active module")
+    .addOption(new Option("--data", "replace the data file of the module, such as a model").conflicts("shadow"));
   addApiOptions(upload).action(uploadFile);
   const differences = rules
     .command("differences")
@@ -82,17 +83,21 @@ async function listRules(options: ApiOptions): Promise<void> {
     for (const item of items) process.stdout.write(`${JSON.stringify(item)}\n`);
     return;
   }
-  const rows = items.map(({ name, file, passed, changed, dropped, refused, failed, microseconds, problem }) => {
+  const rows = items.map(({ name, file, module, passed, changed, dropped, refused, failed, microseconds, problem }) => {
     const time = microseconds === null ? "-" : microseconds.toFixed(1);
     const numbers = [passed, changed, dropped, refused, failed].map(String);
-    return [safeText(name), file?.sha256.slice(0, 8) ?? "-", ...numbers, time, safeText(problem)];
+    return [safeText(name), (module ?? file)?.sha256.slice(0, 8) ?? "-", ...numbers, time, safeText(problem)];
   });
   const head = ["RULE", "VERSION", "PASSED", "CHANGED", "DROPPED", "REFUSED", "FAILED", "US", "LAST PROBLEM"];
   process.stdout.write(`${tableLines([head, ...rows]).join("\n")}\n`);
 }
 
-async function uploadFile(rule: string, file: string, options: ApiOptions & { readonly shadow?: true }): Promise<void> {
-  const query = options.shadow === true ? "?shadow=true" : "";
+async function uploadFile(
+  rule: string,
+  file: string,
+  options: ApiOptions & { readonly shadow?: true; readonly data?: true },
+): Promise<void> {
+  const query = (["shadow", "data"] as const).map((flag) => (options[flag] === true ? `?${flag}=true` : "")).join("");
   await callApi(options, `/rules/${nameInProxiedPath(rule)}/file${query}`, { method: "PUT", file: readBody(file) });
   printUpdated(rule, options);
 }

@@ -1,4 +1,4 @@
-import { resolve } from "node:path";
+import { dirname, resolve } from "node:path";
 
 import {
   AkasaError,
@@ -54,6 +54,7 @@ export class ModuleStep implements StepModule {
     let step: ModuleStep | null = null;
     const options = {
       path: resolve(dependencies.directory, definition.module),
+      otherPaths: modelPathsOf(definition, dependencies),
       name: "flow module",
       read: async (): Promise<FlowModule> => {
         const opened = await openModule(definition, dependencies);
@@ -144,6 +145,17 @@ export class ModuleStep implements StepModule {
       restrictedDetail: errorDetail(error),
     });
   }
+}
+
+/** The model files in a step's options. Other files are not watched, because the module may write them. */
+function modelPathsOf({ module, options = {} }: ModuleStepDefinition, { directory }: ModuleDependencies): string[] {
+  // Only the module knows the base of a relative path.
+  const bases = [dirname(resolve(directory, module)), directory, "."];
+  return Object.entries(options).flatMap(([key, value]) =>
+    typeof value === "string" && (key === "model" || /\.(?:onnx|ort|tflite)$/.test(value))
+      ? bases.map((base) => resolve(base, value))
+      : [],
+  );
 }
 
 function runnerOf({ runner = (work) => work() }: ModuleDependencies): ModuleRunner {

@@ -78,6 +78,23 @@ describe("a module in JavaScript as a step of a flow", () => {
     assert.deepEqual(await steps.run(opened, ...payloads), ['{"n":2}', '{"n":3}', '{"n":4}']);
   });
 
+  it("is opened again when its model file is replaced", async () => {
+    const steps = new Steps();
+    steps.write("model.onnx", "old");
+    steps.write(
+      "score.mjs",
+      `import { readFileSync } from "node:fs";
+      export function open({ model }) {
+        const payload = readFileSync(new URL(model, import.meta.url));
+        return { run: (messages) => messages.map((message) => ({ ...message, payload })) };
+      }`,
+    );
+    const opened = steps.open([{ module: "./score.mjs", options: { model: "./model.onnx" } }]);
+    assert.deepEqual(await steps.run(opened, "1"), ["old"]);
+    await steps.changed("model.onnx", "newer");
+    assert.deepEqual(await steps.run(opened, "2"), ["newer"]);
+  });
+
   it("gives each message that it makes a number of its own, the same when the batch comes again", async () => {
     const steps = new Steps();
     steps.write("split.mjs", splits);

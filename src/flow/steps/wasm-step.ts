@@ -36,7 +36,7 @@ export function guestOptions(
   directory: string,
 ): LiveGuestOptions {
   const fuelPerByte = fuel === undefined ? fuelPerByteDefault : 0;
-  const limits = { fuel: fuel ?? fuelDefault, fuelPerByte, startFuel, memoryMegabytes };
+  const limits = { fuel: fuel ?? fuelDefault, fuelPerByte, hasReserve: fuel === undefined, startFuel, memoryMegabytes };
   return { file: resolve(directory, wasm), name: "flow module", limits, output };
 }
 

@@ -1,8 +1,9 @@
 // Reads and writes the file of a flow, connection or rule. A write fails if the file has changed since it was read.
 import { createHash } from "node:crypto";
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { decodeText, previousOf, replaceFile, systemReason } from "../../base/mod.ts";
+import { readFile } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { decodeText, previousOf, replaceFile, replaceFileAsync, systemReason } from "../../base/mod.ts";
 import type { Broker } from "../../broker/mod.ts";
 import { Problem } from "../problem.ts";
 
@@ -66,6 +67,28 @@ export async function swapFile(
   await broker.reload().catch(() => {
     // Another file is invalid, which its owner logs. The broker also finds this change within a second by itself.
   });
+  return [];
+}
+
+/**
+ * Writes or deletes a module or data file in `rules_dir` that no rule uses. Returns the nodes that lack the change.
+ * @throws Problem if the file is read-only, or another request has changed it
+ */
+export async function swapModuleFile(
+  { clusterFiles = null }: Broker,
+  path: string,
+  content: Uint8Array | null,
+): Promise<readonly string[]> {
+  if (content === null && !existsSync(path)) return [];
+  checkWritable(path);
+  if (clusterFiles !== null) {
+    const before = existsSync(path) ? await readFile(path) : null;
+    const unapplied = await clusterFiles.swap({ document: `rule-modules/${basename(path)}`, path, before, content });
+    if (unapplied === null) throw new Problem("changed", `another request has changed ${basename(path)}`);
+    return unapplied;
+  }
+  if (content === null) for (const each of [path, previousOf(path)]) rmSync(each, { force: true });
+  else await replaceFileAsync({ path, content, expected: null, previous: null });
   return [];
 }
 

@@ -1,11 +1,11 @@
 // What flows, connections and rules each need in order to be created, changed and deleted through the API.
 import { basename, dirname, join, parse, resolve } from "node:path";
 import { AkasaError } from "../../base/mod.ts";
-import { type Config, readYaml } from "../../config/mod.ts";
+import { type Config, moduleOptions, modulePathOf, readYaml } from "../../config/mod.ts";
 import type * as FlowLayer from "../../flow/mod.ts";
 import { configOf, type ConfiguredFiles, missingSetting, notConfigured } from "../files/configured-files.ts";
 import { type FieldProblem, Problem } from "../problem.ts";
-import { type DefinitionFile, pathIn, readDefinitionFile } from "./definition-file.ts";
+import { type DefinitionFile, pathIn, readDefinitionFile, swapModuleFile } from "./definition-file.ts";
 
 /** The contents of a YAML file. */
 export type Values = Readonly<Record<string, unknown>>;
@@ -20,6 +20,8 @@ export interface DefinitionKind {
   /** Validates new content, and returns the text to write. */
   plan(name: string, text: string, file: DefinitionFile): Promise<string>;
   checkRemoval(name: string, file: DefinitionFile): Promise<void>;
+  /** Deletes the files that belonged to a deleted definition. */
+  afterRemoval?(file: DefinitionFile): Promise<void>;
 }
 
 type Dependencies = Pick<ConfiguredFiles, "broker" | "control">;
@@ -117,7 +119,7 @@ export function ruleKind(dependencies: Dependencies): DefinitionKind {
     },
     show: showAll,
     async plan(_name, text, { path }) {
-      const draft = await broker.call("previewRule", { file: path, text, messages: [] });
+      const draft = await broker.call("previewRule", { file: path, text, messages: [], loadsModule: true });
       if (draft === null) throw new Problem("not-running", "the rule could not be validated");
       if (draft.problem === "") return text;
       throw new AkasaError("config_invalid", withFileName(draft.problem, path));
@@ -125,6 +127,11 @@ export function ruleKind(dependencies: Dependencies): DefinitionKind {
     async checkRemoval(name, { path }) {
       if (isInRulesDirectory(configOf(dependencies), path)) return;
       throw new Problem("rule-unchanged", `remove the rule ${name} from \`hooks\` in the configuration, and reload`);
+    },
+    async afterRemoval({ path, text }) {
+      const { values } = readYaml(text);
+      for (const option of moduleOptions)
+        if (option in values) await swapModuleFile(broker, modulePathOf(path, option), null);
     },
   };
 }

@@ -1,7 +1,7 @@
 import type { KeySchema } from "../../config/mod.ts";
 import type { RuleOptions } from "../../hooks/mod.ts";
 
-type FileOption = Exclude<keyof RuleOptions, "name" | "file" | "wasm" | "shadow" | "fuel" | "memory_mb">;
+type FileOption = Exclude<keyof RuleOptions, "name" | "file">;
 
 function expression(description: string): KeySchema {
   return { type: ["string", "number", "boolean"], expects: "an expression, such as payload.celsius > 80", description };
@@ -31,6 +31,12 @@ const properties: Readonly<Record<FileOption, KeySchema>> = {
     description: "Reason code of the refusal.",
   },
   drop_unless: expression("Drops messages for which this is not true. The publisher gets no error."),
+  wasm: { type: "string", description: "The uploaded WebAssembly module: NAME.wasm." },
+  shadow: { type: "string", description: "An uploaded module that runs for comparison: NAME.shadow." },
+  data: { type: "string", description: "An uploaded file that the module loads: NAME.data." },
+  thread: { type: "boolean", default: false, description: "Runs the module in its own thread." },
+  fuel: { type: "integer", description: "A fixed limit for the module's instructions per message." },
+  memory_mb: { type: "integer", description: "Memory limit of the module, in MiB." },
   select: {
     ...expressions("The new payload: an expression for each key of a JSON object, or one expression."),
     type: ["object", "string", "number", "boolean"],

@@ -160,6 +160,7 @@ function addKindRoutes(api: FastifyInstance, { broker }: ConfiguredFiles, kind: 
       await kind.checkRemoval(name, file);
       const unapplied = await swapFile(broker, file, null);
       if (unapplied === null) throw modified(name);
+      await kind.afterRemoval?.(file);
       reportUnapplied(reply, unapplied);
       return reply.code(204).send();
     },

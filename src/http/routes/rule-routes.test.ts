@@ -37,7 +37,7 @@ describe("rules over HTTP", () => {
     assert.equal(wrong.status, 422);
     const { detail } = (await wrong.json()) as { detail: string };
     assert.match(detail, /^limit\.yaml: line 2: refuse_unless: Unknown variable: paylod/);
-    assert.match(await (await upload(api, "limit/file", "wasm: ./other.wasm\n")).text(), /unknown option wasm/);
+    assert.match(await (await upload(api, "limit/file", "wasm: ./other.wasm\n")).text(), /wasm: expected limit\.wasm/);
     assert.equal(await codeFor("101"), 0x83);
     const back = (): Promise<Response> => api.request("/rules/limit/rollback", { method: "POST" });
     assert.match(
@@ -53,6 +53,19 @@ describe("rules over HTTP", () => {
     assert.equal((await upload(api, "other/file", "")).status, 404);
     assert.equal((await upload(api, "limit/file", "", "operator")).status, 403);
     assert.equal((await api.request("/rules/limit/promote", { method: "POST" })).status, 422);
+  });
+
+  it("get a module only from an administrator, and only if it starts", async () => {
+    const rules_dir = temporaryFolder("rule-routes");
+    await using api = await startTestApi({ rules_dir });
+    const body = { name: "guard", values: { wasm: "guard.wasm" } };
+    const create = async (): Promise<number> => (await api.request("/rules", { method: "POST", body })).status;
+    assert.equal((await upload(api, "guard/files/wasm", textModule({}), "operator")).status, 403);
+    assert.equal((await upload(api, "guard/files/wasm", "export const hooks = {};")).status, 422);
+    await upload(api, "guard/files/wasm", textModule({ more: '(import "env" "fetch" (func))' }));
+    assert.deepEqual([await create(), existsSync(join(rules_dir, "guard.yaml"))], [422, false]);
+    await upload(api, "guard/files/wasm", textModule({}));
+    assert.equal(await create(), 201);
   });
 
   it("take files from `curl -T`, which does not say what they are, and name the types they take", async () => {

@@ -8,10 +8,11 @@ import type { ConfigControl } from "../config-control.ts";
 import { isInRulesDirectory, localRulePath, withFileName } from "../definitions/definition-kinds.ts";
 import { reportUnapplied } from "../files/cluster-changes.ts";
 import { fileBytesMax, fileIn, fileTypes, takeFiles } from "../files/file-body.ts";
-import { Problem } from "../problem.ts";
+import { Problem, wrongField } from "../problem.ts";
 import { mayReadPayloads } from "../auth/role.ts";
 import { shadowSchema, withoutDifferences } from "../schemas/shadow-schema.ts";
 import { deprecatedField, oneOf, orNull } from "../schemas/schema-types.ts";
+import { addRuleModuleRoutes } from "./rule-module-routes.ts";
 import { versionRoutes } from "./version-routes.ts";
 
 const File = orNull(
@@ -19,7 +20,9 @@ const File = orNull(
     path: Type.String(),
     sha256: Type.String({ description: "Hash of the active version." }),
     hasPrevious: Type.Boolean({ description: "Whether a rollback is possible." }),
-    kind: oneOf(["expressions", "module"], { description: "YAML expressions or a WebAssembly module." }),
+    kind: oneOf(["expressions", "module"], {
+      description: "YAML expressions or a binary file of a WebAssembly module.",
+    }),
     isText: deprecatedField(Type.Boolean(), "kind"),
   }),
 );
@@ -31,6 +34,8 @@ const Rule = Type.Object(
     name: Type.String(),
     filters: Type.Array(Type.String()),
     file: File,
+    module: File,
+    data: File,
     shadow: File,
     isRemovable: Type.Boolean({ description: "Whether the rule is in `rules_dir`, so that the API can delete it." }),
     comparison: orNull(shadowSchema(), {
@@ -66,7 +71,10 @@ const hiddenProblem = "the rule failed on a message; the error text needs the op
 
 const ruleParameter = Type.Object({ rule: Type.String({ description: "Name of the rule." }) });
 const fileQuery = Type.Object(
-  { shadow: Type.Optional(Type.Boolean({ description: "Replace the rule's shadow module." })) },
+  {
+    shadow: Type.Optional(Type.Boolean({ description: "Replace the rule's shadow module." })),
+    data: Type.Optional(Type.Boolean({ description: "Replace the data file of the rule's module." })),
+  },
   { additionalProperties: false },
 );
 const done = { 204: Type.Null({ description: "Done. All shards use it within a second." }) };
@@ -97,6 +105,8 @@ export async function addRuleRoutes(
             control !== null &&
             rule.file?.isText === true &&
             isInRulesDirectory(control.current, localRulePath(control.current, rule.name, rule.file.path)),
+          module: withKind(rule.module ?? null),
+          data: withKind(rule.data ?? null),
           shadow: withKind(rule.shadow),
           problem: mayReadPayloads(owner) || rule.problem === "" ? rule.problem : hiddenProblem,
           comparison: comparison === null ? null : withoutDifferences(comparison, mayReadPayloads(owner)),
@@ -114,7 +124,8 @@ export async function addRuleRoutes(
       unapplied: [],
     };
     reportUnapplied(reply, unapplied);
-    if (problem === null) throw new Problem("rule-not-found", `no rule named ${rule}`);
+    if (problem === null)
+      throw new Problem("rule-not-found", `no rule named ${rule}; add a rule with \`akasa rules create\``);
     if (problem !== "") throw new Problem("rule-unchanged", problem);
   };
   api.put<Params & { Querystring: Static<typeof fileQuery>; Body: unknown }>(
@@ -132,11 +143,14 @@ export async function addRuleRoutes(
         response: done,
       },
     },
-    async ({ params: { rule }, query: { shadow }, body }, reply) => {
-      await change(rule, { action: shadow === true ? "shadow" : "replace", content: fileIn(body) }, reply);
+    async ({ params: { rule }, query: { shadow, data }, body }, reply) => {
+      if (shadow === true && data === true) throw wrongField("query.data", "false, because shadow is true");
+      const active = data === true ? "data" : "replace";
+      await change(rule, { action: shadow === true ? "shadow" : active, content: fileIn(body) }, reply);
       return reply.code(204).send();
     },
   );
+  addRuleModuleRoutes(api, { broker, control });
   addExpressionRoutes(api, broker, control);
   for (const { path, action, ...documentation } of versionRoutes) {
     api.post<Params>(

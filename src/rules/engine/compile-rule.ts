@@ -19,7 +19,6 @@ import {
   ruleOptionNames,
   type RuleOptions,
 } from "../../hooks/mod.ts";
-import { fuelPerByteDefault } from "../wasm/module-limits.ts";
 import type { GuestGateOptions } from "./guest-gate.ts";
 
 /** Compiled expressions by output key. */
@@ -165,14 +164,17 @@ const conditionOptions = ["where", "refuse_unless", "drop_unless"] as const;
 const changeOptions = ["select", "set", "topic", "qos", "retain", "user_properties"] as const;
 
 function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
-  const { wasm, fuel, memory_mb } = options;
+  const { wasm, data, fuel, memory_mb, thread = false } = options;
+  if (typeof thread !== "boolean") throw new OptionError("thread", "thread: expected true or false");
   const limits = {
-    fuel: numberOption("fuel", fuel, [1000, 1_000_000_000], 100_000),
-    fuelPerByte: fuel === undefined ? fuelPerByteDefault : 0,
-    memoryMegabytes: numberOption("memory_mb", memory_mb, [1, 4096], 16),
+    fuel: fuel === undefined ? null : numberOption("fuel", fuel, [1000, thread ? 100_000_000_000 : 1_000_000_000], 0),
+    memoryMegabytes: numberOption("memory_mb", memory_mb, [1, 4096], thread ? 256 : 16),
+    hasThread: thread,
   };
   if (wasm === undefined) {
-    const alone = (["fuel", "memory_mb", "shadow"] as const).find((name) => options[name] !== undefined);
+    const alone = (["fuel", "memory_mb", "shadow", "data", "thread"] as const).find(
+      (name) => options[name] !== undefined,
+    );
     if (alone !== undefined) throw new OptionError(alone, `${alone}: requires wasm`);
     return null;
   }
@@ -190,11 +192,15 @@ function guestOf(options: RuleOptions, from: string): GuestGateOptions | null {
       `${conflicting}: cannot be combined with wasm; add a second rule after this one`,
     );
   }
-  return { file: resolve(from, wasm), ...limits };
+  if (data !== undefined && (typeof data !== "string" || data === "")) {
+    throw new OptionError("data", "data: expected the path of a file");
+  }
+  return { file: resolve(from, wasm), dataFile: data === undefined ? data : resolve(from, data), ...limits };
 }
 
 function shadowOf({ shadow }: RuleOptions, guest: GuestGateOptions | null, from: string): GuestGateOptions | null {
   if (shadow === undefined || guest === null) return null;
+  if (guest.hasThread) throw new OptionError("shadow", "shadow: cannot be combined with thread");
   if (typeof shadow === "string" && shadow !== "") return { ...guest, file: resolve(from, shadow) };
   throw new OptionError("shadow", "shadow: expected the path of a module");
 }

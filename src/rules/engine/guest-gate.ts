@@ -1,5 +1,8 @@
+import { errorDetail, errorSummary } from "../../base/mod.ts";
 import { GuestTrap, type TrapReason } from "../wasm/guest.ts";
 import { LiveGuest } from "../wasm/live-guest.ts";
+import { ruleFuelDefault } from "../wasm/module-limits.ts";
+import { ThreadGuest } from "../wasm/thread-guest.ts";
 import type { HookBroker, Message } from "../../hooks/mod.ts";
 import { FailureBreaker } from "./failure-breaker.ts";
 import { type GuestVerdict, inputOf, verdictOf } from "./guest-verdict.ts";
@@ -7,13 +10,21 @@ import { type GuestVerdict, inputOf, verdictOf } from "./guest-verdict.ts";
 /** A rule's WebAssembly module and its resource limits. */
 export interface GuestGateOptions {
   readonly file: string;
-  readonly fuel: number;
-  readonly fuelPerByte: number;
+  readonly dataFile: string | undefined;
+  /** A fixed limit per message; null for the default. */
+  readonly fuel: number | null;
   readonly memoryMegabytes: number;
+  readonly hasThread: boolean;
 }
 
-/** Fuel that a Go module needs per message, because its garbage collector may run at any time. */
-const goFuel = 20_000_000;
+/** A module's state for its next version. A module in a thread hands it over after its waiting messages. */
+export type GuestState = Uint8Array | null | Promise<Uint8Array | null>;
+
+/** The default fuel of a module in its own thread, where an endless loop delays only the rule's own messages. */
+const threadFuelDefault = { fuel: 2_000_000_000, isWeighted: true };
+
+/** Loading a model parses and optimizes it, and often runs it once. */
+const threadStartFuel = 10_000_000_000;
 
 /** Fuel for starting a module and for handing over its state. The Go runtime needs several million units. */
 const startFuel = 200_000_000;
@@ -27,34 +38,54 @@ const pageFuel = 25_000;
 /** A rule returns at most one message. `bytes` covers its topic, payload and properties. */
 const output = { messages: 1, bytes: 16 * 1024 * 1024, inPlace: true };
 
-const uncountedTraps: ReadonlySet<TrapReason> = new Set(["room", "starting"]);
+const uncountedTraps: ReadonlySet<TrapReason> = new Set(["room", "starting", "busy"]);
 
 /** Runs a WebAssembly module on one message at a time, with a circuit breaker for repeated failures. */
 export class GuestGate {
   readonly options: GuestGateOptions;
-  readonly #guest: LiveGuest;
+  readonly #guest: LiveGuest | ThreadGuest;
   #breaker = new FailureBreaker();
   /** The version that the breaker has counted. A new version is used immediately. */
   #breakerDigest = "";
 
-  private constructor(options: GuestGateOptions, guest: LiveGuest) {
+  private constructor(options: GuestGateOptions, guest: LiveGuest | ThreadGuest) {
     this.options = options;
     this.#guest = guest;
   }
 
   /** @throws AkasaError if the module cannot be read or is invalid */
   static async open(options: GuestGateOptions): Promise<GuestGate> {
-    const { file, fuel, fuelPerByte, memoryMegabytes } = options;
-    const limits = { fuel, fuelPerByte, startFuel, pageFuel, memoryMegabytes };
-    return new GuestGate(
-      options,
-      await LiveGuest.open({ file, name: "rule module", limits, output, isOnClientPath: true }),
-    );
+    const { file, dataFile, fuel, memoryMegabytes, hasThread } = options;
+    const source = { file, dataFile, name: "rule module" };
+    if (hasThread) {
+      const limits = {
+        ...(fuel === null ? threadFuelDefault : { fuel }),
+        startFuel: threadStartFuel + (fuel ?? 0),
+        memoryMegabytes,
+      };
+      return new GuestGate(
+        options,
+        await ThreadGuest.open({ ...source, limits, output: { ...output, inPlace: false } }),
+      );
+    }
+    // Weighted instructions cost more at the start too.
+    const budget = fuel === null ? { ...ruleFuelDefault, startFuel: 4 * startFuel } : { fuel, startFuel };
+    const limits = { ...budget, pageFuel, memoryMegabytes };
+    return new GuestGate(options, await LiveGuest.open({ ...source, limits, output, isOnClientPath: true }));
   }
 
   /** SHA-256 of the active version. */
   get digest(): string {
     return this.#guest.digest;
+  }
+
+  /** SHA-256 of the active data file; empty if there is none. */
+  get dataDigest(): string {
+    return this.#guest.dataDigest;
+  }
+
+  get #version(): string {
+    return this.digest + this.dataDigest;
   }
 
   /** Checks the file for changes immediately. */
@@ -78,51 +109,80 @@ export class GuestGate {
 
   /** Returns whose repeated failures have disabled the module for this message, or null if it may run. */
   disabledFor(message: Message, { clock }: HookBroker): "client" | "size" | null {
-    if (!this.#breaker.mayBeDisabled || this.#guest.digest !== this.#breakerDigest) return null;
+    if (!this.#breaker.mayBeDisabled || this.#version !== this.#breakerDigest) return null;
     return this.#breaker.disabledFor(message, clock.now());
   }
 
-  /** Runs the module on a message. @throws Error if the module fails */
-  run(message: Message, broker: HookBroker): GuestVerdict {
+  /** Runs the module on a message. Returns a promise if the module has a thread. @throws Error if the module fails */
+  run(message: Message, broker: HookBroker): GuestVerdict | Promise<GuestVerdict> {
+    const guest = this.#guest;
+    if (guest instanceof ThreadGuest) return this.#runInThread(guest, message, broker);
     const begin = broker.clock.now();
     try {
-      const results = this.#guest.run([inputOf(message, broker)], broker);
-      if (results === null) return null;
-      if (results.length > 1)
-        throw new TypeError("the module returned several messages, which is allowed only in a flow");
-      return verdictOf(results[0], message);
+      const results = guest.run([inputOf(message, broker)], broker);
+      return results === null ? null : verdictOf(results[0], message);
     } catch (error) {
-      this.#guest.discard();
-      // Oversized messages do not count, nor do messages that arrive while the module is restarting.
-      if (!(error instanceof GuestTrap && uncountedTraps.has(error.reason))) this.#countFailure(message, begin, broker);
-      throw error instanceof GuestTrap && error.reason === "fuel" ? this.#withFuelHint(error) : error;
+      guest.discard();
+      throw this.#failure(error, message, begin, broker);
     }
   }
 
-  /** Adds the current fuel limit to the error, so that the operator knows what to change. */
-  #withFuelHint({ message }: GuestTrap): Error {
-    const { fuel, fuelPerByte } = this.options;
-    const perByte = fuelPerByte === 0 ? "" : `, plus ${fuelPerByte} per byte`;
-    const goHint = fuel < goFuel ? `; a module in Go needs \`fuel: ${goFuel}\`` : "";
-    return new Error(`${message} (${fuel} units per message${perByte})${goHint}`);
+  async #runInThread(guest: ThreadGuest, message: Message, broker: HookBroker): Promise<GuestVerdict> {
+    try {
+      const results = await guest.run(inputOf(message, broker));
+      return results === null ? null : verdictOf(results[0], message);
+    } catch (error) {
+      // The time in the queue is not the cost of this failure.
+      throw this.#failure(error, message, broker.clock.now(), broker);
+    }
+  }
+
+  /** Counts a failure, and returns its error with the remedy. */
+  #failure(error: unknown, message: Message, begin: number, broker: HookBroker): GuestTrap {
+    const trap =
+      error instanceof GuestTrap
+        ? error
+        : new GuestTrap("output", errorDetail(error), "the module returned invalid properties");
+    // Oversized messages do not count, nor do messages that the module has not received.
+    if (!uncountedTraps.has(trap.reason)) this.#countFailure(message, begin, broker);
+    const remedy = remedyFor(trap.reason, this.options);
+    return new GuestTrap(trap.reason, `${trap.message}; ${remedy}`, `${errorSummary(trap)}; ${remedy}`);
   }
 
   /**
    * Takes the module's state for the next version. Returns null if there is none, it was already taken, or the call
    * fails.
    */
-  handOver(): Uint8Array | null {
+  handOver(): GuestState {
     return this.#guest.handOver();
   }
 
-  takeOver(state: Uint8Array | null): void {
-    this.#guest.takeOver(state);
+  /** A module on the clients' thread cannot wait for the state of a module in a thread, and starts without it. */
+  takeOver(state: GuestState): void {
+    if (this.#guest instanceof ThreadGuest) this.#guest.takeOver(state);
+    else if (!(state instanceof Promise)) this.#guest.takeOver(state);
   }
 
   #countFailure(message: Message, begin: number, { clock }: HookBroker): void {
-    if (this.#guest.digest !== this.#breakerDigest) this.#breaker = new FailureBreaker();
-    this.#breakerDigest = this.#guest.digest;
+    if (this.#version !== this.#breakerDigest) this.#breaker = new FailureBreaker();
+    this.#breakerDigest = this.#version;
     const now = clock.now();
     this.#breaker.count(message, now, now - begin);
+  }
+}
+
+function remedyFor(reason: TrapReason, { fuel, memoryMegabytes, hasThread }: GuestGateOptions): string {
+  switch (reason) {
+    case "fuel":
+      return fuel === null && !hasThread
+        ? "look for an endless loop, or set `thread: true` for an expensive module"
+        : `look for an endless loop, or raise \`fuel\` (now ${fuel ?? threadFuelDefault.fuel})`;
+    case "memory":
+    case "room":
+      return `raise \`memory_mb\` (now ${memoryMegabytes})`;
+    case "busy":
+      return "limit the size or the rate of its messages";
+    default:
+      return "reproduce the failure with `akasa rules test`, and fix the module";
   }
 }

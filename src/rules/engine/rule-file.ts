@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { basename, dirname, extname, resolve } from "node:path";
 
 import { readTextFile, AkasaError } from "../../base/mod.ts";
-import { readYaml } from "../../config/mod.ts";
+import { moduleOptions, modulePathOf, readYaml } from "../../config/mod.ts";
 import { type CompiledRule, compileRule } from "./compile-rule.ts";
 import { checkNames, OptionError, ruleOptionNames, type RuleOptions } from "../../hooks/mod.ts";
 
@@ -17,9 +17,9 @@ export interface ExpressionsFile {
 
 /**
  * Options allowed only in the configuration. A rule file can be uploaded remotely, so it must not reference other
- * files, except for the `.proto` file that the rule already uses.
+ * files, except for its own module files and the `.proto` file that the rule already uses.
  */
-const configOnlyOptions: ReadonlySet<string> = new Set(["name", "file", "wasm", "shadow", "fuel", "memory_mb"]);
+const configOnlyOptions: ReadonlySet<string> = new Set(["name", "file"]);
 const fileOptions = ruleOptionNames.filter((name) => !configOnlyOptions.has(name));
 
 const bytesMax = 1024 * 1024;
@@ -33,20 +33,32 @@ export function expressionsFileOf({ file, name, ...others }: RuleOptions, from: 
   return { path: resolve(from, file), name };
 }
 
-/** @throws AkasaError with the line number if the file is invalid */
-export function readExpressionsFile(file: ExpressionsFile): CompiledRule {
-  return readExpressions(readTextFile(file.path, { bytesMax }), file);
+/**
+ * @param from the path of a new version that has not replaced the file yet
+ * @throws AkasaError with the line number if the file is invalid
+ */
+export function readExpressionsFile(file: ExpressionsFile, from: string = file.path): CompiledRule {
+  return readExpressions(readTextFile(from, { bytesMax }), file, from);
 }
 
 /** Compiles the contents of a rule file. @throws AkasaError with the line number if they are invalid */
-export function readExpressions(text: string, { path, name, protoFiles }: ExpressionsFile): CompiledRule {
+export function readExpressions(
+  text: string,
+  { path, name, protoFiles }: ExpressionsFile,
+  from: string = path,
+): CompiledRule {
   const yaml = readYaml(text);
   const invalid = (line: number | undefined, message: string): AkasaError =>
-    new AkasaError("file_malformed", `${path}: line ${line ?? 1}: ${message}`);
+    new AkasaError("file_malformed", `${from}: line ${line ?? 1}: ${message}`);
   const [problem] = yaml.problems;
   if (problem !== undefined) throw invalid(problem.line, problem.message);
   try {
     checkNames(yaml.values, fileOptions);
+    for (const option of moduleOptions) {
+      const [given, own] = [yaml.values[option], basename(modulePathOf(path, option))];
+      if (given === undefined || given === own || given === `./${own}`) continue;
+      throw new OptionError(option, `${option}: expected ${own}, because a rule file can name only its own files`);
+    }
     const rule = compileRule(
       { ...yaml.values, name: name ?? basename(path, extname(path)) },
       dirname(path),

@@ -3,22 +3,19 @@ import { existsSync } from "node:fs";
 import {
   type CheckedFile,
   checkOnly,
-  contentBefore,
-  contentOf,
   errorSummary,
   errorDetail,
-  type FileWriter,
   pollFiles,
   previousOf,
   replaceChecked,
   type Timer,
   WatchedFile,
-  AkasaError,
 } from "../../base/mod.ts";
 import { filterCovers, ReasonCode, type TopicName } from "../../protocol/mod.ts";
 import { BirthTable } from "../decoders/birth-table.ts";
 import type { Decoder } from "../decoders/decoder.ts";
 import type { Expression } from "../expressions/expressions.ts";
+import { TooManySteps } from "../expressions/step-budget.ts";
 import type { MessageNames } from "../expressions/message-names.ts";
 import {
   type CountingHooks,
@@ -40,45 +37,46 @@ import {
 } from "../../hooks/mod.ts";
 import { ClientMessageNames } from "./client-message-names.ts";
 import { type CompiledRule, compileRule } from "./compile-rule.ts";
-import { GuestGate } from "./guest-gate.ts";
+import type { GuestGate, GuestState } from "./guest-gate.ts";
+import type { GuestVerdict } from "./guest-verdict.ts";
 import { applyChanges, changesOf } from "./message-changes.ts";
 import { MessageSamples } from "./message-samples.ts";
 import { contentVariables, decodedMessage, RuleDecoding } from "./rule-decoding.ts";
 import { type ExpressionsFile, expressionsFileOf, readExpressions, readExpressionsFile } from "./rule-file.ts";
+import { RuleHealth } from "./rule-health.ts";
 import { RuleNotes } from "./rule-notes.ts";
 import { clientControlOf, predictRuleTopic } from "./rule-topic.ts";
-import { ShadowGuest } from "./shadow-guest.ts";
+import { changeRuleFile } from "./rule-upload.ts";
+import { RuleVersion } from "./rule-version.ts";
 import { isClearing, isDataAbsent } from "./expression-failure.ts";
+
+type Verdict = Refused | Dropped | null;
 
 /** One in this many messages is timed. A power of two. */
 const timedEvery = 64;
 
 /** Implements one rule as a `beforePublish` hook, with its counters, file watching and shadow module. */
 export class RuleHooks implements CountingHooks {
-  readonly #compiled: CompiledRule;
+  #version: RuleVersion;
   /** The rule's expression file; null for an inline rule. */
   readonly #source: ExpressionsFile | null;
-  readonly #gate: GuestGate | null;
-  readonly #shadow: ShadowGuest | null;
   readonly #notes = new RuleNotes();
+  readonly #health = new RuleHealth();
   readonly #samples = new MessageSamples();
   readonly #decoding = new RuleDecoding();
   #protoWatch: Timer | null = null;
-  #watched: WatchedFile<CompiledRule> | null = null;
+  #watched: WatchedFile<RuleVersion> | null = null;
   #name: string;
   #counts: RuleCounts = noRuleCounts();
   #calls = 0;
-  #reported = false;
+  #isStopped = false;
   #reportsAll = false;
   #onFilters: () => void = () => {};
 
-  private constructor(compiled: CompiledRule, source: ExpressionsFile | null, gates: readonly (GuestGate | null)[]) {
-    const [gate = null, shadow = null] = gates;
-    this.#compiled = compiled;
+  private constructor(version: RuleVersion, source: ExpressionsFile | null) {
+    this.#version = version;
     this.#source = source;
-    this.#gate = gate;
-    this.#shadow = shadow === null ? null : new ShadowGuest(shadow);
-    this.#name = compiled.name;
+    this.#name = version.rule.name;
   }
 
   /**
@@ -87,42 +85,66 @@ export class RuleHooks implements CountingHooks {
    */
   static async open(options: RuleOptions, from: string): Promise<RuleHooks> {
     const source = expressionsFileOf(options, from);
-    if (source !== null) return new RuleHooks(await inOption("file", () => readExpressionsFile(source)), source, []);
-    const rule = compileRule(options, from);
-    const { guest, shadow } = rule;
-    const gate = guest === null ? null : await inOption("wasm", () => GuestGate.open(guest));
-    return new RuleHooks(rule, null, [
-      gate,
-      shadow === null ? null : await inOption("shadow", () => GuestGate.open(shadow)),
-    ]);
+    if (source === null) return new RuleHooks(await RuleVersion.open(compileRule(options, from)), null);
+    try {
+      return new RuleHooks(await RuleVersion.ofFile(readExpressionsFile(source), source.path), source);
+    } catch (error) {
+      throw new OptionError("file", `file: ${textOf(error)}`, error);
+    }
   }
 
-  /** Compiles a draft of the rule file at `path`. @throws AkasaError if the draft is invalid */
-  static ofExpressions(text: string, path: string): RuleHooks {
+  /**
+   * Compiles a draft of the rule file at `path`. Returns null for a draft with a module, unless `loadsModule` is set.
+   * @throws AkasaError if the draft is invalid
+   */
+  static async ofExpressions(
+    text: string,
+    path: string,
+    { loadsModule }: { readonly loadsModule?: boolean },
+  ): Promise<RuleHooks | null> {
     // Use a fixed name: if the configuration names the rule, the file name need not be a valid rule name.
     const file = { path, name: "trial" };
-    return new RuleHooks(readExpressions(text, { ...file, protoFiles: protoFilesIn(file) }), null, []);
+    const rule = readExpressions(text, { ...file, protoFiles: protoFilesIn(file) });
+    if (rule.guest !== null && loadsModule !== true) return null;
+    return new RuleHooks(await RuleVersion.ofFile(rule, path), null);
   }
 
   async start(broker: HookBroker): Promise<void> {
     const source = this.#source;
+    await this.#version.start(broker);
     if (source !== null) {
       const options = {
         path: source.path,
         name: "rule file",
-        read: () => readExpressionsFile(source),
+        read: () => this.#reload(source, broker),
         fields: () => ({}),
         stays: "the previous contents",
-        onChange: () => this.#onFilters(),
       };
-      this.#watched = await WatchedFile.open(options, broker);
+      this.#watched = await WatchedFile.open(options, broker).catch((error: unknown) => {
+        this.stop();
+        throw error;
+      });
     }
     // A rule file may get a `.proto` file later.
     if (source !== null || this.#rule.protoFiles.length > 0) {
       this.#protoWatch = pollFiles(broker.clock, () => this.#refreshDecoder(broker));
     }
-    await this.#gate?.start(broker);
-    await this.#shadow?.gate.start(broker);
+  }
+
+  /** Activates the contents of the rule's file between two messages. @throws AkasaError if they are invalid */
+  async #reload(source: ExpressionsFile, broker: HookBroker): Promise<RuleVersion> {
+    const before = this.#version;
+    const next = await RuleVersion.ofFile(readExpressionsFile(source), source.path, before);
+    await next.start(broker, before);
+    if (this.#isStopped) {
+      next.stop(before);
+      return before;
+    }
+    if (next.gate !== before.gate) next.gate?.takeOver(before.gate?.handOver() ?? null);
+    this.#version = next;
+    before.stop(next);
+    this.#onFilters();
+    return next;
   }
 
   #refreshDecoder({ logger }: HookBroker): void {
@@ -137,22 +159,22 @@ export class RuleHooks implements CountingHooks {
   stop(): void {
     this.#protoWatch?.cancel();
     this.#watched?.close();
-    this.#gate?.stop();
-    this.#shadow?.gate.stop();
+    this.#version.stop();
+    this.#health.clear();
+    this.#isStopped = true;
   }
 
   async ready(): Promise<void> {
-    await this.#gate?.ready();
-    await this.#shadow?.gate.ready();
+    for (const gate of this.#version.gates()) await gate.ready();
   }
 
-  handOver(): Uint8Array | BirthTable | null {
+  handOver(): GuestState | BirthTable {
     if (this.#rule.decoder !== null) return this.#decoding.births;
-    return this.#gate?.handOver() ?? null;
+    return this.#version.gate?.handOver() ?? null;
   }
 
   takeOver(state: unknown): void {
-    if (state instanceof Uint8Array) this.#gate?.takeOver(state);
+    if (state instanceof Uint8Array || state instanceof Promise) this.#version.gate?.takeOver(state);
     if (state instanceof BirthTable) this.#decoding.births = state;
   }
 
@@ -200,15 +222,23 @@ export class RuleHooks implements CountingHooks {
 
   report(): RuleReport {
     const rule = this.#rule;
+    const dataFile = rule.guest?.dataFile;
     const ofGate = (gate: GuestGate | null): RuleFile | null =>
       gate === null ? null : { ...fileReport(gate.options.file, gate.digest), isText: false };
     return {
       name: this.#name,
       filters: rule.filters,
       file:
-        this.#source === null ? ofGate(this.#gate) : { ...fileReport(this.#source.path, rule.digest), isText: true },
-      shadow: ofGate(this.#shadow?.gate ?? null),
-      comparison: this.#shadow?.read() ?? null,
+        this.#source === null
+          ? ofGate(this.#version.gate)
+          : { ...fileReport(this.#source.path, rule.digest), isText: true },
+      module: ofGate(this.#version.gate),
+      data:
+        dataFile === undefined
+          ? null
+          : { ...fileReport(dataFile, this.#version.gate?.dataDigest ?? ""), isText: false },
+      shadow: ofGate(this.#version.shadow?.gate ?? null),
+      comparison: this.#version.shadow?.read() ?? null,
       counts: { ...this.#counts },
       problem: this.#notes.problem,
       last: this.#notes.take(),
@@ -216,63 +246,57 @@ export class RuleHooks implements CountingHooks {
   }
 
   async change(change: RuleChange): Promise<void> {
-    await this.#write(change, replaceChecked);
+    await changeRuleFile({ name: this.#name, source: this.#source, version: this.#version }, change, replaceChecked);
     await this.loadChanges();
   }
 
   check(change: RuleChange): Promise<CheckedFile> {
-    return this.#write(change, checkOnly);
+    return changeRuleFile({ name: this.#name, source: this.#source, version: this.#version }, change, checkOnly);
   }
 
   async loadChanges(): Promise<void> {
-    await Promise.all([this.#watched?.reload(), this.#gate?.reload(), this.#shadow?.gate.reload()]);
+    await Promise.all([this.#watched?.reload(), ...this.#version.gates().map((gate) => gate.reload())]);
   }
 
-  async #write(change: RuleChange, write: FileWriter): Promise<CheckedFile> {
-    const [source, gate, shadow] = [this.#source, this.#gate, this.#shadow?.gate ?? null];
-    const path = change.action === "shadow" ? shadow?.options.file : (source?.path ?? gate?.options.file);
-    if (path === undefined || (change.action === "promote" && shadow === null)) {
-      const missing = change.action === "shadow" || change.action === "promote" ? "`shadow` module" : "file";
-      throw new AkasaError("usage", `the rule ${this.#name} has no ${missing} in the configuration`);
-    }
-    const content =
-      "content" in change
-        ? change.content
-        : await (change.action === "promote" ? contentOf(shadow?.options.file ?? "") : contentBefore(path));
-    return write(path, content, async (candidate) => {
-      const { protoFiles } = this.#rule;
-      if (gate === null) readExpressionsFile({ path: candidate, name: this.#compiled.name, protoFiles });
-      else await GuestGate.open({ ...gate.options, file: candidate });
-    });
-  }
-
-  beforePublish(message: Message, broker: HookBroker): Refused | Dropped | null {
+  beforePublish(message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
     if (!this.matchesTopic(message.topic)) return null;
     const rule = this.#rule;
     if (this.#samples.isSampling) this.#samples.note(message, broker.clock.wallTime());
     this.#calls = (this.#calls + 1) % timedEvery;
     const verdict =
       this.#calls === 0 ? this.#evaluateTimed(rule, message, broker) : this.#evaluate(rule, message, broker);
+    return verdict instanceof Promise ? this.#notedLater(message, verdict) : this.#noted(message, verdict);
+  }
+
+  async #notedLater(message: Message, verdict: Promise<Verdict>): Promise<Verdict> {
+    return this.#noted(message, await verdict);
+  }
+
+  #noted(message: Message, verdict: Verdict): Verdict {
     if (this.#notes.isSampling) this.#notes.note(message, verdict);
     return verdict;
   }
 
-  #evaluateTimed(rule: CompiledRule, message: Message, broker: HookBroker): Refused | Dropped | null {
-    const shadow = this.#shadow;
+  #evaluateTimed(rule: CompiledRule, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const shadow = this.#version.shadow;
     if (shadow !== null) shadow.elapsedMilliseconds = 0;
     const begin = broker.clock.now();
     const verdict = this.#evaluate(rule, message, broker);
-    this.#counts.timed++;
-    this.#counts.timedMilliseconds += broker.clock.now() - begin - (shadow?.elapsedMilliseconds ?? 0);
+    const count = (): void => {
+      this.#counts.timed++;
+      this.#counts.timedMilliseconds += broker.clock.now() - begin - (shadow?.elapsedMilliseconds ?? 0);
+    };
+    if (verdict instanceof Promise) return verdict.finally(count);
+    count();
     return verdict;
   }
 
   get #rule(): CompiledRule {
-    return this.#watched?.content ?? this.#compiled;
+    return this.#version.rule;
   }
 
-  #evaluate(rule: CompiledRule, message: Message, broker: HookBroker): Refused | Dropped | null {
-    const gate = this.#gate;
+  #evaluate(rule: CompiledRule, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const gate = this.#version.gate;
     if (gate !== null && !rule.hasCondition) return this.#runModule(gate, message, broker);
     const clearsRetained = message.retain && message.payloadBytes === 0;
     if (rule.decoder !== null && !clearsRetained) return this.#decodeAndApply(rule, rule.decoder, message, broker);
@@ -284,7 +308,7 @@ export class RuleHooks implements CountingHooks {
     decoder: Decoder,
     message: Message,
     broker: HookBroker,
-  ): Refused | Dropped | null {
+  ): Verdict | Promise<Verdict> {
     let names: MessageNames;
     try {
       const decoded = this.#decoding.decode(decoder, message, broker);
@@ -300,7 +324,7 @@ export class RuleHooks implements CountingHooks {
     return this.#apply(rule, names, message, broker);
   }
 
-  #undecodable(rule: CompiledRule, error: unknown, message: Message, broker: HookBroker): Refused | Dropped | null {
+  #undecodable(rule: CompiledRule, error: unknown, message: Message, broker: HookBroker): Verdict {
     const { where, refuseUnless, dropUnless, onError } = rule;
     if (where !== null && !where.variables.some((name) => contentVariables.has(name))) {
       if (this.#scopeOf(rule, new ClientMessageNames(message, rule.origin, broker.clock), broker) === "skip")
@@ -313,8 +337,8 @@ export class RuleHooks implements CountingHooks {
     return refuseUnless === null ? drop : rule.refusal;
   }
 
-  #apply(rule: CompiledRule, names: MessageNames, message: Message, broker: HookBroker): Refused | Dropped | null {
-    const gate = this.#gate;
+  #apply(rule: CompiledRule, names: MessageNames, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
+    const gate = this.#version.gate;
     const counts = this.#counts;
     const scope = this.#scopeOf(rule, names, broker);
     if (scope === "skip") return null;
@@ -337,11 +361,12 @@ export class RuleHooks implements CountingHooks {
       counts.changed++;
       return null;
     } catch (error) {
+      if (rule.onError !== "pass") this.#health.fail(this.#name, error, broker);
       return this.#failed(error, broker);
     }
   }
 
-  #runModule(gate: GuestGate, message: Message, broker: HookBroker): Refused | Dropped | null {
+  #runModule(gate: GuestGate, message: Message, broker: HookBroker): Verdict | Promise<Verdict> {
     const counts = this.#counts;
     if (gate.disabledFor(message, broker) !== null) {
       counts.skipped++;
@@ -349,37 +374,61 @@ export class RuleHooks implements CountingHooks {
     }
     try {
       const verdict = gate.run(message, broker);
-      this.#shadow?.compare(verdict, message, { broker, counts, rule: this.ruleName });
-      if (verdict === null) {
-        counts.passed++;
-        return null;
-      }
-      if (verdict === "dropped") {
-        counts.dropped++;
-        return drop;
-      }
-      if ("refusedWith" in verdict) {
-        counts.refused++;
-        return refuse(verdict.refusedWith as ReasonCode, this.#rule.refusal.reason);
-      }
-      applyChanges(verdict, message);
-      counts.changed++;
-      return null;
+      if (verdict instanceof Promise) return this.#awaitModule(verdict, gate, message, broker);
+      this.#version.shadow?.compare(verdict, message, { broker, counts, rule: this.ruleName });
+      return this.#applyVerdict(verdict, message);
     } catch (error) {
-      const failed = this.#failed(error, broker);
-      const scope = gate.disabledFor(message, broker);
-      if (scope !== null) {
-        broker.logger.error("rule module failed repeatedly; disabled for 60 s", {
-          rule: this.ruleName,
-          scope,
-          clientId: message.publisherId,
-          payloadBytes: message.payloadBytes,
-          problem: errorSummary(error),
-          restrictedDetail: textOf(error),
-        });
-      }
-      return failed;
+      return this.#moduleFailed(error, gate, message, broker);
     }
+  }
+
+  async #awaitModule(
+    verdict: Promise<GuestVerdict>,
+    gate: GuestGate,
+    message: Message,
+    broker: HookBroker,
+  ): Promise<Verdict> {
+    try {
+      return this.#applyVerdict(await verdict, message);
+    } catch (error) {
+      return this.#moduleFailed(error, gate, message, broker);
+    }
+  }
+
+  #applyVerdict(verdict: GuestVerdict, message: Message): Verdict {
+    const counts = this.#counts;
+    if (verdict === null) {
+      counts.passed++;
+      return null;
+    }
+    if (verdict === "dropped") {
+      counts.dropped++;
+      return drop;
+    }
+    if ("refusedWith" in verdict) {
+      counts.refused++;
+      return refuse(verdict.refusedWith as ReasonCode, this.#rule.refusal.reason);
+    }
+    applyChanges(verdict, message);
+    counts.changed++;
+    return null;
+  }
+
+  #moduleFailed(error: unknown, gate: GuestGate, message: Message, broker: HookBroker): Verdict {
+    this.#health.fail(this.#name, error, broker);
+    const failed = this.#failed(error, broker);
+    const scope = gate.disabledFor(message, broker);
+    if (scope !== null) {
+      broker.logger.error("rule module failed repeatedly; disabled for 60 s", {
+        rule: this.ruleName,
+        scope,
+        clientId: message.publisherId,
+        payloadBytes: message.payloadBytes,
+        problem: errorSummary(error),
+        restrictedDetail: textOf(error),
+      });
+    }
+    return failed;
   }
 
   /** Evaluates `where`. */
@@ -409,12 +458,12 @@ export class RuleHooks implements CountingHooks {
     }
   }
 
-  #failed(error: unknown, broker: HookBroker): Refused | Dropped | null {
+  #failed(error: unknown, broker: HookBroker): Verdict {
     this.#report(error, broker);
     return this.#afterFailure(`a rule has failed: ${textOf(error)}`, `a rule has failed: ${errorSummary(error)}`);
   }
 
-  #afterFailure(reason: string, summary: string = reason): Refused | Dropped | null {
+  #afterFailure(reason: string, summary: string = reason): Verdict {
     const { onError } = this.#rule;
     if (onError === "pass") {
       this.#counts.passed++;
@@ -429,10 +478,11 @@ export class RuleHooks implements CountingHooks {
   }
 
   #report(error: unknown, broker: HookBroker): void {
+    // Other errors of a condition are the normal result of validating a malformed message.
+    if (error instanceof TooManySteps) this.#health.fail(this.#name, error, broker);
     this.#counts.failed++;
     this.#notes.problem = textOf(error);
-    if (this.#reported && !this.#reportsAll) return;
-    this.#reported = true;
+    if (!this.#notes.isNewCause(error) && !this.#reportsAll) return;
     const fields = { rule: this.ruleName, problem: errorSummary(error), restrictedDetail: textOf(error) };
     broker.logger.warn("rule failed on a message; further failures are counted but not logged", fields);
   }
@@ -451,18 +501,6 @@ function protoFilesIn(file: ExpressionsFile): readonly string[] {
   } catch {
     // A missing or invalid file allows none.
     return [];
-  }
-}
-
-/** Prefixes errors in a file with the option that references the file. */
-async function inOption<Result>(
-  option: "file" | "wasm" | "shadow",
-  run: () => Result | Promise<Result>,
-): Promise<Result> {
-  try {
-    return await run();
-  } catch (error) {
-    throw new OptionError(option, `${option}: ${textOf(error)}`, error);
   }
 }
 

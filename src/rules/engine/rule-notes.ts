@@ -1,4 +1,5 @@
 import type { Dropped, Message, Refused, RuleOutput } from "../../hooks/mod.ts";
+import { causeOf } from "./rule-health.ts";
 
 const shownBytes = 4096;
 
@@ -9,6 +10,15 @@ export class RuleNotes {
   /** True while a sample is wanted. */
   isSampling = false;
   #last: RuleOutput | null = null;
+  readonly #causes = new Set<string>();
+
+  /** True for the first error of each kind, so that one malformed payload does not hide an exceeded limit. */
+  isNewCause(error: unknown): boolean {
+    const cause = causeOf(error);
+    const isNew = !this.#causes.has(cause);
+    this.#causes.add(cause);
+    return isNew;
+  }
 
   /** Returns the output sampled since the last call, and requests a new sample. */
   take(): RuleOutput | null {

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 
-import { errorSummary } from "../../base/mod.ts";
+import { assert, errorSummary } from "../../base/mod.ts";
 import { ShadowComparison, type ShadowStats, shownCharacters } from "../shadow-comparison.ts";
 import type { HookBroker, Message, RuleCounts } from "../../hooks/mod.ts";
 import type { GuestGate } from "./guest-gate.ts";
@@ -57,7 +57,9 @@ export class ShadowGuest {
     const begin = broker.clock.now();
     let other: GuestVerdict | Error;
     try {
-      other = withView(this.gate.run(message, broker));
+      const verdict = this.gate.run(message, broker);
+      assert(!(verdict instanceof Promise), "a shadow module has no thread");
+      other = withView(verdict);
     } catch (error) {
       other = error instanceof Error ? error : new Error(String(error));
     }

@@ -29,9 +29,9 @@ const sample: GuestMessage = {
 const warmedHereMax = 128;
 
 /** Compiles a module and starts it once, so that startup errors appear at load time and not with the first message. */
-export function compileAndStart({ bytes, limits, output, wantsImage }: CompileTask): CompileResult {
+export function compileAndStart({ bytes, data, limits, output, wantsImage }: CompileTask): CompileResult {
   try {
-    const program = compileGuest(bytes, limits);
+    const program = { ...compileGuest(bytes, limits), data };
     if (!wantsImage && program.warmUpCount > warmedHereMax) return { problem: "has many functions", isSlow: true };
     const guest = Guest.start(program, services(), output);
     // With the full start fuel, the module might get the memory that it requested.

@@ -4,6 +4,7 @@ export const guestExports = {
   akasa_1_run: { parameters: ["i32", "i32"], results: ["i64"], needed: true },
   akasa_1_hand_over: { parameters: [], results: ["i64"], needed: false },
   akasa_1_take_over: { parameters: ["i32", "i32"], results: [], needed: false },
+  akasa_1_load: { parameters: ["i32", "i32"], results: [], needed: false },
   _initialize: { parameters: [], results: [], needed: false },
 } as const;
 
@@ -27,6 +28,9 @@ export const pagesExport = "akasa_global_pages";
  * fuel for. Part of the image.
  */
 export const askedExport = "akasa_global_asked";
+
+/** The exported global that is set to 1 when the current call has requested memory beyond the limit. */
+export const memoryFullExport = "akasa_memory_full";
 
 /** The exported global that is set to 1 when the module changes a table. An image does not capture tables. */
 export const tablesExport = "akasa_tables";

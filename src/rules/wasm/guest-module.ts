@@ -17,6 +17,8 @@ export interface GuestModule {
   /** How many functions {@link Guest.warmUp} calls. */
   readonly warmUpCount: number;
   readonly memoryPagesMax: number;
+  /** The contents of the data file, which each instance loads at its start. */
+  readonly data?: Uint8Array | undefined;
 }
 
 /**

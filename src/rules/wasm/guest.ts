@@ -1,10 +1,11 @@
 // One instance of a WebAssembly module (a guest): calls into it, manages its memory, and converts its failures to
 // traps.
-import { finishNow, type Steps, withSummary } from "../../base/mod.ts";
+import { errorSummary, finishNow, type Steps, withSummary } from "../../base/mod.ts";
 import {
   askedExport,
   dataExport,
   fuelExport,
+  memoryFullExport,
   pagesExport,
   startExport,
   tablesExport,
@@ -21,21 +22,21 @@ import { OutputReader } from "./guest-output.ts";
 import { WebAssembly } from "./web-assembly.ts";
 
 /**
- * Why a call failed. `fuel`: out of fuel. `trap`: the module trapped. `output`: invalid output. `room`: no memory for
- * an input of this size. `starting`: no instance is ready yet.
+ * Why a call failed. `fuel`: out of fuel. `memory`: out of memory. `trap`: any other trap. `output`: invalid output.
+ * `room`: no memory for an input of this size. `starting`: no instance is ready yet. `busy`: the queue is full.
  */
-export type TrapReason = "fuel" | "trap" | "output" | "room" | "starting";
+export type TrapReason = "fuel" | "memory" | "trap" | "output" | "room" | "starting" | "busy";
 
 /** A call into a module failed. The instance must be discarded, because its state may be inconsistent. */
 export class GuestTrap extends Error {
   override readonly name = "GuestTrap";
   readonly reason: TrapReason;
 
-  constructor(reason: TrapReason, message: string) {
+  /** @param summary replaces the message in the log, if the module can make the message quote a payload */
+  constructor(reason: TrapReason, message: string, summary: string = message) {
     super(message);
     this.reason = reason;
-    // The module can choose the message of a trap, and can quote its output in the message about that output.
-    withSummary(this, reason === "trap" || reason === "output" ? `WebAssembly module error (${reason})` : message);
+    withSummary(this, summary);
   }
 }
 
@@ -44,6 +45,7 @@ interface Exports extends ImageExports {
   readonly [pagesExport]: { readonly value: number };
   readonly [askedExport]: { value: number };
   readonly [tablesExport]: { readonly value: number };
+  readonly [memoryFullExport]: { readonly value: number };
   readonly [dataExport]?: () => void;
   readonly [startExport]?: () => void;
   readonly [warmUpExport]: (index: number) => void;
@@ -51,8 +53,11 @@ interface Exports extends ImageExports {
   readonly akasa_1_run: (at: number, bytes: number) => bigint;
   readonly akasa_1_hand_over?: () => bigint;
   readonly akasa_1_take_over?: (at: number, bytes: number) => void;
+  readonly akasa_1_load?: (at: number, bytes: number) => void;
   readonly _initialize?: () => void;
 }
+
+const invalidOutput = "the module returned invalid output";
 
 /** Initial size of the input buffer. `akasa_1_alloc` is called again only for a larger input. */
 const inputBytesMin = 4096;
@@ -93,7 +98,24 @@ export class Guest {
     guest.#call(() => guest.#exports[dataExport]?.());
     guest.#call(() => guest.#exports[startExport]?.());
     guest.#call(() => guest.#exports._initialize?.());
+    guest.#load(program.data);
     return guest;
+  }
+
+  #load(data: Uint8Array | undefined): void {
+    const { akasa_1_load: load } = this.#exports;
+    if (data === undefined && load === undefined) return;
+    if (data === undefined) throw new GuestTrap("trap", "it exports akasa_1_load, so it needs a data file");
+    if (load === undefined) throw new GuestTrap("trap", "it has a data file, but does not export akasa_1_load");
+    try {
+      const at = this.#inputBufferFor(data.length + 1);
+      this.#memory.now.bytes.set(data, at);
+      this.#call(() => load(at, data.length));
+    } catch (error) {
+      if (!(error instanceof GuestTrap)) throw error;
+      const hint = error.reason === "room" || error.reason === "memory" ? "; raise memory_mb" : "";
+      throw new GuestTrap(error.reason, `it cannot load its data file (${error.message})${hint}`, errorSummary(error));
+    }
   }
 
   /**
@@ -197,7 +219,7 @@ export class Guest {
       const [at, size] = this.#rangeOf(result);
       return this.#output.read(at, size, messages.length);
     } catch (error) {
-      throw new GuestTrap("output", textOf(error));
+      throw new GuestTrap("output", textOf(error), invalidOutput);
     }
   }
 
@@ -243,7 +265,7 @@ export class Guest {
     } catch (error) {
       if (size === inputBytesMin || !(error instanceof GuestTrap) || error.reason === "fuel") throw error;
       // The message may simply exceed the memory limit, which is not a fault of the module.
-      throw new GuestTrap("room", error.message);
+      throw new GuestTrap("room", error.message, "the input does not fit into the module's memory");
     }
   }
 
@@ -277,9 +299,17 @@ export class Guest {
   #trapOf(error: unknown): GuestTrap {
     const { [fuelExport]: fuel, memory } = this.#exports;
     if (fuel.value < 0n) return new GuestTrap("fuel", "the module ran out of fuel");
-    return this.askedPages * pageBytes > memory.buffer.byteLength
-      ? new GuestTrap("fuel", "the module ran out of fuel while growing its memory")
-      : new GuestTrap("trap", textOf(error));
+    if (this.askedPages * pageBytes > memory.buffer.byteLength) {
+      return new GuestTrap("fuel", "the module ran out of fuel while growing its memory");
+    }
+    if (this.#exports[memoryFullExport].value === 1) return new GuestTrap("memory", "the module ran out of memory");
+    // The engine words these errors. A RangeError is usually a stack overflow.
+    const isFromEngine = error instanceof WebAssembly.RuntimeError || error instanceof RangeError;
+    return new GuestTrap(
+      "trap",
+      textOf(error),
+      `the module trapped: ${isFromEngine ? error.message : errorSummary(error)}`,
+    );
   }
 }
 
@@ -297,7 +327,7 @@ function checked<Result>(run: () => Result): Result {
   try {
     return run();
   } catch (error) {
-    throw new GuestTrap("output", textOf(error));
+    throw new GuestTrap("output", textOf(error), invalidOutput);
   }
 }
 

@@ -1,4 +1,4 @@
-import { assert, type Clock, type Logger, type Random } from "../../base/mod.ts";
+import { assert, type Clock, type Logger, type Random, withSummary } from "../../base/mod.ts";
 import type { GuestMemory } from "./guest-memory.ts";
 import { ModuleError } from "./wasm-bytes.ts";
 import { type CompiledModule, type ModuleImports, WebAssembly } from "./web-assembly.ts";
@@ -56,7 +56,8 @@ export class HostFunctions {
       },
       env: {
         abort: (message: number, file: number, line: number) => {
-          throw new Error(`aborted: ${this.#utf16Text(message)} (${this.#utf16Text(file)}:${line})`);
+          const text = `aborted: ${this.#utf16Text(message)} (${this.#utf16Text(file)}:${line})`;
+          throw withSummary(new Error(text), `abort in line ${line}`);
         },
         [nameOf("console", "log")]: (at: number) => this.#log(1, this.#utf16Text(at)),
         trace: (at: number) => this.#log(0, this.#utf16Text(at)),
@@ -175,7 +176,7 @@ export class HostFunctions {
       // This tells a C library that there are no preopened directories. Any other error would abort the module.
       fd_prestat_get: () => Errno.badDescriptor,
       proc_exit: (code: number) => {
-        throw new Error(`exited with code ${code}`);
+        throw withSummary(new Error(`exited with code ${code}`));
       },
     };
   }

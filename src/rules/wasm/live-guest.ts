@@ -65,7 +65,8 @@ export class LiveGuest {
   /** State that the previous instance handed over for the next one. */
   #state: Uint8Array | null = null;
 
-  private constructor(options: LiveGuestOptions, version: ModuleVersion) {
+  /** @param version the result of `readModule`, which may come from another thread */
+  constructor(options: LiveGuestOptions, version: ModuleVersion) {
     this.#options = options;
     this.#version = version;
     this.#image = version.image;
@@ -77,13 +78,19 @@ export class LiveGuest {
     return new LiveGuest(options, await readModule(options, null));
   }
 
-  /** Starts watching the file. */
-  async watch(services: WatchedFileDependencies): Promise<void> {
+  /** Starts watching the module and its data file. */
+  async watch(services: WatchedFileDependencies, onChange: () => void = () => {}): Promise<void> {
+    const { dataFile } = this.#options;
     const options = {
       path: this.#options.file,
+      otherPaths: dataFile === undefined ? [] : [dataFile],
       name: this.#options.name,
       read: () => this.#read(services),
-      fields: ({ digest }: ModuleVersion) => ({ sha256: digest }),
+      fields: ({ digest, dataDigest }: ModuleVersion) => ({
+        sha256: digest,
+        ...(dataFile === undefined ? {} : { dataSha256: dataDigest }),
+      }),
+      onChange,
       stays: "the previous contents",
     };
     this.#watched = await WatchedFile.open(options, services);
@@ -110,6 +117,11 @@ export class LiveGuest {
   /** SHA-256 of the version that will receive the next messages. */
   get digest(): string {
     return this.#newest.digest;
+  }
+
+  /** SHA-256 of that version's data file; empty if there is none. */
+  get dataDigest(): string {
+    return this.#newest.dataDigest;
   }
 
   /**

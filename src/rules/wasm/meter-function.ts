@@ -17,6 +17,12 @@ export interface Meter {
   readonly growMemory: number;
   /** The global that is set to 1 when a table changes. */
   readonly tablesChanged: number;
+  /** The global with the fuel that is missing from the reserve, an i64. */
+  readonly debt: number;
+  /** The global that is set to 1 when the memory limit refuses a request. */
+  readonly memoryFull: number;
+  /** See `ModuleLimits`. */
+  readonly isWeighted: boolean;
 }
 
 /** Additional fuel for instructions that call into V8, which is much slower than arithmetic. */
@@ -28,6 +34,18 @@ const surcharges: ReadonlyMap<number, number> = new Map([
   [Opcode.rethrow, 200],
   [Opcode.throwRef, 200],
 ]);
+
+/** Integer divisions and remainders, and floating-point divisions and square roots. */
+const divisions = [0x6d, 0x6e, 0x6f, 0x70, 0x7f, 0x80, 0x81, 0x82, 0x91, 0x95, 0x9f, 0xa3];
+
+const weightedSurcharges: ReadonlyMap<number, number> = new Map([
+  ...surcharges,
+  ...divisions.map((opcode) => [opcode, 20] as const),
+  ...[Opcode.throw, Opcode.rethrow, Opcode.throwRef].map((opcode) => [opcode, 10_000] as const),
+]);
+
+/** An iteration takes at least as long as its fuel check, which stores and loads a global. */
+const weightedIterationCost = 12;
 
 /** Bulk instructions, whose duration depends on the length at the top of the stack. */
 const charged: ReadonlySet<number> = new Set([
@@ -120,8 +138,8 @@ function additionsTo(reader: WasmReader, end: number, meter: Meter): Addition[] 
   let current: Segment = { at: reader.at, cost: 0 };
   const additions: Addition[] = [current];
   const blocks: Segment[] = [];
-  const begin = (at: number): void => {
-    current = { at, cost: 0 };
+  const begin = (at: number, cost = 0): void => {
+    current = { at, cost };
     additions.push(current);
   };
   for (;;) {
@@ -129,7 +147,7 @@ function additionsTo(reader: WasmReader, end: number, meter: Meter): Addition[] 
     const { at } = reader;
     if (current.cost >= segmentCostMax) begin(at);
     const opcode = readInstruction(reader);
-    current.cost += 1 + (surcharges.get(opcode) ?? 0);
+    current.cost += 1 + ((meter.isWeighted ? weightedSurcharges : surcharges).get(opcode) ?? 0);
     const isTableChange = changingTables.has(opcode);
     if (charged.has(opcode)) additions.push({ at, charger: isTableChange ? meter.chargeEntries : meter.chargeBytes });
     if (isTableChange) {
@@ -142,7 +160,7 @@ function additionsTo(reader: WasmReader, end: number, meter: Meter): Addition[] 
     }
     if (opening.has(opcode)) {
       blocks.push(current);
-      if (opcode === Opcode.loop) begin(reader.at);
+      if (opcode === Opcode.loop) begin(reader.at, meter.isWeighted ? weightedIterationCost : 0);
     } else if (middle.has(opcode)) {
       // A charge inside one branch does not cover the other branch; a charge before the block covers both.
       current = blocks.at(-1) ?? current;

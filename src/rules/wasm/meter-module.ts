@@ -6,13 +6,21 @@ import {
   globalExport,
   type GuestExport,
   guestExports,
+  memoryFullExport,
   pagesExport,
   startExport,
   tablesExport,
   warmUpExport,
 } from "./guest-exports.ts";
 import { chargeCode, type Meter, meterFunction } from "./meter-function.ts";
-import { fueledBytesMax, limitTables, type ModuleLimits, pageFuelDefault, readMemory } from "./module-limits.ts";
+import {
+  fueledBytesMax,
+  fuelReserve,
+  limitTables,
+  type ModuleLimits,
+  pageFuelDefault,
+  readMemory,
+} from "./module-limits.ts";
 import { type FunctionType, readTypes, readValueType, typeText, type ValueType, writeType } from "./module-types.ts";
 import { writePassiveData } from "./passive-data.ts";
 import { warmedModuleBytesMax, warmUpFunction } from "./warm-up-function.ts";
@@ -79,6 +87,9 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
     askedPages: imports.globals + globals.length + 2,
     growMemory: functionCount + 2,
     tablesChanged: imports.globals + globals.length + 3,
+    isWeighted: limits.isWeighted === true,
+    debt: imports.globals + globals.length + 4,
+    memoryFull: imports.globals + globals.length + 5,
   };
   const memory = readMemory(reader(Section.memory), limits);
   const declared = { types, functions, first: imports.functions, limits, memoryPagesMax: memory.maximum };
@@ -102,15 +113,16 @@ export function meterModule(bytes: Uint8Array, imports: ImportCounts, limits: Mo
       content.u32(functions.length + added.length).bytes(restOf(reader(id)));
       for (const index of added.keys()) content.u32(types.length + index);
     } else if (id === Section.global) {
-      content.u32(globals.length + 4);
+      content.u32(globals.length + 6);
       if (globals.length > 0) content.bytes(restOf(reader(id)));
       content.raw(0x7e, 1, 0x42, ...signed(limits.startFuel), 0x0b);
       content.raw(0x7f, 1, 0x41, ...signed(memory.initial), 0x0b);
       content.raw(0x7f, 1, 0x41, 0, 0x0b).raw(0x7f, 1, 0x41, 0, 0x0b);
+      content.raw(0x7e, 1, 0x42, 0, 0x0b).raw(0x7f, 1, 0x41, 0, 0x0b);
     } else if (id === Section.export) {
       const shown = globals.flatMap(({ isMutable, type }, index) => (isMutable && numbers.has(type) ? [index] : []));
-      // Plus the memory and the four added globals.
-      content.u32(added.filter(({ name }) => name !== null).length + 5 + shown.length);
+      // Plus the memory and five of the added globals.
+      content.u32(added.filter(({ name }) => name !== null).length + 6 + shown.length);
       writeExports(content, added, meter, exported.get("memory"));
       for (const index of shown)
         content
@@ -252,7 +264,9 @@ function growingFunction(meter: Meter, { limits, memoryPagesMax }: Declared): Ad
   const body = new WasmWriter().raw(1, 1, 0x7e).raw(0x23).u32(meter.pages);
   // The new page count, as an i64. Return -1 if it exceeds the limit (i64.gt_s).
   body.raw(0xad, 0x20, 0, 0xad, 0x7c, 0x22, 1);
-  body.raw(0x42, ...signed(memoryPagesMax), 0x55, 0x04, 0x40, ...refuse, 0x0b);
+  body.raw(0x42, ...signed(memoryPagesMax), 0x55, 0x04, 0x40);
+  body.raw(0x41, 1, 0x24).u32(meter.memoryFull);
+  body.raw(...refuse, 0x0b);
   // Subtract the allocated pages (memory.size) to get the missing pages, if any.
   body.raw(0x20, 1, 0x3f, 0, 0xad, 0x7d, 0x22, 1, 0x42, 0, 0x55, 0x04, 0x40);
   // If there is not enough fuel (i64.lt_s), record the request so that the host preallocates it.
@@ -308,19 +322,43 @@ function startFunction(index: number, meter: Meter, { startFuel }: ModuleLimits)
 /** Generates a wrapper that refills the fuel and calls the module's own function with the same arguments. */
 function wrapperFor(index: number, name: string, meter: Meter, limits: ModuleLimits): WasmWriter {
   const { fuel, fuelPerByte = 0, startFuel, stateFuel = startFuel } = limits;
-  const once = name === "_initialize" ? startFuel : stateFuel;
-  const body = new WasmWriter().u32(0);
+  const once = name === "_initialize" || name === "akasa_1_load" ? startFuel : stateFuel;
+  const usesReserve = limits.hasReserve === true && (name === "akasa_1_run" || name === "akasa_1_alloc");
+  const count = guestExports[name as GuestExport].parameters.length;
+  // One i64 local follows the parameters.
+  const body = new WasmWriter().raw(1, 1, 0x7e, 0x41, 0, 0x24).u32(meter.memoryFull);
   if (name === "akasa_1_run") {
     // Fuel is per message. The input begins with the message count.
     body.raw(0x20, 0, 0x35, 2, 0, 0x42, ...signed(fuel), 0x7e);
     // Add min(input size, fueledBytesMax) * fuelPerByte: i32.lt_u, select, i64.extend_i32_u, i64.mul, i64.add.
-    const bytesAndMax = [0x20, 1, 0x41, ...signed(fueledBytesMax)];
+    const bytesAndMax = [0x20, 1, 0x41, ...signed(fueledBytesMax(fuelPerByte))];
     body.raw(...bytesAndMax, ...bytesAndMax, 0x49, 0x1b, 0xad, 0x42, ...signed(fuelPerByte), 0x7e, 0x7c);
   } else body.raw(0x42, ...signed(name === "akasa_1_alloc" ? fuel : once));
+  if (usesReserve) addReserve(body, meter, count);
   body.raw(0x24).u32(meter.fuel);
-  const count = guestExports[name as GuestExport].parameters.length;
   for (let parameter = 0; parameter < count; parameter++) body.raw(0x20, parameter);
-  return body.raw(0x10).u32(index).raw(0x0b);
+  body.raw(0x10).u32(index);
+  if (usesReserve) settleReserve(body, meter, count);
+  return body.raw(0x0b);
+}
+
+/** Adds `capacity - debt` to the fuel on the stack, and keeps the reserve's capacity in a local. */
+function addReserve(body: WasmWriter, meter: Meter, local: number): void {
+  const { base, perPage, pagesMax } = fuelReserve;
+  // capacity = min(pages, pagesMax) * perPage + base
+  for (let copy = 0; copy < 2; copy++)
+    body
+      .raw(0x23)
+      .u32(meter.pages)
+      .raw(0x41, ...signed(pagesMax));
+  body.raw(0x49, 0x1b, 0xad, 0x42, ...signed(perPage), 0x7e, 0x42, ...signed(base), 0x7c, 0x22, local);
+  body.raw(0x7c, 0x23).u32(meter.debt).raw(0x7d);
+}
+
+/** Sets the debt to `max(capacity - fuel, 0)`. */
+function settleReserve(body: WasmWriter, meter: Meter, local: number): void {
+  body.raw(0x20, local, 0x23).u32(meter.fuel).raw(0x7d, 0x22, local);
+  body.raw(0x42, 0, 0x20, local, 0x42, 0, 0x55, 0x1b, 0x24).u32(meter.debt);
 }
 
 function writeExports(
@@ -334,6 +372,7 @@ function writeExports(
   content.name(fuelExport).raw(3).u32(meter.fuel);
   content.name(pagesExport).raw(3).u32(meter.pages);
   content.name(askedExport).raw(3).u32(meter.askedPages);
+  content.name(memoryFullExport).raw(3).u32(meter.memoryFull);
   content.name(tablesExport).raw(3).u32(meter.tablesChanged);
   for (const [index, { name }] of added.entries()) {
     if (name !== null)

@@ -9,6 +9,10 @@ export interface ModuleLimits {
   readonly fuel: number;
   /** Additional fuel per byte of a call's input, up to {@link fueledBytesMax}. Default: 0. */
   readonly fuelPerByte?: number;
+  /** If true, `fuel` limits the average, and a call may draw on the {@link fuelReserve}. Default: false. */
+  readonly hasReserve?: boolean;
+  /** If true, short loops and slow instructions cost more, so that fuel is closer to time. Default: false. */
+  readonly isWeighted?: boolean;
   /** Fuel for starting the module. */
   readonly startFuel: number;
   /** Fuel for handing over and taking over state. Default: `startFuel`. */
@@ -18,11 +22,22 @@ export interface ModuleLimits {
   readonly memoryMegabytes: number;
 }
 
-/** The `fuelPerByte` of a module without a configured `fuel`. It is enough to scan and rewrite JSON. */
+/** The `fuelPerByte` of a flow step without a configured `fuel`. */
 export const fuelPerByteDefault = 100;
 
-/** Input beyond this size adds no fuel, which bounds the duration of an endless loop. */
-export const fueledBytesMax: number = 512 * 1024;
+/**
+ * The capacity of a token bucket that unused fuel refills. It pays for rare work, such as garbage collection or the
+ * growth of a hash table, and bounds the longest call. That work grows with the heap, so the capacity does too.
+ */
+export const fuelReserve = { base: 10_000_000, perPage: 150_000, pagesMax: 256 } as const;
+
+/** The default limits of a rule. Common JSON libraries use up to 8,000 units per byte, at about 10 units per ns. */
+export const ruleFuelDefault = { fuel: 1_000_000, fuelPerByte: 10_000, hasReserve: true, isWeighted: true } as const;
+
+/** Returns the input size beyond which no fuel is added, which bounds the duration of an endless loop. */
+export function fueledBytesMax(fuelPerByte: number): number {
+  return Math.min(512 * 1024, Math.floor(200_000_000 / fuelPerByte));
+}
 
 /** A page causes 16 page faults, each taking about as long as 200 instructions. */
 export const pageFuelDefault = 3200;

@@ -14,6 +14,8 @@ import { compileAndStart } from "./compile-and-start.ts";
 export interface ModuleSource {
   /** Path of a module in the WebAssembly binary format. */
   readonly file: string;
+  /** Path of a file that the module loads at its start, such as a model. */
+  readonly dataFile?: string | undefined;
   readonly limits: ModuleLimits;
   readonly output: OutputLimits;
   /** True if the module runs on the client path, where instantiation and page faults would block clients. */
@@ -24,6 +26,8 @@ export interface ModuleSource {
 export interface ModuleVersion {
   /** SHA-256 of the file. */
   readonly digest: string;
+  /** SHA-256 of the data file; empty if there is none. */
+  readonly dataDigest: string;
   readonly program: GuestModule;
   /** The image for new instances. Null if a normal start is fast, or if an image cannot capture the module's state. */
   readonly image: GuestImage | null;
@@ -32,8 +36,9 @@ export interface ModuleVersion {
 }
 
 /** A compilation request. */
-export interface CompileTask extends Omit<ModuleSource, "file" | "isOnClientPath"> {
+export interface CompileTask extends Omit<ModuleSource, "file" | "dataFile" | "isOnClientPath"> {
   readonly bytes: Uint8Array;
+  readonly data: Uint8Array | undefined;
   /** False if instances start normally. Taking an image scans the whole memory. */
   readonly wantsImage: boolean;
 }
@@ -46,7 +51,7 @@ export interface ImageTask {
 
 /** The result of a {@link CompileTask}. */
 export type CompileResult =
-  | Omit<ModuleVersion, "digest">
+  | Omit<ModuleVersion, "digest" | "dataDigest">
   /** `isSlow`: the module did not start within its fuel. */
   | { readonly problem: string; readonly isSlow: boolean };
 
@@ -56,6 +61,9 @@ export const compiledHereMax = 100_000;
 /** Fuel for starting in the calling thread, about 0.5 ms. A module that needs more starts in a worker thread. */
 const startedHereMax = 100_000;
 
+/** With more fuel per message, the sample message could block the calling thread. */
+const sampledHereMax = 20_000_000;
+
 const compileThread = new URL(`./compile-thread.${import.meta.url.endsWith(".ts") ? "ts" : "js"}`, import.meta.url);
 
 /**
@@ -64,14 +72,26 @@ const compileThread = new URL(`./compile-thread.${import.meta.url.endsWith(".ts"
  * @throws AkasaError if the file cannot be read or the module is invalid
  */
 export async function readModule(source: ModuleSource, before: ModuleVersion | null): Promise<ModuleVersion> {
-  const { file, limits, output } = source;
+  const { file, dataFile, limits, output } = source;
   const bytes = await contentOf(file);
-  // Hashed asynchronously, because a large module takes 10 ms.
-  const digest = Buffer.from(await webcrypto.subtle.digest("SHA-256", bytes)).toString("hex");
-  if (before?.digest === digest) return before;
-  const result = await compiled({ bytes, limits, output, wantsImage: true });
-  if ("program" in result) return { digest, ...result };
+  const data = dataFile === undefined ? undefined : await contentOf(dataFile);
+  const [digest, dataDigest] = [await digestOf(bytes), data === undefined ? "" : await digestOf(data)];
+  if (before?.digest === digest && before.dataDigest === dataDigest) return before;
+  const result = await compiled({ bytes, data: data && shared(data), limits, output, wantsImage: true });
+  if ("program" in result) return { digest, dataDigest, ...result };
   throw new AkasaError("file_malformed", `${file} ${result.problem}`);
+}
+
+/** Hashes asynchronously, because a large module takes 10 ms. */
+async function digestOf(bytes: Uint8Array<ArrayBuffer>): Promise<string> {
+  return Buffer.from(await webcrypto.subtle.digest("SHA-256", bytes)).toString("hex");
+}
+
+/** Shared memory is not copied each time that a program passes between threads. */
+function shared(bytes: Uint8Array): Uint8Array {
+  const copy = new Uint8Array(new SharedArrayBuffer(bytes.length));
+  copy.set(bytes);
+  return copy;
 }
 
 function quicklyStarted(limits: ModuleLimits): ModuleLimits {
@@ -90,7 +110,7 @@ async function contentOf(file: string): Promise<Uint8Array<ArrayBuffer>> {
 }
 
 async function compiled(task: CompileTask): Promise<CompileResult> {
-  if (task.bytes.length <= compiledHereMax) {
+  if (task.bytes.length <= compiledHereMax && task.data === undefined && task.limits.fuel <= sampledHereMax) {
     const result = compileAndStart({ ...task, limits: quicklyStarted(task.limits), wantsImage: false });
     if ("program" in result || !result.isSlow) return result;
   }

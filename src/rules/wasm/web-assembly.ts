@@ -35,6 +35,7 @@ interface Api {
     new (bytes: Uint8Array): CompiledModule;
     imports(module: CompiledModule): ImportDescriptor[];
   };
+  readonly RuntimeError: new () => Error;
   readonly Instance: new (
     module: CompiledModule,
     imports: ModuleImports,

@@ -14,6 +14,7 @@ type Name =
   | "reloadFailed"
   | "shardCrashed"
   | "hookErrors"
+  | "ruleFailing"
   | "eventLoopLate"
   | "clientIdConflict"
   | "connectionsRefused";
@@ -76,6 +77,12 @@ export const brokerProblems: ProblemRows<Name> = {
     remedy: "The log has the first error. Correct the hook, then run `akasa reload`.",
     message: (point) => `a hook fails in ${point}`,
     find: ({ hooks }) => Object.entries(hooks.errors).map(([subject, total]) => ({ subject, total })),
+  },
+  ruleFailing: {
+    severity: "warning",
+    summary: "A rule is failing.",
+    remedy: "By default, its messages are refused. `akasa rules` shows the latest error, and any limit to raise.",
+    find: faultsOf("ruleFailing", (subject) => `rule ${subject}`),
   },
   eventLoopLate: {
     severity: "warning",

@@ -48,6 +48,11 @@ export class Message {
     this.kind = 1;
   }
 
+  /** True for the empty message that clears a retained message. */
+  get clearsRetained(): bool {
+    return this.retain && load<u32>(this.record, 28) == 0;
+  }
+
   /** The payload as text. */
   get text(): string {
     return String.UTF8.decodeUnsafe(load<u32>(this.record, 24), load<u32>(this.record, 28));

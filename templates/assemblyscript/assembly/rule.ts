@@ -3,6 +3,7 @@ export { akasa_1_alloc } from "./akasa";
 
 /** The rule. Called once for each message. */
 function onMessage(message: Message): void {
+  if (message.clearsRetained) return;
   const celsius = message.number("celsius");
   // 0x99: Payload format invalid.
   if (isNaN(celsius)) return message.refuse(0x99);

@@ -5,6 +5,9 @@ use std::cell::RefCell;
 
 /// The rule. Called once for each message. Renames a key in JSON objects and rejects all other payloads.
 fn on_message(message: &Message) -> Verdict {
+    if message.retain && message.payload.is_empty() {
+        return Verdict::Pass; // Clears a retained message.
+    }
     if !message.payload.starts_with(b"{") {
         return Verdict::Refuse(0x99); // Payload format invalid
     }

@@ -119,3 +119,26 @@ scenario("the empty Rules page leads to a form that creates a rule, which can be
   await confirmDialog(page, "Delete");
   await page.getByText("No rules yet").waitFor();
 });
+
+scenario("the dashboard adds a module, and replaces it", async () => {
+  await using api = await startTestApi({ rules_dir: temporaryFolder("dashboard-new-module") });
+  await using dashboard = await browser.open(`${api.admin.url}/#/rules`);
+  const { page } = dashboard;
+  const fileOf = (run: string) => ({
+    name: "rule.wasm",
+    mimeType: "application/wasm",
+    buffer: Buffer.from(textModule({ run })),
+  });
+  await logIn(page, api.keys.admin);
+  await page.getByRole("link", { name: "Add module" }).click();
+  await page.getByLabel("Rule name").fill("guard");
+  await page.getByLabel("Topic filter").fill("r");
+  await page.getByLabel("WebAssembly module").setInputFiles(fileOf("i64.const 0"));
+  assert.deepEqual(await dashboard.faults(), []);
+  await confirmDialog(page, "Add");
+  await page.getByLabel("Replace the module").waitFor();
+  const client = await RawClient.connected(api.admin, 5);
+  assert.equal((await client.publishAcked("r", "1")).reasonCode, 0);
+  await page.getByLabel("Replace the module").setInputFiles(fileOf("i64.const -1"));
+  while ((await client.publishAcked("r", "1")).reasonCode !== 0x10);
+});

@@ -1,0 +1,128 @@
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { it } from "node:test";
+import { promisify } from "node:util";
+import { connectAsync } from "mqtt";
+
+import { textModule } from "../../src/rules/fuzz/text-module.ts";
+import { akasaMain } from "../kit/akasa-main.ts";
+import { startTestApi } from "../kit/api-under-test.ts";
+import { RawClient, temporaryFolder } from "../kit/mod.ts";
+
+/** Moves each message to the topic in its data file, which must have one byte. */
+const router = textModule({
+  more: `(func (export "akasa_1_load") (param $at i32) (param $bytes i32)
+    (if (i32.ne (local.get $bytes) (i32.const 1)) (then (unreachable)))
+    (i32.store8 (i32.const 8300) (i32.load8_u (local.get $at))))`,
+  run: `(i32.store (i32.const 8192) (i32.const 1)) (i32.store (i32.const 8200) (i32.const 1))
+    (i32.store (i32.const 8204) (i32.const 8300)) (i32.store (i32.const 8208) (i32.const 1))
+    (i64.or (i64.shl (i64.const 8192) (i64.const 32)) (i64.const 44))`,
+});
+
+/** A broker with an empty `rules_dir`, and `akasa rules` in a folder with these files. */
+async function start(files: Readonly<Record<string, string | Uint8Array>>) {
+  const [cwd, rules_dir] = [temporaryFolder("rule-project"), temporaryFolder("rule-modules")];
+  for (const [name, content] of Object.entries(files)) writeFileSync(join(cwd, name), content);
+  const api = await startTestApi({ rules_dir, sys_interval_seconds: 0 });
+  const env = { ...process.env, AKASA_API_KEY: api.keys.admin };
+  const rules = (line: string): Promise<unknown> =>
+    promisify(execFile)(process.execPath, [akasaMain, "rules", ...line.split(" "), "--url", api.admin.url], {
+      cwd,
+      env,
+    });
+  const connect = (): Promise<RawClient> => RawClient.connected(api.admin, 5);
+  return { api, rules, rules_dir, connect, [Symbol.asyncDispose]: () => api[Symbol.asyncDispose]() };
+}
+
+it("a module is added, replaced, rolled back and removed on a running broker", async () => {
+  await using broker = await start({ "drop.wasm": textModule({ run: "i64.const 0" }), "pass.wasm": textModule({}) });
+  const client = await broker.connect();
+  /** A message that passes has no subscribers. Other shards apply a change within a second. */
+  const until = async (topic: string, result: "passed" | "dropped"): Promise<void> => {
+    while ((await client.publishAcked(topic, "1")).reasonCode !== (result === "passed" ? 0x10 : 0));
+  };
+  await broker.rules("create guard drop.wasm --filter in");
+  await assert.rejects(broker.rules("create guard pass.wasm"), /already uses guard\.wasm/);
+  await until("in", "dropped");
+  await until("bystander", "passed");
+  await broker.rules("upload guard pass.wasm");
+  await until("in", "passed");
+  await broker.rules("rollback guard");
+  await until("in", "dropped");
+  await broker.rules("remove guard");
+  await until("in", "passed");
+  assert.deepEqual(readdirSync(broker.rules_dir), []);
+});
+
+it("replacing the data of a module in a thread loses and reorders nothing", async () => {
+  const definition = "\uFEFFfilter: in\r\nwasm: ./router.wasm\r\ndata: a\r\nthread: true\r\n";
+  await using broker = await start({ "rule.yaml": definition, "router.wasm": router, a: "a", b: "b", bad: "bad" });
+  await broker.rules("create route rule.yaml");
+  const [subscriber, ...publishers] = await Promise.all([broker.connect(), broker.connect(), broker.connect()]);
+  await subscriber.subscribe("+");
+  const uploads = assert
+    .rejects(broker.rules("upload route bad --data"), /cannot load its data file/)
+    .then(() => broker.rules("upload route b --data"));
+  const numbers = Array.from({ length: 50 }, (_, index) => index);
+  const topics = new Set<string>();
+  while (!topics.has("b")) {
+    for (const number of numbers)
+      for (const [index, client] of publishers.entries()) client.publish("in", `${index}${number}`);
+    const received: number[][] = [[], []];
+    for (let count = 0; count < 2 * numbers.length; count++) {
+      const { topic, payload } = await subscriber.receive();
+      topics.add(topic);
+      received[Number(String(payload)[0])]?.push(Number(String(payload).slice(1)));
+    }
+    assert.deepEqual(received, [numbers, numbers]);
+  }
+  await uploads;
+  assert.deepEqual([...topics], ["a", "b"]);
+});
+
+it("a module in a thread handles the last messages of a client that disconnects immediately", async () => {
+  await using broker = await start({ "pass.wasm": textModule({}) });
+  await broker.rules("create pass pass.wasm --thread");
+  const subscriber = await broker.connect();
+  await subscriber.subscribe("in");
+  const payloads = Array.from({ length: 100 }, (_, index) => String(index));
+  const client = await connectAsync(`mqtt://${broker.api.admin.host}:${broker.api.admin.port}`);
+  for (const payload of payloads) client.publish("in", payload);
+  await client.endAsync();
+  for (const payload of payloads) assert.equal(String((await subscriber.receive()).payload), payload);
+});
+
+it("/health names a failing rule and its cause, until the rule is removed", async () => {
+  await using broker = await start({ "loop.wasm": textModule({ run: "(loop $again (br $again)) (unreachable)" }) });
+  await broker.rules("create guard loop.wasm");
+  const isReported = async (): Promise<boolean> =>
+    (await (await fetch(`${broker.api.admin.url}/health`)).text()).includes("rule guard: its module runs out of fuel");
+  assert.equal(await isReported(), false);
+  assert.equal((await (await broker.connect()).publishAcked("in", "1")).reasonCode, 0x83);
+  while (!(await isReported()));
+  await broker.api.request("/rules/guard/definition", { method: "DELETE" });
+  while (await isReported());
+});
+
+const examples = join(import.meta.dirname, "../../examples");
+const classifier = join(examples, "wasm-model/target/wasm32-unknown-unknown/release/classifier.wasm");
+const skip = !existsSync(classifier) && "it is not built: cargo build --release in examples/wasm-model";
+
+it("examples/wasm-model delivers only the digits that its model reads with certainty", { skip }, async () => {
+  const model = readFileSync(join(examples, "onnx/digits.onnx"));
+  await using broker = await start({ "rule.wasm": readFileSync(classifier), model });
+  await broker.rules("create digits rule.wasm --data model --thread --filter meters/+");
+  const [subscriber, publisher] = [await broker.connect(), await broker.connect()];
+  await subscriber.subscribe("#");
+  const pictures = readFileSync(join(examples, "onnx/pictures.ndjson"), "utf8").trim().split("\n");
+  const blank = { digit: -1, pixels: Array.from({ length: 64 }, () => 0) };
+  for (const { digit, pixels } of [blank, ...pictures.map((line) => JSON.parse(line) as typeof blank)]) {
+    publisher.publish(`meters/${digit}`, JSON.stringify({ pixels }));
+  }
+  for (let count = 0; count < 40; count++) {
+    const { topic, payload } = await subscriber.receive();
+    assert.equal(topic, `meters/${(JSON.parse(String(payload)) as typeof blank).digit}`);
+  }
+});
