@@ -4,7 +4,7 @@ import { mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { createPrivateKey } from "node:crypto";
 import { fileSignature, isError, replaceFileAsync } from "../base/mod.ts";
-import type { AcmeFiles } from "../config/mod.ts";
+import type { AcmeConfig, AcmeFiles } from "../config/mod.ts";
 import { type AcmeState, type Challenge, issuedCertificateOf } from "./acme-state.ts";
 
 /** The content of `state.json`. */
@@ -46,6 +46,17 @@ export class AcmeFolder {
   async save(state: SavedState): Promise<void> {
     await this.#write(this.#stateFile, JSON.stringify({ ...state, order: null }));
     if (state.certificate !== null) await this.#write(this.#files.certificateFile, state.certificate.pem);
+  }
+
+  /**
+   * Returns the private key that listeners use, or null if there is no key of this type.
+   * @throws Error if the file is unreadable or damaged, because a new key would lock out the devices that pin the key
+   */
+  async currentKey(type: AcmeConfig["key_type"]): Promise<string | null> {
+    const pem = await readIfPresent(this.#files.certificateFile);
+    if (pem === null) return null;
+    const key = createPrivateKey(pem);
+    return (key.asymmetricKeyType === "rsa") === (type === "rsa") ? key.export({ type: "pkcs8", format: "pem" }) : null;
   }
 
   /** Publishes the certificates of tls-alpn-01 to the listener that has the port. */

@@ -238,7 +238,8 @@ export class AutomaticCertificate {
     try {
       await this.#save();
       const respondTo = (challenges: readonly Challenge[]): Promise<void> => this.#publish(challenges, signal);
-      const reply = await orderCertificate({ config, accountKey, respondTo, signal, clock, logger });
+      const key = config.reuse_key ? await this.#folder.currentKey(config.key_type) : null;
+      const reply = await orderCertificate({ config, accountKey, key, respondTo, signal, clock, logger });
       return reply.ok ? { ok: true, certificate: issuedCertificateOf(reply.value, acmeDomainsOf(config)) } : reply;
     } catch (error) {
       const reason = ended.signal.aborted ? "another node has taken over the order" : reasonOf(error);

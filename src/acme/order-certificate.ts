@@ -13,6 +13,8 @@ const program = new URL(`./order-thread.${import.meta.url.endsWith(".ts") ? "ts"
 export interface OrderOptions {
   readonly config: AcmeConfig;
   readonly accountKey: string;
+  /** See {@link OrderRequest.key}. */
+  readonly key: string | null;
   /** Resolves when the broker responds to these challenges. Not called for dns-01. */
   readonly respondTo: (challenges: readonly Challenge[]) => Promise<void>;
   readonly signal: AbortSignal;
@@ -22,7 +24,8 @@ export interface OrderOptions {
 
 /** Orders a certificate. Errors of the CA are returned; local errors, such as a port in use, are thrown. */
 export async function orderCertificate(options: OrderOptions): Promise<CertificateReply> {
-  const { config, accountKey, signal } = options;
+  const { config, accountKey, key, signal } = options;
+  const { eab_key_id: kid, eab_hmac_key: hmacKey } = config;
   signal.throwIfAborted();
   const request: OrderRequest = {
     directory: config.directory,
@@ -32,6 +35,8 @@ export async function orderCertificate(options: OrderOptions): Promise<Certifica
     domains: acmeDomainsOf(config),
     challenge: acmeChallengeOf(config),
     keyType: config.key_type,
+    key,
+    binding: kid === null || hmacKey === null ? null : { kid, hmacKey },
   };
   const thread = new TaskWorker<null, unknown>({
     program,

@@ -14,6 +14,10 @@ export interface OrderRequest {
   readonly domains: readonly string[];
   readonly challenge: AcmeChallengeType;
   readonly keyType: AcmeConfig["key_type"];
+  /** The private key to certify, as PEM. Null: a new key. */
+  readonly key: string | null;
+  /** The external account binding (RFC 8555 section 7.3.4). */
+  readonly binding: { readonly kid: string; readonly hmacKey: string } | null;
 }
 
 /** The result of a step of an order. */
@@ -24,5 +28,5 @@ export type OrderReply<Value> =
 /** The first reply. Names that the CA has validated recently have no challenge. */
 export type ChallengesReply = OrderReply<readonly Challenge[]>;
 
-/** The second reply: the new private key and its chain, as PEM. */
+/** The second reply: the private key and its chain, as PEM. */
 export type CertificateReply = OrderReply<string>;

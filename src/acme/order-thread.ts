@@ -13,6 +13,7 @@ const requestMilliseconds = 30_000;
 const responseBytesMax = 1024 * 1024;
 /** Polls for about five minutes, with a backoff. */
 const polling = { backoffMin: 500, backoffMax: 10_000, backoffAttempts: 35 };
+const needsBinding = /external.?account/i;
 
 assert(parentPort !== null, "the order thread is a worker");
 const port = parentPort;
@@ -42,14 +43,23 @@ acme.axios.defaults.adapter = async (config) => {
 function describe(error: unknown): string {
   if (error instanceof AggregateError) return describe(error.errors[0]);
   const text = error instanceof Error ? error.message : String(error);
+  if (request.binding === null && needsBinding.test(text)) return `${text}; set acme.eab_key_id and acme.eab_hmac_key`;
   return /self.signed|unable to (?:get|verify)/.test(text) ? `${text}; set acme.ca_file for a private CA` : text;
 }
 
 async function runOrder(): Promise<string> {
-  const { directory, accountKey, email, domains } = request;
-  const client = new acme.Client({ directoryUrl: directory, accountKey, ...polling });
+  const { directory, accountKey, email, domains, binding } = request;
+  const bound = binding === null ? {} : { externalAccountBinding: binding };
+  const client = new acme.Client({ directoryUrl: directory, accountKey, ...bound, ...polling });
+  const contact = email === null ? [] : [`mailto:${email}`];
   // For an existing account this is an update, which a CA may refuse if it has no `contact`.
-  await client.createAccount({ termsOfServiceAgreed: true, contact: email === null ? [] : [`mailto:${email}`] });
+  await client.createAccount({ termsOfServiceAgreed: true, contact }).catch(async (error: unknown) => {
+    if (retryAfter !== null || (binding === null && !needsBinding.test(describe(error)))) throw error;
+    // Some CAs accept a binding only once, and an operator may remove it then. An existing account needs no binding.
+    await client.createAccount({ onlyReturnExisting: true, contact }).catch(() => {
+      throw error;
+    });
+  });
   const order = await client.createOrder({ identifiers: domains.map((value) => ({ type: "dns", value })) });
   const authorizations = (await client.getAuthorizations(order)).filter(({ status }) => status !== "valid");
   const pending = await Promise.all(authorizations.map((authorization) => prepare(client, authorization)));
@@ -64,7 +74,7 @@ async function runOrder(): Promise<string> {
     }),
   );
   await client.waitForValidStatus(order);
-  const key = newKey(request.keyType);
+  const key = request.key ?? newKey(request.keyType);
   // A common name has at most 64 characters. Some devices still compare only that name.
   const commonName = domains.find((domain) => domain.length <= 64);
   const names = { ...(commonName === undefined ? {} : { commonName }), altNames: [...domains] };

@@ -64,4 +64,24 @@ export const acmeKeys = {
     default: "ecdsa",
     description: "Key of the certificate: ECDSA with P-256, or RSA with 2048 bits for devices without ECDSA.",
   },
+  reuse_key: {
+    type: "boolean",
+    default: false,
+    description: "Keep the private key when the certificate is renewed or its names change, for devices that pin it.",
+  },
+  eab_key_id: {
+    type: ["string", "null"],
+    pattern: "^\\S+$",
+    expects: "a key identifier",
+    default: null,
+    description: "For a CA that requires external account binding: the key identifier that the CA has given you.",
+  },
+  eab_hmac_key: {
+    type: ["string", "null"],
+    pattern: "^[A-Za-z0-9_+/-]+=*$",
+    expects: "a key in base64url",
+    default: null,
+    secret: true,
+    description: "The HMAC key of eab_key_id, in base64url.",
+  },
 } as const;

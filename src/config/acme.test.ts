@@ -13,6 +13,7 @@ const refused: readonly (readonly [acme: string, listeners: string, problem: Reg
   ['domains: ["a.test b.test"]', `mqtts: ${mqtts}`, /expected a DNS name/],
   ["domains: [192.0.2.1]", `mqtts: ${mqtts}`, /expected a DNS name/],
   ['domains: ["*.a.test"]', `mqtts: ${mqtts}`, /is a wildcard/],
+  ["domains: [a.test], eab_key_id: k", `mqtts: ${mqtts}`, /eab_hmac_key: missing/],
   ["domains: [a.test], challenge: dns-01", `mqtts: ${mqtts}`, /dns_command: expected a program/],
   ["domains: [a.test], challenge: http-01, dns_command: [x]", `mqtts: ${mqtts}`, /expected an empty list/],
   ["domains: [a.test]", 'ws: { addr: "127.0.0.1:80" }', /which the listener ws uses/],

@@ -72,6 +72,11 @@ export function acmeProblems({ acme, listeners }: Config): Problem[] {
     }
   }
   if (!URL.canParse(acme.directory)) refuse("directory", "expected an https URL");
+  if ((acme.eab_key_id === null) !== (acme.eab_hmac_key === null))
+    refuse(
+      acme.eab_key_id === null ? "eab_key_id" : "eab_hmac_key",
+      "missing; external account binding needs both keys",
+    );
   if (challenge === "dns-01") {
     if ((acme.dns_command[0] ?? "") === "") refuse("dns_command", "expected a program, because challenge is dns-01");
     if (acme.addr !== null) refuse("addr", "expected null: dns-01 needs no address");

@@ -12,6 +12,8 @@ const programs = { ca: "/usr/bin/pebble", dns: "/usr/bin/pebble-challtestsrv" };
 export interface PebbleOptions {
   /** Lifetime of the certificates. Default: 90 days. */
   readonly lifetimeSeconds?: number;
+  /** HMAC keys by identifier. If given, the CA requires external account binding. */
+  readonly bindings?: Readonly<Record<string, string>>;
 }
 
 type Ports = Readonly<Record<"acme" | "management" | "http" | "tls" | "dns" | "dnsManagement", number>>;
@@ -26,7 +28,7 @@ export class Pebble implements AsyncDisposable {
   readonly #authority = new TestAuthority("Pebble HTTPS");
   readonly #servers: readonly ServerProcess[];
 
-  private constructor(ports: Ports, { lifetimeSeconds = 90 * 86_400 }: PebbleOptions) {
+  private constructor(ports: Ports, { lifetimeSeconds = 90 * 86_400, bindings }: PebbleOptions) {
     const { certFile, keyFile } = this.#authority.server();
     const file = join(this.#authority.folder, "pebble.json");
     const pebble = {
@@ -37,6 +39,8 @@ export class Pebble implements AsyncDisposable {
       httpPort: ports.http,
       tlsPort: ports.tls,
       certificateValidityPeriod: lifetimeSeconds,
+      externalAccountBindingRequired: bindings !== undefined,
+      externalAccountMACKeys: bindings,
     };
     writeFileSync(file, JSON.stringify({ pebble }));
     const dns = `127.0.0.1:${ports.dns}`;

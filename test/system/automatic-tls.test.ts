@@ -1,6 +1,6 @@
 // Automatic TLS against pebble, a real ACME CA on loopback.
 import assert from "node:assert/strict";
-import { generateKeyPairSync } from "node:crypto";
+import { generateKeyPairSync, X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:https";
@@ -333,6 +333,51 @@ scenario(
     await using late = await MqttJs.connected({ host, port: target.port }, 5, options);
     await late.client.publishAsync("t", "still connected");
     assert.equal((await early.next()).text, "still connected");
+  },
+  patient,
+);
+
+scenario(
+  "a CA that requires external account binding issues only with the right key, and needs that key only once",
+  async () => {
+    const [right, wrong] = [Buffer.alloc(32, 0xfb).toString("base64url"), Buffer.alloc(32).toString("base64url")];
+    await using pebble = await Pebble.start({ bindings: { customer: right } });
+    const base = withAcme(pebble.settings(servername));
+    for (const [domain, key, outcome] of [
+      [servername, null, /order failed.*set acme\.eab_key_id/],
+      [servername, wrong, /order failed/],
+      [servername, right, /certificate obtained/],
+      ["other.example.test", wrong, /certificate obtained/],
+      [servername, null, /certificate obtained/],
+    ] as const) {
+      const acme = { ...pebble.settings(domain), eab_key_id: key && "customer", eab_hmac_key: key };
+      await using orderer = await startOrderer({ ...base, acme }, new MovableClock());
+      await eventually(() => assert.match(orderer.log.join("\n"), outcome));
+    }
+  },
+  patient,
+);
+
+scenario(
+  "reuse_key keeps the key across a renewal and a change of the names",
+  async () => {
+    const pebble = await sharedPebble();
+    const base = withAcme(pebble.settings(servername));
+    const keyAfterOrder = async (domain: string, aheadDays: number): Promise<string> => {
+      const clock = new MovableClock();
+      clock.aheadMilliseconds = aheadDays * dayMilliseconds;
+      const acme = { ...pebble.settings(domain), reuse_key: true };
+      await using orderer = await startOrderer({ ...base, acme }, clock);
+      await eventually(() => assert.match(orderer.log.join("\n"), /certificate obtained/));
+      await orderer.automatic.close();
+      return new X509Certificate(readFileSync(orderer.certificateFile)).publicKey.export({
+        type: "spki",
+        format: "pem",
+      });
+    };
+    const pinned = await keyAfterOrder(servername, 0);
+    assert.equal(await keyAfterOrder(servername, 61), pinned);
+    assert.equal(await keyAfterOrder("other.example.test", 0), pinned);
   },
   patient,
 );
