@@ -265,6 +265,14 @@ groups:
         annotations:
           summary: A certificate expires within 14 days or has expired.
           description: Renew the certificate. The metric `akasa_certificate_expiring` names its file.
+      - alert: AkasaCertificateRenewalFailed
+        expr: akasa_problems{problem="certificateRenewalFailed"} > 0
+        labels:
+          severity: warning
+          problem: certificateRenewalFailed
+        annotations:
+          summary: The server certificate from the local CA is due for renewal, but cannot be renewed.
+          description: If the CA's key is offline, run `akasa ca renew --ca-key FILE`. Otherwise the log has the reason.
       - alert: AkasaAcmeOrderFailed
         expr: akasa_problems{problem="acmeOrderFailed"} > 0
         labels:

@@ -1,5 +1,6 @@
 import type { AutomaticCertificate, AutomaticCertificateOptions } from "../acme/mod.ts";
 import { type Clock, type Logger, unpredictableRandom } from "../base/mod.ts";
+import type { LocalRenewal } from "../ca/mod.ts";
 import { acmeFilesOf, type Config, listenerOnAcmePort, tlsListeners } from "../config/mod.ts";
 import { type CertificateService, type CertificateStats, renewedConfig } from "../shard/mod.ts";
 import type { CertificateFiles, DatedFile } from "./certificate-files.ts";
@@ -17,6 +18,8 @@ export class BrokerCertificates implements CertificateService {
   readonly #services: { readonly clock: Clock; readonly logger: Logger };
   #config: Config;
   #automatic: AutomaticCertificate | null = null;
+  #renewal: Promise<LocalRenewal> | null = null;
+  #isRunning = false;
   #files: Promise<CertificateFiles> | null = null;
   /** The files at startup. The node reports later renewals, because it may reject a changed file. */
   #ofCluster: readonly DatedFile[] = [];
@@ -31,6 +34,8 @@ export class BrokerCertificates implements CertificateService {
   /** Call when the broker runs, and therefore owns its data directory. */
   async start(cluster: RenewingNode | null): Promise<void> {
     this.#node = cluster;
+    this.#isRunning = true;
+    this.#startRenewal();
     if (cluster !== null) this.#ofCluster = await (await this.#loadFiles()).ofCluster(this.#config);
     const { acme: config } = this.#config;
     const files = acmeFilesOf(this.#config);
@@ -52,16 +57,26 @@ export class BrokerCertificates implements CertificateService {
     const dated = [...ofCluster, ...(await this.#scanFiles())];
     const now = this.#services.clock.wallTime();
     const files = dated.map(({ expiresAt, ...file }) => ({ ...file, daysLeft: (expiresAt - now) / dayMilliseconds }));
-    return { acme: this.#automatic?.status ?? null, files };
+    const failure = (await this.#renewal)?.isFailing === true ? { isRenewalFailing: true } : {};
+    return { acme: this.#automatic?.status ?? null, files, ...failure };
   }
 
   apply(config: Config): void {
     this.#config = renewedConfig(this.#config, config);
     this.#scan = null;
+    this.#startRenewal();
   }
 
   async close(): Promise<void> {
+    this.#isRunning = false;
     await this.#automatic?.close();
+    await (await this.#renewal)?.close();
+  }
+
+  #startRenewal(): void {
+    if (!this.#isRunning || tlsListeners(this.#config.listeners, null).length === 0) return;
+    const options = { ...this.#services, config: () => this.#config };
+    this.#renewal ??= import("../ca/mod.ts").then((loaded) => new loaded.LocalRenewal(options));
   }
 
   #scanFiles(): Promise<readonly DatedFile[]> {

@@ -7,6 +7,8 @@ import type { DocumentCatalog, DocumentFile, LineFormat } from "../cluster/mod.t
 import {
   clientListeners,
   type Config,
+  deviceCaFolderOf,
+  deviceListsIn,
   type HookReference,
   isWebAssembly,
   type ModuleOption,
@@ -22,6 +24,7 @@ import {
   foreignConnectionProblem,
   foreignFlowProblem,
 } from "../flow/mod.ts";
+import { serialOfLine } from "../listener/mod.ts";
 
 const passwordLines: LineFormat = {
   nameOf: userOfLine,
@@ -38,6 +41,7 @@ const keyLines: LineFormat = {
 };
 /** A login has another name in each role, and the last admin must stay. */
 const loginLines: LineFormat = { ...passwordLines, isInterdependent: true };
+const certificateLines: LineFormat = { nameOf: serialOfLine, isAdditive: false };
 
 const flowPrefix = "flows/";
 const rulePrefix = "rules-dir/";
@@ -46,7 +50,7 @@ const modulePrefix = "rule-modules/";
 /** The configuration files of this node. */
 export class ConfigurationCatalog implements DocumentCatalog {
   readonly #directory: string | null;
-  readonly #config: Pick<Config, "rules_dir" | "api_offers">;
+  readonly #config: Pick<Config, "data_dir" | "rules_dir" | "api_offers">;
   readonly #accessFiles: readonly DocumentFile[];
   #ruleFiles: readonly DocumentFile[];
   #directoryRules: readonly DocumentFile[] = [];
@@ -65,7 +69,13 @@ export class ConfigurationCatalog implements DocumentCatalog {
   }
 
   list(): readonly DocumentFile[] {
-    const all = [...this.#accessFiles, ...this.#ruleFiles, ...this.#rulesOfDirectory(), ...this.#flowFiles()];
+    const all = [
+      ...this.#accessFiles,
+      ...this.#ruleFiles,
+      ...this.#rulesOfDirectory(),
+      ...this.#flowFiles(),
+      ...this.#deviceLists(),
+    ];
     // A file that is referenced several times is one document.
     return Array.from(Map.groupBy(all, ({ path }) => path).values(), ([first]) => first as DocumentFile);
   }
@@ -91,6 +101,13 @@ export class ConfigurationCatalog implements DocumentCatalog {
     const refusalOf = (content: Buffer, current: Buffer | null): string | null =>
       foreignConnectionProblem(content, current, policy);
     return { id, path, isPrivate: true, isRemovable: true, refusalOf };
+  }
+
+  /** The device CA can be added while the node runs. */
+  #deviceLists(): DocumentFile[] {
+    const folder = deviceCaFolderOf(this.#config.data_dir);
+    const lists = existsSync(folder) ? Object.entries(deviceListsIn(folder)) : [];
+    return lists.map(([name, path]) => ({ id: `device-certificates/${name}`, path, lines: certificateLines }));
   }
 
   #rulesOfDirectory(): readonly DocumentFile[] {

@@ -64,6 +64,7 @@ const groups: Readonly<Record<string, readonly Loader[]>> = {
     ["remove-password", async () => (await import("./commands/remove-password.ts")).addRemovePassword],
     ["insert-scram-user", async () => (await import("./commands/insert-scram-user.ts")).addInsertScramUser],
     ["api-key", async () => (await import("./commands/api-key.ts")).addApiKey],
+    ["ca", async () => (await import("./commands/ca.ts")).addCa],
     ["logins", async () => (await import("./commands/logins.ts")).addLogins],
     ["access", async () => (await import("./commands/access.ts")).addAccess],
     ["explain", async () => (await import("./commands/explain.ts")).addExplain],

@@ -8,7 +8,9 @@ export function safeText(text: string): string {
 
 /** Formats rows with aligned columns. The last column is not padded. */
 export function tableLines(rows: readonly (readonly string[])[]): string[] {
-  const widths = (rows[0] ?? []).map((_, column) => Math.max(...rows.map((row) => widthOf(row[column] ?? ""))));
+  const widths = (rows[0] ?? []).map((_, column) =>
+    rows.reduce((max, row) => Math.max(max, widthOf(row[column] ?? "")), 0),
+  );
   return rows.map((row) =>
     row
       .map((cell, column) => cell + " ".repeat(Math.max(0, (widths[column] ?? 0) - widthOf(cell))))

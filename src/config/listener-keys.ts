@@ -206,6 +206,7 @@ export const certificateKeys = {
     default: [],
     description: [
       "Additional certificates. Clients that ask for a host name (SNI) get the first one that is valid for it.",
+      "Of an RSA and an ECDSA certificate for the same names, a client gets the type that it supports.",
     ],
   },
   verify_peer: { type: "boolean", default: false, description: "Ask clients for a certificate, and verify it." },
@@ -220,6 +221,14 @@ export const certificateKeys = {
     description: [
       "PEM file with the revocation lists of all CAs in ca_file that are in use. Clients with revoked",
       "certificates are refused. Needs verify_peer.",
+    ],
+  },
+  revoked_file: {
+    type: ["string", "null"],
+    default: null,
+    description: [
+      "File with the serial numbers of revoked client certificates of any CA, one per line in hexadecimal, as",
+      "`akasa ca revoke` writes it. Needs verify_peer.",
     ],
   },
   tls_version_min: {

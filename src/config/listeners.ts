@@ -71,6 +71,7 @@ export interface TlsConfig {
     readonly certificates: readonly { readonly certFile: string; readonly keyFile: string }[];
     readonly caFile: string | null;
     readonly crlFile: string | null;
+    readonly revokedFile: string | null;
     readonly crlCheck: TlsListenerConfig["crl_check"];
     /** By tenant, the file with the CAs that sign its client certificates. */
     readonly tenantIssuers?: Readonly<Record<string, string>>;
@@ -113,6 +114,7 @@ export function tlsConfigOf(
       certificates,
       caFile: settings.ca_file,
       crlFile: settings.crl_file,
+      revokedFile: settings.revoked_file,
       crlCheck: mqtt?.crl_check ?? "chain",
       ...(mqtt?.tenant_issuers ? { tenantIssuers: mqtt.tenant_issuers } : {}),
       pskFile,

@@ -8,6 +8,7 @@ import { durabilityProblems } from "./durability.ts";
 import { httpProxyProblems } from "./http-problems.ts";
 import { clusterProblems } from "./cluster-problems.ts";
 import type { CertificateConfig, Config, RulesConfig, TlsListenerConfig } from "./config.ts";
+import { deviceCaProblems } from "./device-ca.ts";
 import { authenticatorProblems, namedAuthenticators } from "./authenticators.ts";
 import { type ClientListener, clientListeners } from "./listeners.ts";
 import { dotted, type Problem } from "./problem.ts";
@@ -23,6 +24,7 @@ export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Pr
     ...listenerProblems(config, use),
     ...missingCertificates(config),
     ...acmeProblems(config),
+    ...deviceCaProblems(config),
     ...accessProblems(config.acl, []),
     ...authenticationProblems(config, given, use),
     ...rangeProblems(config),
@@ -161,7 +163,8 @@ function certificateProblems(settings: CertificateConfig, path: readonly string[
     return problems;
   }
   if (settings.fail_if_no_peer_cert) refuse("fail_if_no_peer_cert", "expected false, because verify_peer is false");
-  if (settings.crl_file !== null) refuse("crl_file", "expected null, because verify_peer is false");
+  for (const key of ["crl_file", "revoked_file"] as const)
+    if (settings[key] !== null) refuse(key, "expected null, because verify_peer is false");
   return problems;
 }
 

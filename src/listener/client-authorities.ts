@@ -11,21 +11,29 @@ type Path = readonly X509Certificate[];
 const pathLengthMax = 10;
 const learnedPathsMax = 1000;
 
+interface Checks {
+  /** The CRLs also apply to intermediate CAs, and OpenSSL has them in the handshake. */
+  readonly checksChain: boolean;
+  /** The serial numbers in `revoked_file`. */
+  readonly revoked?: ReadonlySet<string> | null;
+}
+
 /** The CAs of `ca_file` with the CRLs of `crl_file`. Times are in milliseconds since 1970. */
 export class ClientAuthorities {
   readonly #trusted: Path;
   readonly #lists: RevocationLists | null;
   readonly #checksChain: boolean;
+  readonly #revoked: ReadonlySet<string>;
   /** The paths of earlier handshakes, by the name of their first CA. A resumed TLS session has no chain. */
   readonly #paths = new Map<string, readonly Path[]>();
   #pathCount = 0;
   readonly #trustedPaths = new WeakMap<Path, boolean>();
 
-  /** @param options `checksChain`: the CRLs also apply to intermediate CAs, and OpenSSL has them in the handshake */
-  constructor(trusted: Path, lists: RevocationLists | null, options: { readonly checksChain: boolean }) {
+  constructor(trusted: Path, lists: RevocationLists | null, { checksChain, revoked }: Checks) {
     this.#trusted = trusted;
     this.#lists = lists;
-    this.#checksChain = options.checksChain;
+    this.#checksChain = checksChain;
+    this.#revoked = revoked ?? new Set();
   }
 
   /**
@@ -39,6 +47,7 @@ export class ClientAuthorities {
 
   /** Returns why a certificate that has passed the handshake is refused, or null. */
   refusalOf(leaf: X509Certificate, sent: () => Path, now: number): string | null {
+    if (this.#revoked.has(serialOf(leaf))) return "CERT_REVOKED";
     if (this.#lists === null) return null;
     const listed = this.describe(leaf, sent);
     if (this.#revocationOf(listed, now) !== null) return "CERT_REVOKED";
@@ -47,6 +56,7 @@ export class ClientAuthorities {
 
   /** Returns why an accepted certificate is now revoked, or null. A missing or expired CRL revokes nothing. */
   problemOf(listed: ListedCertificate, now: number): string | null {
+    if (this.#revoked.has(listed.serial)) return "the certificate is revoked";
     const isTrusted = this.#trustedPaths.get(listed.authorities) ?? this.#isTrusted(listed.authorities);
     this.#trustedPaths.set(listed.authorities, isTrusted);
     return isTrusted ? this.#revocationOf(listed, now) : "the certificate's CA is no longer trusted";

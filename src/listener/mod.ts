@@ -17,6 +17,7 @@ export {
   openChannelListener,
   openClientListener,
 } from "./open-listener.ts";
+export { parseRevokedText, readRevokedText, serialOfLine } from "./revoked-file.ts";
 export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";

@@ -3,6 +3,7 @@ import { readPemFile, type Steps, AkasaError } from "../base/mod.ts";
 import { ClientAuthorities } from "./client-authorities.ts";
 import { type PreSharedKeys, parsePskText, readPskText } from "./psk-file.ts";
 import { type ListedAuthority, RevocationLists } from "./revocation-lists.ts";
+import { parseRevokedText, readRevokedText } from "./revoked-file.ts";
 
 /** The files of a TLS listener. */
 export interface TlsFiles {
@@ -12,6 +13,8 @@ export interface TlsFiles {
   readonly caFile: string | null;
   /** The CRLs of those CAs. */
   readonly crlFile: string | null;
+  /** The serial numbers of further revoked certificates. */
+  readonly revokedFile?: string | null;
   /** Which certificates of a client the CRLs apply to. Default: `chain`. */
   readonly crlCheck?: "chain" | "leaf";
   /** By tenant, the file with the CAs that sign its client certificates. */
@@ -60,7 +63,7 @@ export interface LoadedTlsFiles {
  * @throws AkasaError `file_missing`, `file_unreadable`, `file_malformed`
  */
 export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
-  const { certificates, caFile, crlFile, crlCheck = "chain", pskFile = null } = files;
+  const { certificates, caFile, crlFile, crlCheck = "chain", pskFile = null, revokedFile = null } = files;
   const digest = createHash("sha256");
   const texts = new Map<string, string>();
   const read = (file: string, readText = readPemFile): string => {
@@ -91,6 +94,8 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
   const isLeafOnly = crlFile !== null && crlCheck === "leaf";
   const lists = crlFile === null ? null : yield* RevocationLists.read(crlFile, revocations, trusted);
   const listed = lists?.authorities ?? [];
+  const revoked =
+    revokedFile === null ? null : yield* parseRevokedText(read(revokedFile, readRevokedText), revokedFile);
   const tenantIssuers: [string, X509Certificate][] = [];
   for (const [tenant, file] of Object.entries(files.tenantIssuers ?? {})) {
     yield;
@@ -103,7 +108,7 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
     authorities,
     revocations: isLeafOnly ? [] : (lists?.complete ?? []),
     needsSentChain: isLeafOnly && lists?.needsSentChain === true,
-    clientAuthorities: new ClientAuthorities(trusted, lists, { checksChain: !isLeafOnly }),
+    clientAuthorities: new ClientAuthorities(trusted, lists, { checksChain: !isLeafOnly, revoked }),
     // A CA that signs only other CAs needs no CRL then.
     listedAuthorities: isLeafOnly ? listed.filter(({ listedUntil }) => listedUntil !== null) : listed,
     preSharedKeys,
@@ -114,9 +119,10 @@ export function* loadTlsFiles(files: TlsFiles): Steps<LoadedTlsFiles> {
 }
 
 /** All files, each once. */
-export function pathsOf({ certificates, caFile, crlFile, pskFile = null, tenantIssuers = {} }: TlsFiles): string[] {
+export function pathsOf(files: TlsFiles): string[] {
+  const { certificates, caFile, crlFile, revokedFile = null, pskFile = null, tenantIssuers = {} } = files;
   const all = [...certificates.flatMap(({ certFile, keyFile }) => [certFile, keyFile]), caFile, crlFile, pskFile];
-  return [...new Set([...all, ...Object.values(tenantIssuers)].filter((path) => path !== null))];
+  return [...new Set([...all, revokedFile, ...Object.values(tenantIssuers)].filter((path) => path !== null))];
 }
 
 function loadCertificate(certFile: string, pem: string, keyFile: string, key: string): LoadedCertificate {

@@ -34,6 +34,8 @@ export interface AcmeStats {
 export interface CertificateStats {
   /** Null without the section `acme`. */
   readonly acme: AcmeStats | null;
+  /** True if a server certificate from the local CA is due for renewal, and cannot be renewed. */
+  readonly isRenewalFailing?: boolean;
   /** CAs and client certificates. `name` is a listener, a connection, an authenticator, `cluster` or `acme`. */
   readonly files: readonly {
     readonly use: CertificateUse;

@@ -70,7 +70,7 @@ scenario(
     const scrape = await sendHttpRequest({ url: new URL("/metrics", link), method: "GET", connection });
     assert.equal(scrape.status, 401);
 
-    // New devices need the CA, whose key does not exist any more.
+    // New devices need the CA.
     using fresh = new UserFolder();
     await folder.akasa("backup", "--complete", join(fresh.path, "akasa.backup"));
     await fresh.akasa("restore", "akasa.backup", "new");

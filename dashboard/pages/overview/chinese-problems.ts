@@ -48,6 +48,10 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
     "证书将在 14 天内过期或已过期。",
     "请续期证书。指标 `akasa_certificate_expiring` 会给出文件名。",
   ],
+  certificateRenewalFailed: [
+    "本地 CA 签发的服务器证书需要续期，但无法续期。",
+    "若 CA 私钥离线保存，请运行 `akasa ca renew --ca-key FILE`。否则原因见日志。",
+  ],
   acmeOrderFailed: [
     "上一次证书申请失败。",
     "原因见日志。请检查 DNS 记录以及 CA 能否访问 `acme.addr`。1024 以下的端口需要 CAP_NET_BIND_SERVICE。",

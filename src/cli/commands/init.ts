@@ -14,10 +14,11 @@ Examples:
   akasa init                                            ask three questions
   akasa init --domain mqtt.example.com --user pump-7    a certificate from Let's Encrypt, which has to reach port 80
   akasa init --host broker.lan --host 192.168.1.5       a local certificate; clients get the file akasa-ca.crt
+  akasa init --host broker.lan --mutual-tls             devices log in with certificates from akasa ca issue
   akasa init --cert-file chain.pem --key-file key.pem   an existing certificate
 
-The command never overwrites a file, and keeps the users, rules and flows in the data directory. The passwords that it
-generates are printed once.
+The command never overwrites a configuration, and keeps the CAs, users, rules and flows in the data directory. The
+passwords that it generates are printed once.
 `;
 
 /** `akasa init` */
@@ -41,7 +42,11 @@ function summary({ configFile, dataDirectory, host, caFile, admin, user }: Initi
   const account = ({ name, password }: NewAccount): string =>
     `${safeText(name)}, ${password === null ? "with its existing password" : `password ${password}`}`;
   const trust = caFile === null ? ["--tls-use-os-certs"] : ["--cafile", caFile];
-  const login = ["-u", user?.name ?? "NAME", "-P", user?.password ?? "PASSWORD"];
+  const isMutual = options.mutualTls === true;
+  const addDevice = isMutual ? "ca issue NAME" : "users add NAME --generate";
+  const login = isMutual
+    ? ["--cert", "devices/NAME.crt", "--key", "devices/NAME.key"]
+    : ["-u", user?.name ?? "NAME", "-P", user?.password ?? "PASSWORD"];
   const publish = [
     "mosquitto_pub",
     "-h",
@@ -71,7 +76,7 @@ function summary({ configFile, dataDirectory, host, caFile, admin, user }: Initi
       : ["The CA has to reach port 80 of the domain, now and for each renewal.", ""]),
     isInUse ? `Stop the broker that uses ${dataDirectory}, and start it again:` : "Start the broker:",
     options.service === true ? "  sudo systemctl restart akasa" : `  akasa start --config ${shellWord(configFile)}`,
-    ...(user === null ? ["Add a device:", `  ${sudo}akasa users add NAME --generate${selection}`] : []),
+    ...(user === null || isMutual ? ["Add a device:", `  ${sudo}akasa ${addDevice}${selection}`] : []),
     "Publish from a device:",
     `  ${safeText(publish.map(shellWord).join(" "))}`,
   ].join("\n");

@@ -1,7 +1,10 @@
+import type { CertificatePaths } from "../../ca/mod.ts";
+import { mutualTlsKeysOf } from "../../config/mod.ts";
+
 /** Where the certificate of the TLS listeners comes from. */
 export type TlsSource =
   | { readonly kind: "acme"; readonly settings: Readonly<Record<string, string | readonly string[] | undefined>> }
-  | { readonly kind: "files"; readonly certFile: string; readonly keyFile: string };
+  | (CertificatePaths & { readonly kind: "files"; readonly rsa?: CertificatePaths });
 
 /** The variable parts of the configuration that `akasa init` writes. */
 export interface InitPlan {
@@ -9,16 +12,27 @@ export interface InitPlan {
   readonly bind: string;
   readonly ports: Readonly<Record<"mqtt" | "mqtts" | "wss" | "http", number>>;
   readonly tls: TlsSource;
+  readonly mutualTls: boolean;
   readonly dataDirectory: string;
 }
 
 /** Returns the configuration file. Every value is quoted, so that no answer can add a key. */
-export function configText({ bind, ports, tls, dataDirectory }: InitPlan): string {
+export function configText({ bind, ports, tls, mutualTls, dataDirectory }: InitPlan): string {
   const pair = tls.kind === "files" ? { cert_file: tls.certFile, key_file: tls.keyFile } : {};
+  const rsa =
+    tls.kind === "files" && tls.rsa !== undefined
+      ? [
+          "    # For clients without ECDSA.",
+          "    certificates:",
+          `      - cert_file: ${JSON.stringify(tls.rsa.certFile)}`,
+          ...entries({ key_file: tls.rsa.keyFile }, 8),
+        ]
+      : [];
   const listener = (name: "mqtts" | "wss", about: string): string[] => [
     `  # ${about}`,
     `  ${name}:`,
     ...entries({ addr: `${bind}:${ports[name]}`, ...pair }, 4),
+    ...rsa,
   ];
   const lines = [
     "# Written by akasa init. akasa default-config prints every key with its description.",
@@ -28,6 +42,9 @@ export function configText({ bind, ports, tls, dataDirectory }: InitPlan): strin
     "  mqtt:",
     ...entries({ addr: `127.0.0.1:${ports.mqtt}` }, 4),
     ...listener("mqtts", "MQTT over TLS."),
+    ...(mutualTls
+      ? ["    # Devices log in with a certificate from akasa ca issue.", ...entries(mutualTlsKeysOf(dataDirectory), 4)]
+      : []),
     ...listener("wss", "MQTT over WebSocket and TLS, for browsers."),
     "  # The dashboard, the HTTP API and /metrics. For a scraper: akasa api-key create prometheus --role viewer",
     "  http:",

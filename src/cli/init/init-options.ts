@@ -6,6 +6,7 @@ import { createInterface } from "node:readline";
 import { domainToASCII } from "node:url";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { userNameProblem } from "../../auth/mod.ts";
+import { type KeyType, keyTypes } from "../../ca/mod.ts";
 import { ExitCode } from "../exit-code.ts";
 import { CommandError } from "../report-error.ts";
 
@@ -22,6 +23,8 @@ export interface InitOptions {
   readonly certFile?: string;
   readonly keyFile?: string;
   readonly host?: readonly string[];
+  readonly mutualTls?: boolean;
+  readonly caKeyType?: KeyType;
   readonly admin?: string;
   readonly user?: string;
   readonly bind: string;
@@ -49,6 +52,8 @@ export function addInitOptions(command: Command): Command {
     .option("--cert-file <file>", "use this certificate chain")
     .option("--key-file <file>", "the private key of --cert-file")
     .option("--host <name>", "a name or IP address under which clients reach the broker; can be repeated", hostList)
+    .option("--mutual-tls", "require a certificate from akasa ca issue for MQTT over TLS")
+    .addOption(new Option("--ca-key-type <type>", "the key of a new local CA (default: rsa)").choices(keyTypes))
     .option("--admin <name>", "the dashboard login to create (default: admin)", loginName)
     .option("--user <name>", "an MQTT user to create for the first device", userName)
     .option("--bind <address>", "the IP address of the TLS listeners and the dashboard", ipAddress, "::")
@@ -73,6 +78,8 @@ export function checkInitOptions(options: InitOptions): void {
     );
   if ((certFile === undefined) !== (keyFile === undefined))
     throw new CommandError(ExitCode.usage, "--cert-file and --key-file need each other");
+  if (options.caKeyType !== undefined && (domain ?? certFile) !== undefined && options.mutualTls !== true)
+    throw new CommandError(ExitCode.usage, "--ca-key-type needs a local certificate or --mutual-tls");
   const ports = [options.mqttPort, options.mqttsPort, options.wssPort, options.dashboardPort].filter(
     (one) => one !== 0,
   );
@@ -127,7 +134,8 @@ function isHostName(text: string): boolean {
   return text.length <= 253 && text.split(".").every((label) => /^(?!-)[\w-]{1,63}$/.test(label));
 }
 
-function hostList(text: string, previous: readonly string[] = []): readonly string[] {
+/** Parses one more host name or IP address. */
+export function hostList(text: string, previous: readonly string[] = []): readonly string[] {
   // domainToASCII ignores everything from a slash or a similar delimiter on.
   const name = isIP(text) === 0 && !/[\s/\\?#]/.test(text) ? domainToASCII(text.replace(/\.$/, "")) : text;
   if ((isIP(name) !== 0 && !name.includes("%")) || isHostName(name)) return [...previous, name];

@@ -1,13 +1,14 @@
 // Creates the configuration file, the certificate and the first accounts of `akasa init`.
 
 import { X509Certificate } from "node:crypto";
-import { existsSync, linkSync, lstatSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, linkSync, lstatSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { dirname, join, resolve } from "node:path";
 import { prepareDataFolder } from "../../archive/mod.ts";
 import { generateUsers } from "../../auth/mod.ts";
-import { AkasaError, assert, readPemFile, silentLogger, systemClock, systemReason } from "../../base/mod.ts";
+import { AkasaError, assert, readPemFile, silentLogger, systemReason } from "../../base/mod.ts";
 import { problemsInFiles } from "../../broker/mod.ts";
+import { serverFiles } from "../../ca/mod.ts";
 import {
   type Config,
   createManagedFiles,
@@ -21,13 +22,14 @@ import {
   withPathsRelativeTo,
 } from "../../config/mod.ts";
 import { listAccounts } from "../../http/mod.ts";
+import { asOwnerOf } from "../as-owner.ts";
 import { asConfigError } from "../config-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { orNoFolder } from "../or-no-folder.ts";
 import { CommandError } from "../report-error.ts";
 import { configText, type TlsSource } from "./config-text.ts";
 import { type InitOptions, localHosts } from "./init-options.ts";
-import { createLocalCertificate } from "./local-certificate.ts";
+import { planCertificates } from "./local-certificate.ts";
 
 /** An account and its generated password, which is null if the account existed and was left unchanged. */
 export interface NewAccount {
@@ -67,40 +69,29 @@ export function freeConfigFile({ service, output }: InitOptions): string {
  * @throws CommandError, AkasaError
  */
 export async function initialize(options: InitOptions, configFile: string): Promise<Initialized> {
-  const { service, dataDir, bind, domain, certFile } = options;
+  const { service, dataDir, bind, domain, certFile, mutualTls = false } = options;
   const dataDirectory =
     service === true
       ? installed.dataDirectory
       : resolve(dataDir ?? process.env["AKASA_DATA_DIR"] ?? inWorkingDirectory.dataDirectory);
   const hosts = localHosts(options);
-  const local = (domain ?? certFile) === undefined ? await createLocalCertificate(hosts, systemClock) : null;
-  const tlsFolder = freePath(join(dataDirectory, managedFolder, "tls"));
-  const generated = { certFile: join(tlsFolder, "server.crt"), keyFile: join(tlsFolder, "server.key") };
+  const local = await planCertificates(options, dataDirectory, freePath(join(dataDirectory, managedFolder, "tls")));
+  const generated = { ...serverFiles(local.folder, "ecdsa"), rsa: serverFiles(local.folder, "rsa") };
   const ports = { mqtt: options.mqttPort, mqtts: options.mqttsPort, wss: options.wssPort, http: options.dashboardPort };
   const tls = givenTls(options) ?? { kind: "files", ...generated };
-  const text = configText({ bind: bind.includes(":") ? `[${bind}]` : bind, ports, tls, dataDirectory });
+  const text = configText({ bind: bind.includes(":") ? `[${bind}]` : bind, ports, tls, mutualTls, dataDirectory });
   const config = parsed(text);
   using undo = new DisposableStack();
   if (service === true && isPackagedFile(configFile)) moveAside(configFile, undo);
   createFile(configFile, patchYaml(text, withPathsRelativeTo(configFile, readYaml(text).values)), 0o644, undo);
-  const caFile = local === null ? null : freePath(join(dirname(configFile), "akasa-ca"), ".crt");
-  if (local !== null && caFile !== null) createFile(caFile, local.ca, 0o644, undo);
+  const caFile = local.ca === null ? null : freePath(join(dirname(configFile), "akasa-ca"), ".crt");
+  if (local.ca !== null && caFile !== null) createFile(caFile, local.ca, 0o644, undo);
   const fillDataDirectory = async (): Promise<ReturnType<typeof createAccounts>> => {
     using undoCertificate = new DisposableStack();
     // Refuses what the start would refuse, such as a directory with other files.
     await prepareDataFolder(dataDirectory);
     createManagedFiles(config);
-    if (local !== null) {
-      mkdirSync(tlsFolder, { mode: 0o700 });
-      undoCertificate.defer(() => rmSync(tlsFolder, { recursive: true, force: true }));
-      for (const [path, pem] of [
-        [generated.certFile, local.certificate],
-        [generated.keyFile, local.key],
-        // For a complete backup. A lost CA cannot be created again, and new devices need it.
-        [join(tlsFolder, "ca.crt"), local.ca],
-      ] as const)
-        createFile(path, pem, 0o600, undoCertificate);
-    }
+    await local.save(undoCertificate);
     const problems = await problemsInFiles(config, silentLogger);
     if (problems.length > 0) throw new CommandError(ExitCode.config, problems.map(({ message }) => message).join("\n"));
     const created = createAccounts(config, options);
@@ -169,24 +160,6 @@ function createAccounts(
     admin: { name: admin, password: add(logins, `${admin}:admin`) },
     user: user === undefined ? null : { name: user, password: add(passwords, user) },
   };
-}
-
-/**
- * If root initializes another user's data directory, acts as that user. The broker can then read the new files, and a
- * link in the directory cannot redirect a write of root.
- */
-async function asOwnerOf<Result>(directory: string, run: () => Promise<Result>): Promise<Result> {
-  const owner = statSync(directory, { throwIfNoEntry: false });
-  if (process.geteuid?.() !== 0 || owner === undefined || owner.uid === 0) return run();
-  const group = process.getegid?.() ?? 0;
-  process.setegid?.(owner.gid);
-  process.seteuid?.(owner.uid);
-  try {
-    return await run();
-  } finally {
-    process.seteuid?.(0);
-    process.setegid?.(group);
-  }
 }
 
 /** Keeps the package's unchanged configuration under a name that dpkg removes when the package is purged. */

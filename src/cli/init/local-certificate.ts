@@ -1,67 +1,56 @@
-import { KeyObject, type webcrypto } from "node:crypto";
-import { isIP } from "node:net";
-import * as x509 from "@peculiar/x509";
-import { type Clock, randomToken } from "../../base/mod.ts";
+// The CAs and certificates of `akasa init`.
 
-/** A server certificate with its key, and the CA that clients have to trust. All are PEM. */
-export interface LocalCertificate {
-  readonly ca: string;
-  readonly certificate: string;
-  readonly key: string;
+import { existsSync, rmSync } from "node:fs";
+import { systemClock } from "../../base/mod.ts";
+import { authorityFiles, currentServerFolder, loadSigning, readAuthority } from "../../ca/mod.ts";
+import { deviceCaFolderOf } from "../../config/mod.ts";
+import { type InitOptions, localHosts } from "./init-options.ts";
+
+/** What {@link planCertificates} has prepared in memory. */
+export interface CertificatePlan {
+  /** The folder of the server certificates. */
+  readonly folder: string;
+  /** The CA that clients have to trust, as PEM; null unless the certificate is local. */
+  readonly ca: string | null;
+  /** Writes the files, and registers the removal of new folders. */
+  save(undo: DisposableStack): Promise<void>;
 }
 
-const dayMilliseconds = 86_400_000;
-/** Nothing renews the certificate, and a new one means a new CA on every device. */
-const lifetimeDays = 3650;
-const algorithm = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as const;
-
 /**
- * Creates a CA and a certificate for these host names and IP addresses. The CA's key is discarded, so trusting the CA
- * trusts nothing but this certificate. Many clients reject a certificate that is its own CA.
+ * Keeps the CAs that the data directory has, because devices trust them.
+ * @param freeFolder the folder for a new server CA
+ * @throws AkasaError the errors of files
  */
-export async function createLocalCertificate(hosts: readonly string[], clock: Clock): Promise<LocalCertificate> {
-  const newKeys = (): Promise<webcrypto.CryptoKeyPair> =>
-    crypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
-  const [caKeys, keys] = await Promise.all([newKeys(), newKeys()]);
-  const now = clock.wallTime();
-  const common = {
-    // A device's clock may be behind.
-    notBefore: new Date(now - dayMilliseconds),
-    notAfter: new Date(now + lifetimeDays * dayMilliseconds),
-    signingAlgorithm: algorithm,
-    signingKey: caKeys.privateKey,
-    issuer: `CN=Akasa local CA ${randomToken().replaceAll(/\W/g, "").slice(0, 8)}`,
-  };
-  const ca = await x509.X509CertificateGenerator.create({
-    ...common,
-    subject: common.issuer,
-    publicKey: caKeys.publicKey,
-    extensions: [
-      new x509.BasicConstraintsExtension(true, 0, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign, true),
-      await x509.SubjectKeyIdentifierExtension.create(caKeys.publicKey),
-    ],
-  });
-  const certificate = await x509.X509CertificateGenerator.create({
-    ...common,
-    subject: [{ CN: [(hosts[0] ?? "").slice(0, 64)] }],
-    publicKey: keys.publicKey,
-    extensions: [
-      new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
-      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
-      new x509.SubjectAlternativeNameExtension([
-        ...hosts.map((value) => ({ type: isIP(value) === 0 ? "dns" : "ip", value }) as const),
-        // Mbed TLS 2 and BearSSL compare an address only with the DNS names.
-        ...hosts.filter((value) => isIP(value) !== 0).map((value) => ({ type: "dns", value }) as const),
-      ]),
-      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
-      await x509.AuthorityKeyIdentifierExtension.create(caKeys.publicKey),
-    ],
-  });
+export async function planCertificates(
+  options: InitOptions,
+  dataDirectory: string,
+  freeFolder: string,
+): Promise<CertificatePlan> {
+  // A client without ECDSA could not verify the signature of an ECDSA CA.
+  const { domain, certFile, mutualTls = false, caKeyType = "rsa" } = options;
+  const { newAuthority, renewServer, saveAuthority } = await loadSigning();
+  const now = systemClock.wallTime();
+  const [current, deviceFolder] = [currentServerFolder(dataDirectory), deviceCaFolderOf(dataDirectory)];
+  const isKept = current !== null && existsSync(authorityFiles(current).keyFile);
+  const folder = isKept ? current : freeFolder;
+  const isLocal = (domain ?? certFile) === undefined;
+  const newServer = isLocal && !isKept ? await newAuthority("server", caKeyType, now) : null;
+  const newDevice = mutualTls && !existsSync(deviceFolder) ? await newAuthority("device", caKeyType, now) : null;
+  const server = isLocal ? (newServer ?? readAuthority(folder)) : null;
   return {
-    ca: `${ca.toString("pem")}\n`,
-    certificate: `${certificate.toString("pem")}\n`,
-    key: KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" }),
+    folder,
+    ca: server?.certificate.toString() ?? null,
+    async save(undo) {
+      for (const [path, role, authority] of [
+        [folder, "server", newServer],
+        [deviceFolder, "device", newDevice],
+      ] as const) {
+        if (authority === null) continue;
+        saveAuthority(path, role, authority);
+        undo.defer(() => rmSync(path, { recursive: true, force: true }));
+      }
+      if (server !== null)
+        await renewServer(folder, server, { now, change: (names) => [...localHosts(options), ...names] });
+    },
   };
 }

@@ -56,7 +56,8 @@ export class NodeConfiguration {
   readonly #options: NodeConfigurationOptions;
   readonly #catalog: DocumentCatalog;
   readonly #replicated: ReplicatedConfiguration;
-  readonly #inboxes: readonly (readonly [DocumentFile, LineFormat, RequestInbox])[];
+  /** By path. */
+  readonly #inboxes = new Map<string, RequestInbox>();
   readonly #onSynchronized: () => void;
   #serving: Promise<void> | null = null;
   #closed = false;
@@ -80,9 +81,6 @@ export class NodeConfiguration {
       members: () => readMembers(client),
       reload: () => host.reload(),
     });
-    this.#inboxes = host.catalog
-      .list()
-      .flatMap((file) => (file.lines === undefined ? [] : [[file, file.lines, new RequestInbox(file.path, node)]]));
   }
 
   /** Brings the local files up to date, and keeps them so until {@link close}. @throws EtcdUnavailable, EtcdError */
@@ -155,7 +153,7 @@ export class NodeConfiguration {
   async close(): Promise<void> {
     this.#closed = true;
     this.#replicated.close();
-    if (this.#serving !== null) for (const [, , inbox] of this.#inboxes) await inbox.close();
+    for (const inbox of this.#inboxes.values()) await inbox.close();
   }
 
   #find(path: string): DocumentFile | undefined {
@@ -171,7 +169,11 @@ export class NodeConfiguration {
   async #serveRequests(): Promise<void> {
     const { clock, logger } = this.#options;
     while (!this.#closed) {
-      for (const [file, format, inbox] of this.#inboxes) {
+      for (const file of this.#replicated.files()) {
+        const { lines: format, path } = file;
+        if (format === undefined) continue;
+        const inbox = this.#inboxes.get(path) ?? new RequestInbox(path, this.#options.name);
+        this.#inboxes.set(path, inbox);
         await inbox
           .serve((request) => this.#handle(file, format, request))
           .catch((error: unknown) => logger.warn("cannot respond to a command", { reason: systemReason(error) }));

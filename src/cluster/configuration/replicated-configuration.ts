@@ -112,6 +112,11 @@ export class ReplicatedConfiguration {
     this.#closed = true;
   }
 
+  /** The files that the catalog had at the latest poll. None after {@link close}. */
+  *files(): Generator<DocumentFile> {
+    for (const { file } of this.#documents.values()) if (!this.#closed) yield file;
+  }
+
   /** The drift among these nodes, from their latest reports. */
   driftAmong(nodes: readonly string[]): readonly ConfigurationDrift[] {
     const { reports, heads } = this.#store;

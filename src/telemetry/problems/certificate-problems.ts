@@ -20,7 +20,13 @@ const subjects: Readonly<Record<CertificateUse, (name: string) => string>> = {
   acme_ca: () => "acme: a CA certificate of the directory",
 };
 
-type Name = "certificateMissing" | "certificateExpired" | "certificateExpiring" | "acmeOrderFailed" | "acmeSyncFailed";
+type Name =
+  | "certificateMissing"
+  | "certificateExpired"
+  | "certificateExpiring"
+  | "certificateRenewalFailed"
+  | "acmeOrderFailed"
+  | "acmeSyncFailed";
 
 /** Problems with certificates and their renewal. */
 export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
@@ -55,6 +61,13 @@ export const certificateProblems: ProblemRows<Name, CertificateSnapshot> = {
           subject: name,
           warning: `${subjects[use](name)} ${expiryText(daysLeft)}`,
         })),
+  },
+  certificateRenewalFailed: {
+    severity: "warning",
+    summary: "The server certificate from the local CA is due for renewal, but cannot be renewed.",
+    remedy: "If the CA's key is offline, run `akasa ca renew --ca-key FILE`. Otherwise the log has the reason.",
+    find: ({ certificates }: CertificateSnapshot) =>
+      when(certificates?.isRenewalFailing === true, { warning: "local CA: the renewal failed; see the log" }),
   },
   acmeOrderFailed: {
     severity: "warning",
