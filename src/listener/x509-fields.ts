@@ -62,6 +62,8 @@ const signatureHashes: ReadonlyMap<string, string | null> = new Map([
   ["1.3.101.113", null],
 ]);
 
+/** Tags of the universal class. */
+const Tag = { integer: 2, sequence: 16 } as const;
 const entriesPerStep = 50;
 
 /** Returns a certificate's serial number in lower-case hexadecimal, without leading zeros. */
@@ -98,17 +100,19 @@ export function certificateFieldsOf({ raw }: X509Certificate): CertificateFields
  */
 export function* decodeRevocationList(pem: string): Steps<RevocationList> {
   const [asn1, types] = [load("asn1js") as typeof Asn1, x509()];
-  const [data, algorithm, value] = elementsOf(Buffer.from(pem.replaceAll(/-----[^-]+-----/g, ""), "base64"), asn1);
+  // Reads every header, because a new block for each takes most of the time.
+  const block = new asn1.BaseBlock();
+  const [data, algorithm, value] = elementsOf(Buffer.from(pem.replaceAll(/-----[^-]+-----/g, ""), "base64"), block);
   if (data === undefined || algorithm === undefined || value === undefined) throw new Error("no signature");
-  const fields = [...elementsOf(data, asn1)];
+  const fields = [...elementsOf(data, block)];
   // RFC 5280 section 5.1: the signature algorithm and the issuer precede the entries.
-  const [, , entries] = fields.filter((field) => headerOf(field, asn1).isSequence);
+  const [, , entries] = fields.filter((field) => headerOf(field, block).tag === Tag.sequence);
   const others = fields.filter((field) => field !== entries).map((field) => asn1.fromBER(field).result);
   const list = parse(new asn1.Sequence({ value: others }).toBER(), types.TBSCertList);
   const bits = asn1.fromBER(value).result;
   if (!(bits instanceof asn1.BitString) || !list.signature.isEqual(parse(algorithm, types.AlgorithmIdentifier)))
     throw new Error("invalid signature");
-  const { serials, hasCritical } = yield* decodeEntries(entries === undefined ? [] : elementsOf(entries, asn1), asn1);
+  const { serials, hasCritical } = yield* decodeEntries(entries === undefined ? [] : elementsOf(entries, block), block);
   const { crlExtensions: extensions = [] } = list;
   const point = extensionOf(extensions, types.id_ce_issuingDistributionPoint, types.IssuingDistributionPoint);
   const key = extensionOf(extensions, types.id_ce_authorityKeyIdentifier, types.AuthorityKeyIdentifier);
@@ -142,7 +146,7 @@ export function* decodeRevocationList(pem: string): Steps<RevocationList> {
 
 function* decodeEntries(
   entries: Iterable<Uint8Array>,
-  asn1: typeof Asn1,
+  block: Asn1.BaseBlock,
 ): Steps<{ readonly serials: Set<string>; readonly hasCritical: boolean }> {
   const { Extensions, CRLReason, CRLReasons, id_ce_cRLReasons } = x509();
   const serials = new Set<string>();
@@ -161,34 +165,34 @@ function* decodeEntries(
   let count = 0;
   for (const entry of entries) {
     if (++count % entriesPerStep === 0) yield;
-    const [first, , extensions] = elementsOf(entry, asn1);
-    const serial = first && asn1.fromBER(first).result;
-    if (!(serial instanceof asn1.Integer)) throw new Error("an entry has no serial number");
+    const [serial = new Uint8Array(), , extensions] = elementsOf(entry, block);
+    const { start, tag } = headerOf(serial, block);
+    if (tag !== Tag.integer) throw new Error("an entry has no serial number");
     if (extensions !== undefined && isRemoval(extensions)) continue;
-    const { valueHexView: bytes } = serial.valueBlock;
+    const bytes = serial.subarray(start);
     serials.add(BigInt.asIntN(bytes.length * 8, BigInt(`0x${hexOf(bytes)}`)).toString(16));
   }
   return { serials, hasCritical };
 }
 
 /** Yields the elements of a sequence without decoding their content. */
-function* elementsOf(sequence: Uint8Array, asn1: typeof Asn1): Generator<Uint8Array> {
-  const { start, end, isSequence } = headerOf(sequence, asn1);
-  if (!isSequence) throw new Error("expected a sequence");
+function* elementsOf(sequence: Uint8Array, block: Asn1.BaseBlock): Generator<Uint8Array> {
+  const { start, end, tag } = headerOf(sequence, block);
+  if (tag !== Tag.sequence) throw new Error("expected a sequence");
   for (let rest = sequence.subarray(start, end); rest.length > 0;) {
-    const { end: length } = headerOf(rest, asn1);
+    const { end: length } = headerOf(rest, block);
     yield rest.subarray(0, length);
     rest = rest.subarray(length);
   }
 }
 
-function headerOf(bytes: Uint8Array, asn1: typeof Asn1): { start: number; end: number; isSequence: boolean } {
-  const { idBlock, lenBlock } = new asn1.BaseBlock();
+function headerOf(bytes: Uint8Array, block: Asn1.BaseBlock): { start: number; end: number; tag: number | null } {
+  const { idBlock, lenBlock } = block;
   const offset = idBlock.fromBER(bytes, 0, bytes.length);
   const start = offset < 0 ? offset : lenBlock.fromBER(bytes, offset, bytes.length - offset);
   const end = start + lenBlock.length;
   if (start < 0 || lenBlock.isIndefiniteForm || end > bytes.length) throw new Error("an element is truncated");
-  return { start, end, isSequence: idBlock.tagClass === 1 && idBlock.tagNumber === 16 };
+  return { start, end, tag: idBlock.tagClass === 1 ? idBlock.tagNumber : null };
 }
 
 function algorithmOf({ algorithm, parameters }: X509.AlgorithmIdentifier): Algorithm | null {
