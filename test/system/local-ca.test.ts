@@ -19,11 +19,20 @@ import { UserFolder } from "./user-folder.ts";
 
 const host = "127.0.0.1";
 const within = { within: 300_000 };
-const init = ["init", ...onLoopback, "--mqtts-port", "0"];
+const init = ["init", ...onLoopback, "--mqtts-port", "0", "--mutual-tls"];
 const start = ["--config", "akasa.yaml"];
 const [serverCa, deviceCa] = ["akasa-data/managed/tls", "akasa-data/managed/device-ca"];
 
+const template = new UserFolder();
+let initialized: Promise<string> | undefined;
+
 class Site extends UserFolder {
+  /** Copies the result of one `akasa init`, whose RSA keys are slow to generate. */
+  async init(): Promise<void> {
+    await (initialized ??= template.akasa(...init));
+    cpSync(template.path, this.path, { recursive: true });
+  }
+
   at(file: string): string {
     return join(this.path, file);
   }
@@ -66,7 +75,7 @@ scenario(
   "three commands lead to mutual TLS for a thousand devices, and a revocation disconnects only its device",
   async () => {
     using site = new Site();
-    await site.akasa(...init, "--mutual-tls");
+    await site.init();
     await site.akasa("ca", "issue", "m-", "--count", "1000");
     await using broker = await site.start(start, ["AKASA_SHARDS=2"]);
     const port = await broker.portOf("mqtts");
@@ -92,7 +101,9 @@ scenario(
   "a signing request decides only the key, and its certificate cannot pass as the server's",
   async () => {
     using site = new Site();
-    await site.akasa(...init);
+    await site.init();
+    // The first certificate creates the device CA.
+    rmSync(site.at(deviceCa), { recursive: true });
     const wishes = "-subj /CN=admin -addext subjectAltName=DNS:localhost -addext basicConstraints=CA:TRUE";
     site.openssl(`req -new -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 -keyout own.key -out own.csr ${wishes}`);
     await site.akasa("ca", "issue", "../pump,CN=x", "--csr", "own.csr");
@@ -115,7 +126,7 @@ scenario(
   "a new name needs no restart, and keeps the CA, the keys and the connections",
   async () => {
     using site = new Site();
-    await site.akasa(...init, "--mutual-tls");
+    await site.init();
     await site.akasa("ca", "issue", "pump");
     await using broker = await site.start(start, []);
     await using pump = await site.device(await broker.portOf("mqtts"), "pump");
@@ -139,7 +150,7 @@ scenario(
   "the broker reports a renewal that needs the offline key, and renews once it has the key",
   async () => {
     using site = new Site();
-    await site.akasa(...init);
+    await site.init();
     const { newAuthority, renewServer, saveAuthority } = await loadSigning();
     const now = systemClock.wallTime() - 700 * 86_400_000;
     const authority = await newAuthority("server", "ecdsa", now);
@@ -148,7 +159,7 @@ scenario(
     await renewServer(site.at(serverCa), authority, { now, change: () => ["localhost"] });
     renameSync(site.at(`${serverCa}/ca.key`), site.at("offline.key"));
     await using broker = await site.start(start, []);
-    const target = { port: await broker.portOf("mqtts"), ca: site.read(`${serverCa}/ca.crt`), servername: "localhost" };
+    const target = { port: await broker.portOf("wss"), ca: site.read(`${serverCa}/ca.crt`), servername: "localhost" };
     const old = await nextCertificate(target);
     await broker.program.line(/renewal failed.*--ca-key/);
     await eventually(async () => assert.match(await site.akasa("status", "--json"), /certificateRenewalFailed/));
@@ -168,7 +179,7 @@ scenario(
   "the keys of the CAs are in the complete backup, and in no response of the API",
   async () => {
     using site = new Site();
-    await site.akasa(...init, "--mutual-tls");
+    await site.init();
     await using _broker = await site.start(start, []);
     await site.akasa("backup", "--complete", "akasa.backup");
     await site.akasa("restore", "akasa.backup", "new");
@@ -178,22 +189,29 @@ scenario(
       for (const file of [key, `new/${key}`]) assert.equal(statSync(site.at(file)).mode & 0o777, 0o600);
     }
     const link = await site.akasa("dashboard");
-    const headers = { authorization: `Bearer ${await site.akasa("api-key", "create", "all", "--role", "admin")}` };
+    const headers = {
+      "content-type": "application/json",
+      authorization: `Bearer ${await site.akasa("api-key", "create", "all", "--role", "admin")}`,
+    };
     const connection = { ca: site.read("akasa-ca.crt"), agent: false } as const;
-    const outside = "..%2Ftls%2Fca.key";
-    for (const path of [
-      "backup",
-      "config",
-      "status",
-      `flows/${outside}`,
-      `rules/${outside}`,
-      `connections/..%2F${outside}`,
-    ]) {
-      const { status, body } = await sendHttpRequest({ url: new URL(`/api/v1/${path}`, link), headers, connection });
-      assert.equal(status === 200, !path.includes(outside), `${path}: ${status}`);
-      assert.doesNotMatch(body.toString(), /PRIVATE KEY/);
-      if (status === 200) assert.doesNotMatch(body.toString(), /ca\.key/);
-    }
+    const call = async (path: string, values?: object): Promise<string> => {
+      const post = values === undefined ? {} : { method: "POST", body: JSON.stringify({ name: "x", values }) };
+      const { status, body } = await sendHttpRequest({
+        url: new URL(`/api/v1/${path}`, link),
+        headers,
+        connection,
+        ...post,
+      });
+      assert.doesNotMatch(body.toString(), /PRIVATE KEY|-BEGIN/);
+      return `${status} ${body.toString()}`;
+    };
+    for (const path of ["backup", "config", "status"]) assert.match(await call(path), /^200 (?!.*ca\.key)/s);
+    assert.match(await call("flows/..%2Ftls%2Fca.key/definition"), /^4/);
+    const http = { url: new URL(link).origin, headers: { a: `\${file:output/../../tls/ca.key}` } };
+    assert.match(await call("connections", { http }), /^422 .*api_offers/);
+    const decode = { protobuf: "../tls/ca.key" };
+    assert.match(await call("flows", { from: ["a"], steps: [{ decode }], to: { topic: "'b'" } }), /^422 /);
+    assert.match(await call("rules", { topics: ["a"], decode, refuse_unless: "true" }), /^422 /);
   },
   within,
 );
@@ -203,7 +221,7 @@ scenario(
   async () => {
     needEtcd();
     using site = new Site();
-    await site.akasa(...init, "--mutual-tls");
+    await site.init();
     const nodes = [`${host}:${await freePortRow(3)}`, `${host}:${await freePortRow(3)}`];
     const ports = await freePorts(2);
     for (const [index, node] of nodes.entries()) {
