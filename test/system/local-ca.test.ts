@@ -207,11 +207,11 @@ scenario(
     };
     for (const path of ["backup", "config", "status"]) assert.match(await call(path), /^200 (?!.*ca\.key)/s);
     assert.match(await call("flows/..%2Ftls%2Fca.key/definition"), /^4/);
-    const http = { url: new URL(link).origin, headers: { a: `\${file:output/../../tls/ca.key}` } };
+    const http = { url: new URL(link).origin, signing_key: `\${file:output/../../tls/ca.key}` };
     assert.match(await call("connections", { http }), /^422 .*api_offers/);
     const decode = { protobuf: "../tls/ca.key" };
-    assert.match(await call("flows", { from: ["a"], steps: [{ decode }], to: { topic: "'b'" } }), /^422 /);
-    assert.match(await call("rules", { topics: ["a"], decode, refuse_unless: "true" }), /^422 /);
+    assert.match(await call("flows", { from: ["a"], steps: [{ decode }], to: { topic: "'b'" } }), /^422 .*\.proto/);
+    assert.match(await call("rules", { filter: "a", decode, refuse_unless: "true" }), /^422 .*\.proto/);
   },
   within,
 );
