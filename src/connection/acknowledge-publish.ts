@@ -43,7 +43,9 @@ export function publishAndAcknowledge(
     refuseForNow(connection, origin, ReasonCode.quotaExceeded, "a flow's queue or a work queue is full");
     return outcome;
   }
-  const code = outcome === PublishOutcome.unmatched ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
+  // Only in PUBACK, as in mosquitto: some clients send no PUBREL unless PUBREC has the code 0.
+  const isUnmatched = outcome === PublishOutcome.unmatched && origin.qos === 1;
+  const code = isUnmatched ? ReasonCode.noMatchingSubscribers : ReasonCode.success;
   acknowledgePublish(connection, session, origin, code);
   return outcome;
 }

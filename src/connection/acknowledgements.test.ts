@@ -236,3 +236,11 @@ test("a broker that stops lets the journal finish", async () => {
   assert.equal(journal.closed, true);
   assert.equal(client.closed, true);
 });
+
+test("PUBACK reports that no subscription matches, and PUBREC reports plain success", async () => {
+  await using broker = new MemoryBroker();
+  const client = await connected(broker, "c");
+  for (const qos of [1, 2] as const) client.publish("a", "m", { qos, packetId: qos });
+  await broker.settled();
+  assert.deepEqual(client.words(), ["puback #1 0x10", "pubrec #2"]);
+});
