@@ -55,8 +55,8 @@ export const nodeOptions = ["--min-semi-space-size=8", "--max-semi-space-size=8"
 
 const mainFile = "src/cli/main.ts";
 
-/** Akasa with one more line in its configuration. */
-function akasa(name: string, line = ""): Peer {
+/** Akasa with one more line in its configuration, and more keys for its TLS listener. */
+function akasa(name: string, line = "", tlsKeys = ""): Peer {
   const config = (kind: string, more = ""): string =>
     `listeners: { ${kind}: { addr: '127.0.0.1:{port}'${more} } }\ndata_dir: {data}\n${line}\n`;
   return {
@@ -65,7 +65,7 @@ function akasa(name: string, line = ""): Peer {
     config: config("mqtt"),
     protocols: [4, 5],
     carriers: {
-      tls: { config: config("mqtts", ", cert_file: '{certificate}', key_file: '{key}'") },
+      tls: { config: config("mqtts", `, cert_file: '{certificate}', key_file: '{key}'${tlsKeys}`) },
       ws: { config: config("ws", ", path: /mqtt") },
     },
     version: () => packageVersion("../package.json"),
@@ -163,6 +163,7 @@ const table: readonly Peer[] = [
   akasa("akasa-epoll", "transport: epoll"),
   akasa("akasa-node", "transport: node"),
   akasa("akasa-no-gather", "gather_microseconds: 0"),
+  akasa("akasa-full-records", "", ", tls_batch_bytes: 16384"),
   akasa("akasa-memory", "durability: memory"),
   akasaShards(1),
   akasaShards(2),
