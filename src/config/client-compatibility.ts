@@ -15,6 +15,7 @@ export function withImpliedKeys(config: Config, given: unknown): Config {
   return {
     ...config,
     ...implied("copy_per_subscription_id", false, "multiple_subscription_id_in_publish"),
+    ...implied("send_topic_aliases", true, "topic_alias_max"),
   };
 }
 

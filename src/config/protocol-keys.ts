@@ -41,6 +41,14 @@ export const protocolKeys = {
     default: 128,
     description: "Maximum number of topic aliases per connection and direction (5.0). 0: none.",
   },
+  send_topic_aliases: {
+    type: "boolean",
+    default: false,
+    description: [
+      "Use topic aliases in messages to clients that allow them (5.0). Paho Java fails on such messages. The default is",
+      "true if you set topic_alias_max.",
+    ],
+  },
   check_v310_client_id_length: {
     type: "boolean",
     default: false,

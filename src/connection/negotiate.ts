@@ -101,7 +101,7 @@ export function applyClientLimits(connection: Connection, packet: ConnectPacket)
   if (requestProblemInformation === false) connection.problemInformation = false;
   // [MQTT-3.1.2-26] [MQTT-3.1.2-27]
   const aliases = Math.min(topicAliasMaximum ?? 0, connection.limits.topicAliasMaximum);
-  if (aliases > 0) connection.sentAliases = new SentAliases(aliases);
+  if (aliases > 0 && connection.context.settings.sendsTopicAliases) connection.sentAliases = new SentAliases(aliases);
 }
 
 /** @throws ProtocolError 0x85 if the client identifier is not allowed */

@@ -135,8 +135,19 @@ test("messages too large for the arena reach all receivers, in order among small
   }
 });
 
-test("a topic is sent once with its alias, and omitted from then on", async () => {
+test("by default a client that allows aliases gets whole topics, as Paho Java requires", async () => {
   await using broker = new MemoryBroker();
+  const client = await subscribed(broker, "c", 5, { topicAliasMaximum: 2 });
+  for (const payload of ["1", "2"]) client.publish("a", payload);
+  await broker.settled();
+  assert.deepEqual(
+    publications(client).map(({ topic }) => topic),
+    ["a", "a"],
+  );
+});
+
+test("a topic is sent once with its alias, and omitted from then on", async () => {
+  await using broker = new MemoryBroker({ send_topic_aliases: true });
   const client = await subscribed(broker, "c", 5, { topicAliasMaximum: 2 });
   const publisher = broker.stream();
   publisher.connect("publisher");
@@ -155,7 +166,7 @@ test("a topic is sent once with its alias, and omitted from then on", async () =
 });
 
 test("topics that are too long to be kept for a connection have no alias, and shorter ones still do", async () => {
-  await using broker = new MemoryBroker();
+  await using broker = new MemoryBroker({ send_topic_aliases: true });
   const client = await subscribed(broker, "c", 5, { topicAliasMaximum: 10 });
   const publisher = broker.stream();
   publisher.connect("publisher");
@@ -167,7 +178,7 @@ test("topics that are too long to be kept for a connection have no alias, and sh
 });
 
 test("a packet that only the new alias would make too large is sent without it", async () => {
-  await using broker = new MemoryBroker();
+  await using broker = new MemoryBroker({ send_topic_aliases: true });
   const client = await subscribed(broker, "c", 5, { topicAliasMaximum: 2, maximumPacketSize: 50 });
   const publisher = broker.stream();
   publisher.connect("publisher");

@@ -20,6 +20,8 @@ export interface ConnectionSettings {
   readonly strictKeepAlive: boolean;
   /** False: only QoS 2 messages that await PUBREL count against the Receive Maximum. */
   readonly strictInflight: boolean;
+  /** False: messages to clients always carry their topic, and never an alias. */
+  readonly sendsTopicAliases: boolean;
   /** Reserve all topics that begin with `$SYS`, `$CONTROL/` or `$share`, except for the state of bridges. */
   readonly strictDollarTopics: boolean;
   /** Accept a client without its will if the access rules deny the will. */

@@ -10,6 +10,7 @@ const connectionKeys = {
   min_keep_alive: "keepAliveMin",
   max_keep_alive: "keepAliveMax",
   strict_keep_alive: "strictKeepAlive",
+  send_topic_aliases: "sendsTopicAliases",
   strict_inflight_server: "strictInflight",
   strict_dollar_topics: "strictDollarTopics",
   session_ownership: "checksSessionUser",

@@ -60,6 +60,7 @@ export function settingsOf(
       keepAliveMin: config.min_keep_alive,
       keepAliveMax: config.max_keep_alive,
       strictKeepAlive: config.strict_keep_alive,
+      sendsTopicAliases: config.send_topic_aliases,
       strictInflight: config.strict_inflight_server,
       strictDollarTopics: config.strict_dollar_topics,
       checksSessionUser: config.session_ownership,

@@ -85,7 +85,11 @@ async function transcripts(
   shards: number,
   logins: ReadonlyMap<TenantName, string | null>,
 ): Promise<Map<TenantName, string[]>> {
-  await using cluster = new MemoryCluster({ shards, seed: 1, settings: { shared_subscription_mode: "round_robin" } });
+  await using cluster = new MemoryCluster({
+    shards,
+    seed: 1,
+    settings: { shared_subscription_mode: "round_robin", send_topic_aliases: true },
+  });
   for (const shard of cluster.shards) {
     shard.hooks.use(hooks.map((module, index) => ({ name: String(index), hooks: module })));
     shard.delayed.start();

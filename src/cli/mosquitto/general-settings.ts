@@ -51,6 +51,7 @@ export const mosquittoDefaults: Readonly<Keys> = {
   // mosquitto allows 200 separators.
   max_topic_levels: 201,
   topic_alias_max: 10,
+  send_topic_aliases: false,
   shared_subscription_mode: "round_robin",
 };
 

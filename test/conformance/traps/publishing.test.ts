@@ -325,7 +325,7 @@ trap("a topic alias says the same for two connections only by chance", async () 
 });
 
 trap("aliases of the two directions are independent", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ send_topic_aliases: true });
   const client = await RawClient.connected(broker, 5, { properties: [[prop.topicAliasMaximum, 5]] });
   const other = await RawClient.connected(broker, 5);
   await client.subscribe("down/+");
@@ -363,7 +363,7 @@ trap("without Topic Alias Maximum in CONNACK no alias is taken", async () => {
 });
 
 trap("what is sent again on resume has its whole topic, since the aliases are gone", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ send_topic_aliases: true });
   const aliases = [[prop.topicAliasMaximum, 10]] as const;
   const subscriber = await RawClient.connected(broker, 5, persistent("aliased", aliases));
   const publisher = await RawClient.connected(broker, 5);

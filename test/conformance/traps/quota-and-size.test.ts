@@ -233,7 +233,7 @@ trap("a retained message too large for the client is skipped, the others arrive"
 });
 
 trap("a message that only its topic alias would make too large is delivered", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ send_topic_aliases: true });
   const client = await RawClient.connected(broker, 5, {
     properties: [
       [prop.maximumPacketSize, sizeOf(0, 50)],

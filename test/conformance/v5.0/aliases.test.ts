@@ -65,7 +65,7 @@ statement("5.0", "MQTT-3.3.2-9", "an alias above the CONNACK's maximum ends the 
 });
 
 statement("5.0", "MQTT-3.3.2-11", "the broker's aliases stay within the client's maximum", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ send_topic_aliases: true });
   const publisher = await RawClient.connected(broker, 5);
   for (const maximum of [0, 1, 3]) {
     const subscriber = await RawClient.connected(broker, 5, { properties: [[prop.topicAliasMaximum, maximum]] });

@@ -126,7 +126,7 @@ statement(
   "MQTT-3.1.2-26",
   "topic aliases stay within the client's maximum and mean the right topic",
   async () => {
-    await using broker = await startTestBroker();
+    await using broker = await startTestBroker({ send_topic_aliases: true });
     const client = await RawClient.connected(broker, version, { properties: [[prop.topicAliasMaximum, 2]] });
     const publisher = await RawClient.connected(broker, version);
     for (const message of await deliveries(client, publisher, 10)) {
@@ -138,7 +138,7 @@ statement(
 );
 
 statement("5.0", "MQTT-3.1.2-26", "every alias up to the largest maximum may be used", async () => {
-  await using broker = await startTestBroker();
+  await using broker = await startTestBroker({ send_topic_aliases: true });
   const client = await RawClient.connected(broker, version, { properties: [[prop.topicAliasMaximum, 65_535]] });
   const publisher = await RawClient.connected(broker, version);
   for (const message of await deliveries(client, publisher, 200)) {
@@ -150,7 +150,7 @@ statement("5.0", "MQTT-3.1.2-26", "every alias up to the largest maximum may be 
 for (const block of [[], [[prop.topicAliasMaximum, 0]]] as readonly (readonly Property[])[]) {
   const what = block.length === 0 ? "that names no topic alias maximum" : "with topic alias maximum 0";
   statement("5.0", "MQTT-3.1.2-27", `a client ${what} always gets whole topics`, async () => {
-    await using broker = await startTestBroker();
+    await using broker = await startTestBroker({ send_topic_aliases: true });
     const client = await RawClient.connected(broker, version, { properties: block });
     const publisher = await RawClient.connected(broker, version);
     for (const message of await deliveries(client, publisher, 2)) {
