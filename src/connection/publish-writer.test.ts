@@ -232,11 +232,14 @@ test("subscription identifiers go to the one they belong to", async () => {
   publisher.publish("b", "m");
   await broker.settled();
   const identifiers = [one, two].map((client) =>
-    publications(client).map((packet) => packet.properties.subscriptionIdentifiers),
+    publications(client)
+      .map(({ topic, properties }) => [topic, ...(properties.subscriptionIdentifiers ?? [])].join(" "))
+      .toSorted(),
   );
   assert.deepEqual(identifiers, [
-    [[77], undefined],
-    [undefined, undefined],
+    // The subscription without an identifier gets its own copy of both messages.
+    ["a", "a 77", "b"],
+    ["a", "b"],
   ]);
 });
 
