@@ -254,3 +254,15 @@ test("a topic that a client has an alias for keeps neither a route nor other nam
   for (const topic of aliases) assert.equal(router.route(topic).direct.length, 1001);
   assert.equal(aliases[0]?.bytes.toString(), "0/7/8");
 });
+
+test("of the copies for several identifiers, the copy with the highest QoS is first", () => {
+  const router = newRouter("identifier");
+  const client = new TestSubscriber("s");
+  subscribe(router, client, "#", { qos: 0, identifier: 1 });
+  subscribe(router, client, "a/#", { qos: 2, identifier: 2 });
+  subscribe(router, client, "a/b", { qos: 1, identifier: 3 });
+  assert.deepEqual(
+    routeOf(router, "a/b").direct.map(({ qos }) => qos),
+    [2, 1, 0],
+  );
+});

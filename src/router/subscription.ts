@@ -130,7 +130,9 @@ export function mergeSubscriptions(parts: readonly Subscription[]): Subscription
 /** Combines the subscriptions that have the same Subscription Identifier, or none [MQTT-3.3.4-5]. */
 export function mergeByIdentifier(parts: readonly Subscription[]): Subscription[] {
   if (parts.every(({ identifiers }) => identifiers === null)) return [mergeSubscriptions(parts)];
-  return Array.from(Map.groupBy(parts, ({ identifiers }) => identifiers?.[0]).values(), (group) => {
+  // The highest QoS comes first, so that a bridge can discard the later copies.
+  const sorted = parts.toSorted((one, other) => other.qos - one.qos);
+  return Array.from(Map.groupBy(sorted, ({ identifiers }) => identifiers?.[0]).values(), (group) => {
     const first = group[0] as Subscription;
     if (group.length === 1) return first;
     const merged = mergeSubscriptions(group);
