@@ -65,6 +65,8 @@ export const testGroups: Readonly<Record<TestGroup, readonly string[]>> = {
   system: ["test/system/**/*.test.ts"],
   core: [`test/system/{${coreSystemTests.join(",")}}.test.ts`],
   sim: ["test/sim/**/*.test.ts"],
+  // Runs only when it is named: it installs Home Assistant, Node-RED and Java clients.
+  clients: ["test/clients/**/*.test.ts"],
   // Runs only when it is named: it builds and installs the packages of `npm run release`, which takes minutes.
   release: ["test/release/**/*.test.ts"],
   // Runs for a version tag: these tests need a container engine, or take minutes each.
@@ -80,6 +82,7 @@ export type TestGroup =
   | "system"
   | "core"
   | "sim"
+  | "clients"
   | "release"
   | "release-extended";
 

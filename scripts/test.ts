@@ -19,7 +19,7 @@ import { groupOf, isTestGroup, quickGroups, testFilesOf, testGroups } from "./te
 const usage = `npm test -- [options] [group or file...]
 
 Groups: ${Object.keys(testGroups).join(", ")}. Default: ${quickGroups.join(", ")}.
-  --all             installs missing Debian packages (as root), runs every group except release, and repeats tests
+  --all             installs missing Debian packages (as root), runs all groups but clients and release, repeats tests
                     with other listeners and transports, with two shards and on a cluster; the same as npm run test:all
   --part NAME       runs a part of .ci/run; repeatable: ${parts.join(", ")}
   --list            prints one line per process instead of running the tests
