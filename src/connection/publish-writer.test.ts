@@ -233,7 +233,7 @@ test("subscription identifiers go to the one they belong to", async () => {
   await broker.settled();
   const identifiers = [one, two].map((client) =>
     publications(client)
-      .map(({ topic, properties }) => [topic, ...(properties.subscriptionIdentifiers ?? [])].join(" "))
+      .map((packet) => [packet.topic, ...(packet.properties.subscriptionIdentifiers ?? [])].join(" "))
       .toSorted(),
   );
   assert.deepEqual(identifiers, [
