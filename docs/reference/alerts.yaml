@@ -102,6 +102,14 @@ groups:
         annotations:
           summary: A listener failed to open.
           description: The log has the error. Free the address or correct the listener, then run `akasa reload`.
+      - alert: AkasaCrlUnusable
+        expr: akasa_problems{problem="crlUnusable"} > 0
+        labels:
+          severity: critical
+          problem: crlUnusable
+        annotations:
+          summary: The CRL of a CA is missing or has expired, so its client certificates are rejected.
+          description: Put a current CRL for each CA of `ca_file` into `crl_file`. The broker reloads the file.
       - alert: AkasaConnectionLimit
         expr: akasa_problems{problem="connectionLimit"} > 0
         labels:

@@ -2,6 +2,7 @@ import {
   AkasaError,
   type Clock,
   coalesced,
+  type Fault,
   FaultLogger,
   fileSignature,
   type Logger,
@@ -43,8 +44,9 @@ export class TlsReload {
   #access: "readable" | "unreadable" | "retrying" = "readable";
   readonly #timer: Timer;
   #closed = false;
+  #hasFailed = false;
   /** Reads the files now, changed or not. */
-  readonly reload: () => Promise<void> = coalesced(() => this.#reload());
+  readonly reload: () => Promise<void> = coalesced(() => this.#reload().then(() => this.#reportFaults()));
 
   /** @param material the material currently in use */
   constructor(material: TlsMaterial, options: TlsReloadOptions) {
@@ -67,9 +69,9 @@ export class TlsReload {
       material = await TlsMaterial.loadInSlices(settings);
       this.#checkTruncation(material);
       this.#access = "readable";
-      FaultLogger.report(logger, this, []);
+      this.#hasFailed = false;
     } catch (error) {
-      if (!this.#closed) FaultLogger.report(logger, this, [{ kind: "reloadFailed", subject: `TLS files of ${name}` }]);
+      this.#hasFailed = true;
       this.#access = error instanceof AkasaError && error.code === "file_unreadable" ? "unreadable" : "readable";
       if (isRetry && this.#access === "unreadable") return;
       const reason = error instanceof Error ? error.message : String(error);
@@ -111,6 +113,18 @@ export class TlsReload {
     this.#signature = signature;
     if (!changed && this.#access === "unreadable") this.#access = "retrying";
     if (changed || this.#access === "retrying") await this.reload();
+    // A CRL expires without a change of its file.
+    else this.#reportFaults();
+  }
+
+  #reportFaults(): void {
+    if (this.#closed) return;
+    const { name, clock, logger } = this.#options;
+    const faults: Fault[] = this.#hasFailed ? [{ kind: "reloadFailed", subject: `TLS files of ${name}` }] : [];
+    if (this.#material.listedAuthorities.some(({ listedUntil }) => (listedUntil ?? 0) < clock.wallTime())) {
+      faults.push({ kind: "crlUnusable", subject: name });
+    }
+    FaultLogger.report(logger, this, faults);
   }
 }
 

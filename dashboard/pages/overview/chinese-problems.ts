@@ -82,6 +82,10 @@ export const chineseProblems: Readonly<Record<ApiSchemas["Alert"]["kind"], Probl
   flowMoving: ["队列迁移期间，数据流暂停写入。", "请等待迁移完成。若一直未完成，请查看日志。"],
   messagesDropped: ["消息正在被丢弃。", "请调高相应的上限，或修复订阅者。`akasa explain receive` 可检查单个客户端。"],
   listenerDown: ["监听器未能打开。", "错误见日志。请释放地址或修正监听器，然后运行 `akasa reload`。"],
+  crlUnusable: [
+    "某个 CA 的 CRL 缺失或已过期，其客户端证书会被拒绝。",
+    "请在 `crl_file` 中为 `ca_file` 的每个 CA 放入有效的 CRL，服务器会自动重新加载。",
+  ],
   connectionLimit: ["已达到全局上限，新连接会被拒绝。", "请调高 `akasa status` 指出的上限，或降低负载。"],
   authenticatorDown: ["认证后端不可用。", "请恢复日志中指出的服务。依赖它的登录会被拒绝。"],
   reloadFailed: [

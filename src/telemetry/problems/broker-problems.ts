@@ -9,6 +9,7 @@ const startSeconds = 120;
 type Name =
   | "messagesDropped"
   | "listenerDown"
+  | "crlUnusable"
   | "connectionLimit"
   | "authenticatorDown"
   | "reloadFailed"
@@ -36,6 +37,12 @@ export const brokerProblems: ProblemRows<Name> = {
     summary: "A listener failed to open.",
     remedy: "The log has the error. Free the address or correct the listener, then run `akasa reload`.",
     find: faultsOf("listenerDown", (name) => `listener ${name}: failed to open`),
+  },
+  crlUnusable: {
+    severity: "critical",
+    summary: "The CRL of a CA is missing or has expired, so its client certificates are rejected.",
+    remedy: "Put a current CRL for each CA of `ca_file` into `crl_file`. The broker reloads the file.",
+    find: faultsOf("crlUnusable", (name) => `listener ${name}: a CRL is missing or has expired`),
   },
   connectionLimit: {
     severity: "critical",
