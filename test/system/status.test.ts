@@ -47,7 +47,10 @@ it("akasa status reports lost messages as text and as JSON, and still exits with
   while ((await api.admin.metric("akasa_sessions_offline")) === 0);
   for (const payload of ["1", "2", "3"]) await api.admin.broker.publish({ topic: "plant/hall", payload, qos: 1 });
   await untilDropped(api, "queue_full", 2);
-  assert.match(await status(api), /^ {2}critical +messages are being dropped: queue_full \(2 in \d+ s\)\n +Raise the limit/m);
+  assert.match(
+    await status(api),
+    /^ {2}critical +messages are being dropped: queue_full \(2 in \d+ s\)\n +Raise the limit/m,
+  );
   const json = JSON.parse(await status(api, "--json")) as ApiSchemas["Node"] & ApiSchemas["Status"];
   assert.deepEqual([json.state, json.offlineSessions, json.alerts[0]?.count], ["running", 1, 2]);
 });

@@ -49,7 +49,7 @@ scenario("the overview shows every problem with its remedy, until the problems e
   await items.nth(alerts.length - 1).waitFor();
   const shown = await items.allTextContents();
   for (const [index, { summary, remedy }] of alerts.entries()) {
-    assert.ok(shown[index]?.startsWith(summary) && shown[index].includes(remedy.replaceAll("`", "")), shown[index]);
+    assert.ok(shown[index]?.startsWith(summary) && shown[index].includes(remedy.replaceAll("`", "")), summary);
   }
   json.alerts = [];
   await page.getByText("All systems healthy.").waitFor();

@@ -1,0 +1,308 @@
+// How to cause and to cure each problem.
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { copyFileSync, readFileSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { connectAsync } from "mqtt";
+import { exportJWK, generateKeyPair } from "jose";
+import type { ClusterStatus, NodeStatus } from "../../../src/broker/mod.ts";
+import type { ProblemName } from "../../../src/telemetry/mod.ts";
+import { startHttpServer } from "../../kit/http-server.ts";
+import { type ConfigOverrides, Pebble, RawClient, TestAuthority } from "../../kit/mod.ts";
+import { oneMachine, startEtcd } from "../cluster-processes.ts";
+import type { ProblemSite } from "./problem-site.ts";
+
+/** Starts the site and causes problems. Calls `see` with their names, then removes the cause. */
+export type ProblemCase = (site: ProblemSite, see: (...names: ProblemName[]) => Promise<void>) => Promise<void>;
+
+const copyFlow = { from: ["a"], to: { topic: "'b'" } };
+
+function invalidFile(text: string, settingsOf: (file: string) => ConfigOverrides): ProblemCase {
+  return async (site, see) => {
+    await site.start(settingsOf(site.write("file", text)));
+    site.write("file", "not valid\n");
+    await see("reloadFailed");
+    site.write("file", text);
+  };
+}
+
+const fullStore: ProblemCase = async (site, see) => {
+  await site.start({ max_store_bytes: 2 ** 21 });
+  await site.broker.publish({ topic: "a", payload: randomBytes(1_800_000), qos: 1, retain: true });
+  await see("storeAlmostFull");
+  await site.broker.publish({ topic: "b", payload: randomBytes(400_000), qos: 1, retain: true });
+  await see("storeFailing");
+  await site.request("DELETE", "/retained/a");
+};
+
+const failingJobs: ProblemCase = async (site, see) => {
+  await site.start({ queues: { jobs: { filter: "a", max_bytes: 1000, max_attempts: 1 } } });
+  const worker = await RawClient.connected(site, 5);
+  for (const code of [0, 0x97]) assert.equal((await worker.publishAcked("a", "x".repeat(600))).reasonCode, code);
+  await see("queueFull");
+  await worker.subscribe("$queue/jobs", { qos: 1 });
+  await worker.take("publish");
+  await worker.disconnect();
+  await see("queueDeadLetters");
+  await site.request("DELETE", "/queues/jobs/messages");
+};
+
+const unrulyClients: ProblemCase = async (site, see) => {
+  const limits = { max_connections: 3, max_retained_messages: 0 };
+  await site.start(limits, { afterPublish: () => assert.fail("a broken hook") });
+  let twin = await RawClient.connected(site, 4, { clientId: "twin" });
+  for (let round = 0; round < 6; round++) {
+    const next = await RawClient.connected(site, 4, { clientId: "twin" });
+    await twin.expectClosed();
+    twin = next;
+  }
+  await twin.publishAcked("a", "1", { retain: true });
+  await see("clientIdConflict", "messagesDropped", "hookErrors");
+  await Promise.allSettled([1, 2, 3].map(() => RawClient.connected(site, 5)));
+  await see("connectionLimit", "connectionsRefused");
+  await twin.disconnect();
+  site.skipMinutes(6);
+};
+
+const shardCrash: ProblemCase = async (site, see) => {
+  const module = site.write("crash.mjs", "export const hooks = { afterPublish: () => process.exit(1) };");
+  await site.start({ shards: 2, durability: "memory", hooks: [module] });
+  (await RawClient.connected(site, 5)).publish("a", "1");
+  await see("shardCrashed");
+  site.skipMinutes(2);
+};
+
+const keyServerOutage: ProblemCase = async (site, see) => {
+  const body = JSON.stringify({ keys: [await exportJWK((await generateKeyPair("ES256")).publicKey)] });
+  let status = 503;
+  const server = site.resources.use(await startHttpServer(() => ({ status, body })));
+  await site.start({ auth: { enable: true }, authenticators: [{ jwt: { keys_url: server.url } }] });
+  await see("authenticatorDown");
+  status = 200;
+};
+
+const badConfiguration: ProblemCase = async (site, see) => {
+  await site.start();
+  site.write("akasa.yaml", "no_such_key: 1");
+  await site.request("POST", "/reload");
+  await see("reloadFailed");
+  const other = site.resources.use(await startHttpServer(() => null));
+  site.configure({ listeners: { ws: { addr: new URL(other.url).host } } });
+  await site.request("POST", "/reload");
+  await see("listenerDown");
+  site.configure();
+  await site.request("POST", "/reload");
+};
+
+const badKeyFile: ProblemCase = async (site, see) => {
+  await site.start();
+  const keys = readFileSync(join(site.folder, "keys"), "utf8");
+  site.write("keys", "not valid\n");
+  await see("reloadFailed");
+  site.write("keys", keys);
+};
+
+const lateRenewal: ProblemCase = async (site, see) => {
+  const authority = site.resources.use(new TestAuthority());
+  const [old, renewed] = [authority.expired("old", "a"), authority.server()];
+  await site.start({ listeners: { mqtts: { addr: "127.0.0.1:0", cert_file: old.certFile, key_file: old.keyFile } } });
+  await see("certificateExpired", "certificateExpiring");
+  copyFileSync(renewed.certFile, old.certFile);
+  await see("reloadFailed");
+  copyFileSync(renewed.keyFile, old.keyFile);
+};
+
+const wrongDnsRecord: ProblemCase = async (site, see) => {
+  const pebble = site.resources.use(await Pebble.start());
+  const host = "mqtt.example.test";
+  await pebble.changeDns("add-a", { host, addresses: ["127.0.0.2"] });
+  await site.start({ acme: pebble.settings(host), listeners: { mqtts: { addr: "127.0.0.1:0" } } });
+  await see("certificateMissing", "acmeOrderFailed");
+  await pebble.changeDns("clear-a", { host });
+  site.skipMinutes(60);
+};
+
+const sinkOutage: ProblemCase = async (site, see) => {
+  let status = 503;
+  const server = site.resources.use(await startHttpServer(() => ({ status, body: "" })));
+  site.write("flows/connections/shop.yaml", { http: { url: server.url } });
+  site.write("flows/copy.yaml", { from: ["a"], to: { connection: "shop" }, queue: { messages: 10 } });
+  await site.start();
+  await site.publish(9);
+  await see("flowRetrying", "flowQueueFull");
+  status = 200;
+};
+
+const brokenFlow: ProblemCase = async (site, see) => {
+  const flow = { from: ["a"], to: { topic: "payload.target" }, dead_letters: { messages: 1, pause_after: 1 } };
+  const file = site.write("flows/copy.yaml", flow);
+  await site.start();
+  await site.publish(2);
+  await see("flowPaused", "flowDeadLettersFull");
+  site.write("flows/copy.yaml", "from: [");
+  await see("flowInvalid");
+  rmSync(file);
+  await see("flowOrphaned");
+  await site.request("DELETE", "/flows/copy");
+};
+
+const rejectedMessage: ProblemCase = async (site, see) => {
+  const server = site.resources.use(
+    await startHttpServer(({ body }) => ({ status: body.includes("bad") ? 500 : 200, body: "" })),
+  );
+  site.write("flows/connections/shop.yaml", { http: { url: server.url } });
+  site.write("flows/copy.yaml", { from: ["+"], to: { connection: "shop", body: "text" } });
+  await site.start({
+    queues: { jobs: { filter: "a", retry_delay_seconds: 600 } },
+    streams: { history: { filter: "a" } },
+  });
+  let reasonCode = 0x80;
+  const worker = await connectAsync(`mqtt://${site.host}:${site.port}`, {
+    protocolVersion: 5,
+    customHandleAcks: (_topic, _payload, _packet, done) => done(reasonCode),
+  });
+  site.resources.defer(() => worker.endAsync(true));
+  await worker.subscribeAsync(["$queue/jobs", "$share/all/$stream/history@earliest"], { qos: 1 });
+  await site.publish(1, "bad");
+  await site.broker.publish({ topic: "bystander", payload: "good", qos: 1 });
+  await see("queueFailing", "groupFailing", "flowFailing");
+  reasonCode = 0;
+  for (const path of ["/queues/jobs/retry", "/streams/history/groups/all/retry", "/flows/copy/skip"])
+    await site.request("POST", path);
+  await see("flowDeadLetters");
+  await site.request("DELETE", "/flows/copy/dead-letters");
+};
+
+const failingRule: ProblemCase = async (site, see) => {
+  await site.start({
+    hooks: [{ module: "akasa:rule", options: { filter: "a", set: { twice: "payload.count * 2" } } }],
+  });
+  await (await RawClient.connected(site, 5)).publishAcked("a", "{}");
+  await see("ruleFailing");
+  site.configure();
+  await site.request("POST", "/reload");
+};
+
+const wrongCrl: ProblemCase = async (site, see) => {
+  const [authority, other] = [site.resources.use(new TestAuthority()), site.resources.use(new TestAuthority("Other"))];
+  const { certFile: cert_file, keyFile: key_file } = authority.server();
+  const ca_file = site.write("ca.pem", authority.caPem + other.caPem);
+  const clients = { ca_file, crl_file: authority.revoke("crl"), verify_peer: true };
+  await site.start({ listeners: { mqtts: { addr: "127.0.0.1:0", cert_file, key_file, ...clients } } });
+  await see("crlUnusable");
+  site.write("ca.pem", authority.caPem);
+};
+
+const missingStream: ProblemCase = async (site, see) => {
+  site.write("flows/copy.yaml", { ...copyFlow, from: ["$stream/history"] });
+  await site.start();
+  await see("flowStreamUnreadable");
+  site.configure({ streams: { history: { filter: "a" } } });
+  await site.request("POST", "/reload");
+};
+
+const etcdOutage: ProblemCase = async (site, see) => {
+  const machine = await oneMachine(1);
+  const folder = join(site.folder, "etcd");
+  const etcd = site.resources.use(startEtcd(machine, folder));
+  const cluster = { nodes: machine.nodes, etcd: [`http://${machine.etcd}`], lease_seconds: 5 };
+  await site.start({ durability: "quorum", cluster });
+  await etcd.stop();
+  await see("noLeader", "nodeNotReady");
+  site.resources.use(startEtcd(machine, folder));
+  site.resources.defer(() => site.broker.stop());
+};
+
+/** The cluster tests cause these states with real nodes, which takes minutes. */
+const injectedClusterStates: ProblemCase = async (site, see) => {
+  await site.start();
+  const counts = { shards: 1, behind: 0, clients: 0, clockAheadSeconds: 0, sessionsOf: [] };
+  const node: NodeStatus = { name: "a", state: "running", stores: true, isReachable: true, version: "1", ...counts };
+  const healthy = {
+    node: "a",
+    obstacle: null,
+    obstacleCause: null,
+    leader: "a",
+    etcdRestarts: 0,
+    nodes: [node],
+    refused: [],
+  };
+  const peer = (changes: Partial<NodeStatus>) => ({ nodes: [node, { ...node, name: "b", ...changes }] });
+  const states: readonly (readonly [ProblemName, Partial<ClusterStatus>])[] = [
+    ["nodeDown", peer({ state: "gone" })],
+    ["nodeUnreachable", peer({ isReachable: false })],
+    ["nodeDraining", peer({ isDraining: true })],
+    ["nodeBehind", peer({ behind: 20_000 })],
+    ["nodeClock", peer({ clockAheadSeconds: -2 })],
+    ["noFaultTolerance", peer({ stores: false })],
+    ["nodeDrift", { drift: [{ node: "b", document: "users", reason: "edited" }] }],
+    ["nodeRefused", { refused: [{ name: "c", host: "c", reason: "clock skew", time: 0 }] }],
+    [
+      "etcdUnhealthy",
+      { etcd: { members: [{ url: "b", version: null, state: "down" }], hasQuorum: true, failuresTolerated: 0 } },
+    ],
+    ["storeReplaced", { storeRepairs: 1 }],
+    ["etcdRestarted", { etcdRestarts: 1 }],
+  ];
+  for (const [name, state] of states) {
+    site.injected = { cluster: { ...healthy, ...state } };
+    await see(name);
+  }
+  site.injected = { cluster: healthy };
+  site.skipMinutes(2);
+};
+
+/** These conditions need minutes of waiting, a damaged disk or a cluster. */
+const injectedStatistics: ProblemCase = async (site, see) => {
+  site.write("flows/copy.yaml", copyFlow);
+  await site.start({ streams: { history: { filter: "a" } } });
+  const { journal, shards, flows, destinations } = await site.broker.read();
+  const [shard, flow, stream] = [shards[0], flows[0], destinations?.streams[0]];
+  assert.ok(shard && flow && destinations && stream);
+  const acme = { file: "", lifetimeDays: 90, hasCertificate: true, failures: 0, isSynchronized: false };
+  const changes = [
+    ["storeLostData", { journal: { ...journal, lostBytes: 1 } }],
+    ["eventLoopLate", { shards: [{ ...shard, loopDelayMax: 101 }] }],
+    ["flowSlow", { flows: [{ ...flow, state: "running", oldestSeconds: 121 }] }],
+    ["flowMoving", { flows: [{ ...flow, state: "moving" }] }],
+    ["acmeSyncFailed", { certificates: { acme, files: [] } }],
+    ["certificateRenewalFailed", { certificates: { acme: null, files: [], isRenewalFailing: true } }],
+    ["streamDrift", { destinations: { ...destinations, streams: [{ ...stream, driftingNodes: ["b"] }] } }],
+    ["streamReaderSkips", { destinations: { ...destinations, streams: [{ ...stream, skipped: 1 }] } }],
+  ] as const;
+  site.skipMinutes(2);
+  for (const [name, change] of changes) {
+    site.injected = { stats: change };
+    await see(name);
+  }
+  // The jumps of the clock look like a blocked event loop.
+  site.injected = { stats: { shards: [{ ...shard, loopDelayMax: 0 }] } };
+  site.skipMinutes(2);
+};
+
+/** The cases by cause. Together they must show every problem of the table. */
+export const problemCases: Readonly<Record<string, ProblemCase>> = {
+  "a full store": fullStore,
+  "a queue with failing jobs": failingJobs,
+  "trouble with clients": unrulyClients,
+  "a shard crash": shardCrash,
+  "a JWKS outage": keyServerOutage,
+  "an invalid password file on two shards": invalidFile("", (password_file) => ({
+    shards: 2,
+    auth: { enable: true, password_file },
+  })),
+  "an invalid access file": invalidFile("allow all #\n", (file) => ({ acl: { file } })),
+  "an invalid API key file": badKeyFile,
+  "a bad configuration change": badConfiguration,
+  "a late certificate renewal": lateRenewal,
+  "a failed first certificate order": wrongDnsRecord,
+  "a sink outage": sinkOutage,
+  "a rejected message": rejectedMessage,
+  "a failing rule": failingRule,
+  "a CA without a CRL": wrongCrl,
+  "a broken flow": brokenFlow,
+  "a flow's missing stream": missingStream,
+  "an etcd outage": etcdOutage,
+  "each injected cluster state": injectedClusterStates,
+  "each injected statistic": injectedStatistics,
+};
