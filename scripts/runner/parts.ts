@@ -24,7 +24,7 @@ const shardedTests = [
   "{listeners,listener-options,listener-psk,proxy-protocol,websocket,tls-certificates,tls-reload}",
   "{tcp-acknowledgements,transport-fallback}",
   "{access-after-restart,access-rules,authenticators,connect-restrictions,device-secrets,go-auth-http,tokens}",
-  "{abuse,hostile-*,login-storm,small-heap,secrets,secrets-authentication,tenants}",
+  "{abuse,hostile-*,login-storm,secrets,secrets-authentication,tenants}",
   // Operations that involve all shards.
   "{client-commands,command-line,demo,service-manager,status,stopping,topic-explorer}",
   // Flows, streams and queues.
@@ -95,7 +95,9 @@ async function variantJobs({ report, namePattern }: PartContext): Promise<Job[]>
     ...repeat({ listener: "tls" }),
     ...repeat({ listener: "websocket" }),
     ...repeat({ shards: "2" }, systemFiles(shardedTests)),
-    ...(await otherTransports(report)).flatMap((transport) => repeat({ transport }, systemFiles(["tls-*"]))),
+    ...(await otherTransports(report)).flatMap((transport) =>
+      repeat({ transport }, systemFiles(["tls-{certificates,reload}"])),
+    ),
   ];
 }
 
