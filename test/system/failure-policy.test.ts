@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { connectAsync } from "mqtt";
+import { connectAsync, type IClientOptions } from "mqtt";
 import { startTestApi } from "../kit/api-under-test.ts";
 import { startHttpServer } from "../kit/http-server.ts";
 import { RawClient, shardsUnderTest, temporaryFolder } from "../kit/mod.ts";
@@ -53,20 +53,22 @@ async function start({ path, subscription, config }: (typeof consumers)[number],
   const flow = { from: [filter], to: { connection: "web", body: "text" }, batch: { messages: 8 } };
   writeFileSync(join(flows_dir, "c.yaml"), JSON.stringify(flow));
   const store = { durability: "local", data_dir: temporaryFolder("failures"), shards: shardsUnderTest() } as const;
-  const open = async () => {
-    const opened = await startTestApi({ ...store, ...config, ...(subscription === null && { flows_dir }) });
-    if (subscription === null) return opened;
-    const worker = await connectAsync(`mqtt://${opened.admin.host}:${opened.admin.port}`, {
+  const open = () => startTestApi({ ...store, ...config, ...(subscription === null && { flows_dir }) });
+  let api = await open();
+  stack.defer(() => api[Symbol.asyncDispose]());
+  const startWorker = async (): Promise<void> => {
+    if (subscription === null) return;
+    const options: IClientOptions = {
       protocolVersion: 5,
       reconnectPeriod: 0,
       customHandleAcks: (_topic, payload, _packet, done) => done(handle([payload.toString()]) ? 0 : 0x80),
-    });
+    };
+    // With retries allowed, MQTT.js never settles the promise if the broker closes the connection.
+    const worker = await connectAsync(`mqtt://${api.admin.host}:${api.admin.port}`, options, false);
     worker.on("error", () => worker.end(true));
     await worker.subscribeAsync(subscription, { qos: 1 });
-    return opened;
   };
-  let api = await open();
-  stack.defer(() => api[Symbol.asyncDispose]());
+  await startWorker();
   await publishAll(await RawClient.connected(api.admin, 5), [
     ...["bad", ...backlog].map((text) => ["t/key", text] as const),
     ...bystanders.map((text) => [`t/${text}`, text] as const),
@@ -91,12 +93,14 @@ async function start({ path, subscription, config }: (typeof consumers)[number],
     async restart(): Promise<void> {
       await api[Symbol.asyncDispose]();
       api = await open();
+      await startWorker();
     },
     [Symbol.asyncDispose]: () => resources.disposeAsync(),
   };
 }
 
-describe("the failure policy", { concurrency: true }, () => {
+// The brokers share one event loop, so many simultaneous starts would exceed their connect timeouts.
+describe("the failure policy", { concurrency: 4 }, () => {
   for (const consumer of consumers) {
     const { kind, keeps } = consumer;
 
