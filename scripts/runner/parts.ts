@@ -28,7 +28,7 @@ const shardedTests = [
   // Operations that involve all shards.
   "{client-commands,command-line,demo,service-manager,status,stopping,topic-explorer}",
   // Flows, streams and queues.
-  "{decoding,flow-{bridge,devices,operations,orphans,retry,skip,sparkplug,streams}}",
+  "{decoding,failure-policy,flow-{bridge,devices,operations,orphans,retry,skip,sparkplug,streams}}",
   "{streams,streams-*,stream-{api,erasure,groups,iterators},queues,queue-workers}",
 ];
 
