@@ -7,7 +7,7 @@ import { withPathsRelativeTo } from "./relative-paths.ts";
 const file = resolve("/srv/broker/akasa.yaml");
 const paths = "data_dir: data\nbans_file: bans\nacl: { file: ../rules.acl }\n";
 
-test("with relative_paths: config_file, the file's paths start at its folder, but those of variables do not", () => {
+test("with relative_paths: config_file, the file's paths start at its folder, but paths in variables do not", () => {
   const { config } = loadConfig({ file, text: `${paths}relative_paths: config_file`, env: { AKASA_BANS_FILE: "b" } });
   assert.deepEqual(
     [config.data_dir, config.acl.file, config.bans_file],

@@ -1,4 +1,4 @@
-// Compares the verdicts on unusual CRLs with those of `openssl verify -crl_check`.
+// Compares the verdicts on unusual CRLs with `openssl verify -crl_check`.
 
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
