@@ -128,3 +128,21 @@ it("an unprivileged process replaces a file of root only if it may take ownershi
   replaceFile({ ...replacement, mayTakeOwnership: true });
   assert.equal(fs.statSync("file").uid, 1234);
 });
+
+it("an owner outside a file's group can replace the file, unless the group has rights of its own", asRoot, () => {
+  const { folder, path } = oldFile();
+  fs.chownSync(folder, 1234, 0);
+  const replaceAsOwner = (mode: number): void => {
+    fs.chownSync(path, 1234, 5678);
+    fs.chmodSync(path, mode);
+    process.seteuid?.(1234);
+    try {
+      replaceFile({ path, content, expected: null });
+    } finally {
+      process.seteuid?.(0);
+    }
+  };
+  assert.throws(() => replaceAsOwner(0o640), /EPERM/);
+  replaceAsOwner(0o600);
+  assert.equal(fs.readFileSync(path, "utf8"), "new");
+});

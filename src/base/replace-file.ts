@@ -144,14 +144,16 @@ function copyAttributes(descriptor: number, old: Stats | undefined, replacement:
   fchmodSync(descriptor, replacement.mode ?? old.mode & 0o777);
 }
 
-function copyOwner(descriptor: number, { uid, gid }: Stats, { mayTakeOwnership = false }: Replacement): void {
+function copyOwner(descriptor: number, { uid, gid, mode }: Stats, { mayTakeOwnership = false }: Replacement): void {
   const created = fstatSync(descriptor);
+  // `chown USER` leaves a group that the user cannot set. It is irrelevant if it has the same rights as other users.
+  const isGroupIrrelevant = uid === created.uid && ((mode >> 3) & 0o7) === (mode & 0o7);
   // The group is set first, because a member of the group needs no privilege for that.
   for (const user of [created.uid, uid]) {
     try {
       if (user !== created.uid || gid !== created.gid) fchownSync(descriptor, user, gid);
     } catch (error) {
-      if (!mayTakeOwnership) throw error;
+      if (!mayTakeOwnership && !isGroupIrrelevant) throw error;
     }
   }
 }
