@@ -176,6 +176,20 @@ scenario(
 );
 
 scenario(
+  "a restored folder can be moved, like the folder from init",
+  async () => {
+    using site = new Site();
+    await site.init();
+    await using _broker = await site.start(start, []);
+    await site.akasa("backup", "--complete", "akasa.backup");
+    await site.akasa("restore", "akasa.backup", "new");
+    renameSync(site.at("new"), site.at("moved"));
+    assert.match(await site.akasa("check-config", "moved/akasa.yaml"), /no errors/);
+  },
+  within,
+);
+
+scenario(
   "the keys of the CAs are in the complete backup, and in no response of the API",
   async () => {
     using site = new Site();

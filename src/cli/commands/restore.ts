@@ -4,7 +4,7 @@ import { join } from "node:path";
 import type { Command } from "commander";
 import { BackupReader, type ImportedCounts, importLines, type Manifest, RestoreTarget } from "../../archive/mod.ts";
 import { systemClock } from "../../base/mod.ts";
-import { type Config, loadConfig, patchYaml } from "../../config/mod.ts";
+import { type Config, loadConfig, patchYaml, withPathsRelativeTo } from "../../config/mod.ts";
 import { withSettings } from "../with-settings.ts";
 import { createLineLogger } from "../../daemon/mod.ts";
 import { asConfigError } from "../config-error.ts";
@@ -127,7 +127,8 @@ function restoredConfig(
   if (set.some((pair) => pair.startsWith("data_dir="))) throw usage("the data directory is always inside the folder");
   const values = { ...withSettings(target.withPaths(saved.values, saved.edits), set), data_dir: target.dataFolder };
   const load = (wanted: Readonly<Record<string, unknown>>): ReturnType<typeof restoredConfig> => {
-    const text = patchYaml(saved.text, wanted);
+    const isMovable = wanted["relative_paths"] === "config_file";
+    const text = patchYaml(saved.text, isMovable ? withPathsRelativeTo(target.configFile, wanted) : wanted);
     try {
       return { text, config: loadConfig({ file: target.configFile, text, env: {} }).config };
     } catch (error) {
