@@ -56,6 +56,14 @@ it("a module is added, replaced, rolled back and removed on a running broker", a
   assert.deepEqual(readdirSync(broker.rules_dir), []);
 });
 
+it("a rule is updated from a file that names its unchanged module", async () => {
+  const [one, two] = ["filter: a\nwasm: drop.wasm\n", "filter: b\nwasm: drop.wasm\n"];
+  await using broker = await start({ "drop.wasm": textModule({ run: "i64.const 0" }), one, two });
+  await broker.rules("create guard one");
+  await broker.rules("update guard two");
+  assert.match(readFileSync(join(broker.rules_dir, "guard.yaml"), "utf8"), /^filter: b$/m);
+});
+
 it("replacing the data of a module in a thread loses and reorders nothing", async () => {
   const definition = "\uFEFFfilter: in\r\nwasm: ./router.wasm\r\ndata: a\r\nthread: true\r\n";
   await using broker = await start({ "rule.yaml": definition, "router.wasm": router, a: "a", b: "b", bad: "bad" });

@@ -1,5 +1,6 @@
 // Stores the WebAssembly module and the data file of a rule in `rules_dir`, before the rule's definition names them.
 import { existsSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { parse, resolve } from "node:path";
 import type { FastifyInstance } from "fastify";
 import { Type } from "typebox";
@@ -24,8 +25,8 @@ export function addRuleModuleRoutes(api: FastifyInstance, files: Pick<Configured
         summary: "Add a module or a data file for a rule",
         description:
           "Stores the body as `RULE.OPTION` in `rules_dir`. The file is validated and takes effect when the rule is " +
-          "created or changed with that option, such as `wasm: guard.wasm`. If the rule already uses the file, the " +
-          "status is 409.",
+          "created or changed with that option, such as `wasm: guard.wasm`. If the rule already uses the file, and " +
+          "the body differs from it, the status is 409.",
         params: Type.Object({ rule: newName, option: oneOf(moduleOptions) }),
         response: { 204: Type.Null({ description: "Stored." }) },
       },
@@ -42,6 +43,8 @@ export function addRuleModuleRoutes(api: FastifyInstance, files: Pick<Configured
         moduleOptions.some((key) => resolve(from, String(options[key])) === path),
       );
       if ((isConfigured || option in readYaml(definition.text).values) && existsSync(path)) {
+        // An update of the definition sends its files again.
+        if ((await readFile(path)).equals(content)) return reply.code(204).send();
         throw new Problem(
           "name-taken",
           `a rule already uses ${parse(path).base}; replace the file with \`akasa rules upload\``,
