@@ -25,6 +25,9 @@ unsafe extern "C" fn akasa_1_load(at: *const u8, bytes: usize) {
 }
 
 fn on_message(message: &Message) -> Verdict {
+    if message.retain && message.payload.is_empty() {
+        return Verdict::Pass; // Clears a retained message.
+    }
     let Some(pixels) = pixels_in(message.payload) else {
         return Verdict::Refuse(0x99); // Payload format invalid
     };
