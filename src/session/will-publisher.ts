@@ -83,6 +83,7 @@ export class WillPublisher {
   #isStopping = false;
   #isRemoved: RemovedUserCheck | null = null;
   #check: WillCheck | null = null;
+  readonly #runningChecks = new Set<Promise<void>>();
 
   constructor(dependencies: WillPublisherDependencies) {
     this.#dependencies = dependencies;
@@ -204,6 +205,21 @@ export class WillPublisher {
     for (const clientId of this.#pending.keys()) this.returned(clientId);
   }
 
+  /**
+   * Waits for the wills that a rule in another thread is checking. Call before the journal closes. A will that takes
+   * longer stays stored, and is checked at the next start. Returns null if there is nothing to wait for.
+   */
+  finishChecks(timeoutMilliseconds: number): Promise<void> | null {
+    if (timeoutMilliseconds === 0) this.#runningChecks.clear();
+    if (this.#runningChecks.size === 0) return null;
+    const timeout = Promise.withResolvers<void>();
+    const timer = this.#dependencies.loop.after(timeoutMilliseconds, timeout.resolve);
+    return Promise.race([Promise.all(this.#runningChecks), timeout.promise]).then(() => {
+      timer.cancel();
+      this.#runningChecks.clear();
+    });
+  }
+
   #pendingOf(clientId: string): readonly PendingWill[] {
     return this.#pending.get(clientId) ?? [];
   }
@@ -247,9 +263,10 @@ export class WillPublisher {
     const result = this.#check === null ? original : this.#check.apply(original, restoredConnection ?? "");
     if (!(result instanceof Promise)) return this.#checked(will, result);
     this.#keepStored(will);
-    return void result.then((later) => {
-      if (!this.#isStopping) this.#checked(will, later);
+    const check = result.then((later) => {
+      if (this.#runningChecks.delete(check)) this.#checked(will, later);
     });
+    return void this.#runningChecks.add(check);
   }
 
   #checked(will: PendingWill, result: Publication | null): void {

@@ -360,6 +360,8 @@ export class Shard {
     for (const connection of connections) {
       closeConnection(connection, ReasonCode.serverShuttingDown, "the server is shutting down");
     }
+    const willChecks = this.sessions.wills.finishChecks(timeoutMilliseconds);
+    if (willChecks !== null) await willChecks;
     this.context.offlinePendingRetained.finishAll();
     this.turn.flush();
     this.#warnOfDelayed();
