@@ -2,7 +2,7 @@
 import { allowed, type Decision } from "../auth/mod.ts";
 import { qualified, tenantOf } from "../protocol/mod.ts";
 import type { DelayGuard, RemovedUserCheck } from "../session/mod.ts";
-import { decodeAuthor, type Publication } from "../store/mod.ts";
+import { decodeAuthor, decodeSender, encodeSender, type Publication } from "../store/mod.ts";
 import type { AccessRechecks, DepartedClient } from "./access-rechecks.ts";
 import type { Connection } from "./connection.ts";
 import type { ConnectionContext } from "./context.ts";
@@ -17,7 +17,7 @@ interface Sender {
 
 /**
  * Checks the sender of a delayed message like a connected client. After a restart or failover, only the user name and
- * the author that are stored with the message can be checked.
+ * the sender that are stored with the message can be checked.
  */
 export class DelayedSenders implements DelayGuard {
   readonly #context: ConnectionContext;
@@ -40,9 +40,11 @@ export class DelayedSenders implements DelayGuard {
     this.#clients.set(connection, client);
     this.#senders.set(message, { client, onArrival: mayPublish(connection, message) });
     message.userName = connection.identity.userName ?? message.userName;
-    message.author = this.#context.retainedAuthors.of(connection);
+    const author = this.#context.retainedAuthors.of(connection);
+    const mark = connection.listener.tlsMarks?.()?.of(connection.channel.peer) ?? null;
+    const tls = mark === null ? null : { listener: connection.listener.name, mark };
     // The author does not describe every source of permissions, such as a certificate.
-    if (!this.#authorMayPublish(message)) message.author = null;
+    message.author = encodeSender({ author: this.#authorMayPublish(message, author) ? author : null, tls });
   }
 
   /** The clients that have pending messages. */
@@ -84,12 +86,16 @@ export class DelayedSenders implements DelayGuard {
 
   release(message: Publication): void {
     this.#senders.delete(message);
-    if (!message.retain || !this.#context.settings.checksRetainedSource) message.author = null;
+    const keepsAuthor = message.retain && this.#context.settings.checksRetainedSource;
+    message.author = keepsAuthor ? decodeSender(message.author).author : null;
   }
 
   #allowsRestored(message: Publication): boolean | Promise<boolean> {
-    const author = message.author === null ? null : decodeAuthor(message.author);
-    if (this.#isBanned(message, author?.address) || !this.#authorMayPublish(message)) return false;
+    const { author: encoded, tls } = decodeSender(message.author);
+    if (tls !== null && this.#context.listeners.get(tls.listener)?.tlsMarks?.()?.isRevoked(tls.mark) === true)
+      return false;
+    const author = encoded === null ? null : decodeAuthor(encoded);
+    if (this.#isBanned(message, author?.address) || !this.#authorMayPublish(message, encoded)) return false;
     if (message.userName === null || message.userName === "") return true;
     const user = [message.userName, tenantOf(message.publisherId), author?.listener ?? null] as const;
     const key = JSON.stringify(user);
@@ -99,8 +105,8 @@ export class DelayedSenders implements DelayGuard {
     return isRemoved.then((result) => !result).finally(() => this.#lookups.delete(key));
   }
 
-  #authorMayPublish(message: Publication): boolean {
-    return new RetainedSourceCheck(this.#context.dependencies.authorizer).allows(message);
+  #authorMayPublish({ publisherId, topic }: Publication, author: string | null): boolean {
+    return new RetainedSourceCheck(this.#context.dependencies.authorizer).allows({ author, publisherId, topic });
   }
 
   #isBanned({ publisherId, userName }: Publication, address: string | undefined): boolean {

@@ -35,7 +35,7 @@ export class RetainedSourceCheck {
   }
 
   /** Returns false if the message must be withheld. A message without an author is not checked. */
-  allows({ author, publisherId, topic }: Publication): boolean {
+  allows({ author, publisherId, topic }: Pick<Publication, "author" | "publisherId" | "topic">): boolean {
     if (author === null) return true;
     const key = author + publisherId;
     let permissions = this.#permissions.get(key);

@@ -62,6 +62,13 @@ export class ClientAuthorities {
     return isTrusted ? this.#revocationOf(listed, now) : "the certificate's CA is no longer trusted";
   }
 
+  /** True if a certificate is revoked. Unless the CA with this fingerprint is in `ca_file`, every CRL counts. */
+  revokesSerial(serial: string, issuerFingerprint: string, now: number): boolean {
+    if (this.#revoked.has(serial)) return true;
+    const signer = this.#trusted.find(({ fingerprint256 }) => fingerprint256 === issuerFingerprint);
+    return (signer === undefined ? this.#lists?.names(serial) : this.#lists?.revokes(serial, signer, now)) === true;
+  }
+
   #revocationOf({ serial, authorities, orphan }: ListedCertificate, now: number): string | null {
     const lists = this.#lists;
     if (lists === null) return null;

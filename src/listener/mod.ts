@@ -21,4 +21,4 @@ export { parseRevokedText, readRevokedText, serialOfLine } from "./revoked-file.
 export type { ServerHandshakes } from "./server-handshakes.ts";
 export type { ProxyMode, ProxySettings } from "./proxy-peer.ts";
 export type { ReserveConnectBytes } from "./pending-connect-bytes.ts";
-export type { TlsRecheck } from "./tls-credential.ts";
+export type { TlsMarks, TlsRecheck } from "./tls-credential.ts";

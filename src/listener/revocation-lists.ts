@@ -99,6 +99,11 @@ export class RevocationLists {
     return own.some((list) => list.serials.has(serial) && !isReplaced(list));
   }
 
+  /** True if the list of any CA has the serial number. */
+  names(serial: string): boolean {
+    return this.#lists.some(({ serials }) => serials.has(serial));
+  }
+
   /** Like {@link revokes}, for a certificate whose CA is unknown. Every list with the name of its issuer counts. */
   mayRevoke(serial: string, certificate: X509Certificate): boolean {
     return this.#lists.some(

@@ -31,6 +31,13 @@ export type TlsRecheck =
   | { readonly kind: "passwordChanged" }
   | { readonly kind: "revoked"; readonly reason: string };
 
+/** Checks a credential whose connection no longer exists. */
+export interface TlsMarks {
+  /** See {@link tlsMarkOf}. */
+  of(peer: Peer): string | null;
+  isRevoked(mark: string): boolean;
+}
+
 const property = Symbol("TLS credential");
 
 /** Returns the peer with the credential attached. Hooks, logs and copies for other threads do not see it. */
@@ -43,6 +50,14 @@ export function withTlsCredential(peer: Peer, credential: TlsCredential | null):
 export function tlsCredentialOf({ tls }: Peer): TlsCredential | null {
   const extended: (PeerTls & { readonly [property]?: TlsCredential }) | null = tls;
   return extended?.[property] ?? null;
+}
+
+/** Describes a peer's credential for a check after a restart. The result has no secret; null without a credential. */
+export function tlsMarkOf(peer: Peer): string | null {
+  const credential = tlsCredentialOf(peer);
+  if (credential === null) return null;
+  if (credential.kind === "psk") return `psk ${credential.identity}`;
+  return `${credential.serial} ${credential.authorities[0]?.fingerprint256 ?? ""}`;
 }
 
 /** Identifies a pre-shared key without keeping it. */

@@ -149,6 +149,14 @@ export class TlsMaterial {
     return digestOfKey(key) === credential.keyDigest ? valid : { kind: "passwordChanged" };
   }
 
+  /** Like {@link recheck}, for a result of `tlsMarkOf`. */
+  revokesMark(mark: string, now: number): boolean {
+    const space = mark.indexOf(" ");
+    const [head, rest] = [mark.slice(0, space), mark.slice(space + 1)];
+    if (head !== "psk") return this.#loaded.clientAuthorities.revokesSerial(head, rest, now);
+    return this.recheck({ kind: "psk", identity: rest, keyDigest: "" }, now).kind === "revoked";
+  }
+
   #isUnbound({ authorities: [signer] }: CertificateCredential, tenant: string | undefined): boolean {
     const { tenantIssuers } = this.#loaded;
     if (tenantIssuers.length === 0 || signer === undefined || tenant === undefined) return false;

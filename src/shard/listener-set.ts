@@ -168,7 +168,7 @@ export class ListenerSet {
       latest: () => this.#latest.get(lineage),
       // The peer is created lazily, and only TLS needs it.
       ...(client.kind === "mqtts" || client.kind === "wss"
-        ? { recheckTls: ({ peer }, tenant) => opened?.recheckTls?.(peer, tenant) }
+        ? { recheckTls: ({ peer }, tenant) => opened?.recheckTls?.(peer, tenant), tlsMarks: () => opened?.tlsMarks }
         : {}),
       authenticator: authenticators.chain(client),
       get limits() {

@@ -14,6 +14,7 @@ import {
   type ListenerOptions,
   type HandshakeCounters,
   type ReserveConnectBytes,
+  type TlsMarks,
   type TlsRecheck,
   finalStage,
   openChannelListener,
@@ -54,6 +55,7 @@ export interface OpenListener {
   reload(): Promise<void>;
   /** Checks a client's certificate or pre-shared key against the current files. */
   recheckTls?(peer: Peer, tenant: string | undefined): TlsRecheck | undefined;
+  readonly tlsMarks?: TlsMarks | undefined;
 }
 
 const loopback = ["127.0.0.0/8", "::1"];
@@ -149,6 +151,7 @@ async function openAt(
     listener: listener,
     certificates: () => listener.certificates(),
     reload: () => listener.reload(),
+    tlsMarks: listener.tlsMarks,
     recheckTls: (peer, tenant) => listener.recheckTls?.(peer, tenant),
   };
 }

@@ -315,10 +315,11 @@ export async function startShard(config: Config, services: OneShardDependencies 
       });
     }
     const opened = services.beforeListeners === undefined ? config : await services.beforeListeners();
+    if (opened !== null) await listenerSet.start(opened);
+    // After the listeners, which know the revoked certificates.
     const pending = shard.mesh?.pendingShards() ?? null;
     if (pending === null) shard.delayed.start(rechecks.delayedSenders);
     else void pending.then(() => shard.delayed.start(rechecks.delayedSenders));
-    if (opened !== null) await listenerSet.start(opened);
     warnOfMemory(shard, settings.admission.overload.memoryBytesMax, logger);
   } catch (error) {
     await stopAll(0);

@@ -27,6 +27,28 @@ export function decodeAuthor(text: string): MessageAuthor | null {
   return userName === null || isText(userName) ? { listener, userName, address, groups } : null;
 }
 
+/** The sender of a delayed message, which `Publication.author` holds until the message is due. */
+export interface DelayedSender {
+  /** A result of {@link encodeAuthor}, or null. */
+  readonly author: string | null;
+  /** The certificate or pre-shared key, as its listener describes it. */
+  readonly tls: { readonly listener: string; readonly mark: string } | null;
+}
+
+/** Without a TLS credential, the result is the author itself. JSON has no line breaks, so they separate the parts. */
+export function encodeSender({ author, tls }: DelayedSender): string | null {
+  return tls === null ? author : [author ?? "", tls.listener, tls.mark].join("\n");
+}
+
+/** Reads the result of {@link encodeSender}. */
+export function decodeSender(text: string | null): DelayedSender {
+  const [author = "", listener, ...mark] = text?.split("\n") ?? [];
+  return {
+    author: author === "" ? null : author,
+    tls: listener === undefined ? null : { listener, mark: mark.join("\n") },
+  };
+}
+
 function isText(value: unknown): value is string {
   return typeof value === "string";
 }

@@ -75,7 +75,7 @@ export {
 export { formatVersion, ForwardedContentKind, messageLayout } from "./events/event-type.ts";
 export { eventEnd } from "./events/stored-event.ts";
 export { packValues } from "./packed-values.ts";
-export { decodeAuthor, encodeAuthor } from "./message-author.ts";
+export { decodeAuthor, decodeSender, encodeAuthor, encodeSender } from "./message-author.ts";
 export {
   decodeLastConnection,
   type DisconnectCause,

@@ -2,12 +2,14 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { textModule } from "../../src/rules/fuzz/text-module.ts";
 import { type ConfigOverrides, RawClient, type Target, temporaryFolder } from "../kit/mod.ts";
 import { startAkasaProcess } from "./akasa-process.ts";
+import { portOf } from "./listener-port.ts";
 import { passwordLine } from "./password-file.ts";
 import { persistent } from "./persistent.ts";
-import { replace } from "./revocation-sources.ts";
-import { startRunningBroker } from "./running-broker.ts";
+import { replace, sources } from "./revocation-sources.ts";
+import { type RunningBroker, startRunningBroker } from "./running-broker.ts";
 import { scenario } from "./scenario.ts";
 
 const rule = (options: object) => ({ module: "akasa:rule", options: { filter: "heater/#", ...options } });
@@ -81,6 +83,18 @@ scenario("a will that is restored after a crash passes the rules of the new proc
   await watcher.disconnect();
 });
 
+scenario("a shutdown publishes the wills that a rule in a thread has to check", async () => {
+  const wasm = file("", "pass.wasm");
+  writeFileSync(wasm, textModule({}));
+  const durable = { durability: "local", data_dir: join(temporaryFolder("deferred"), "data") } as const;
+  await using first = await startRunningBroker({ ...durable, hooks: [rule({ wasm, thread: true })] });
+  await (await watch(first)).disconnect();
+  await RawClient.connected(first, 5, { keepAlive: 0, will: { topic: "heater/1", payload: "off", qos: 1 } });
+  await first.broker.stop();
+  await using second = await startRunningBroker(durable);
+  await expectOnly(second, "off");
+});
+
 const verdict = '{ kind: "delayed", seconds: 0, messagesMax: 10, bytesMax: 10000 }';
 const delayingHook = file(`export default { beforePublish: async () => (${verdict}) };`, "delay.mjs");
 const chains = {
@@ -105,6 +119,13 @@ const login = (userName: string) => ({ userName, password: "pw" });
 const users = ["removed", "banned", "banned-id", "denied", "bystander"];
 const passwords = (names: readonly string[]): string =>
   names.map((name) => `${passwordLine(name, "pw", "sha256")}\n`).join("");
+
+async function expectOnly(broker: RunningBroker, payload: string, user = {}): Promise<void> {
+  const watcher = await RawClient.connected(broker, 5, { ...persistent(5, "watcher"), ...user });
+  assert.equal((await watcher.take("publish", { within: 20_000 })).payload.toString(), payload);
+  while ((await broker.broker.stats()).statistics.delayedMessages > 0) await watcher.ping();
+  await watcher.expectNothing();
+}
 
 for (const change of ["a reload", "a restart"]) {
   scenario(`after ${change}, only the delayed messages of clients that still have access are published`, async () => {
@@ -136,9 +157,29 @@ for (const change of ["a reload", "a restart"]) {
     replace(rules, "deny publish door/# user=denied\nallow all #\n");
     if (change === "a restart") broker = stack.use(await startRunningBroker(settings));
     else await broker.broker.reload();
-    const watcher = await RawClient.connected(broker, 5, { ...persistent(5, "watcher"), ...login("bystander") });
-    assert.equal((await watcher.take("publish", { within: 20_000 })).payload.toString(), "bystander");
-    while ((await broker.broker.stats()).statistics.delayedMessages > 0) await watcher.ping();
-    await watcher.expectNothing();
+    await expectOnly(broker, "bystander", login("bystander"));
+  });
+}
+
+for (const name of ["a certificate on a CRL", "a removed pre-shared key"]) {
+  scenario(`after a restart, the delayed message of ${name} is dropped`, async () => {
+    await using stack = new AsyncDisposableStack();
+    const source = await (sources[name] ?? assert.fail(name))(stack);
+    const settings: ConfigOverrides = {
+      durability: "local",
+      data_dir: join(temporaryFolder("deferred"), "data"),
+      listeners: { mqtt: { addr: "127.0.0.1:0" }, mqtts: { addr: "127.0.0.1:0", ...source.listener } },
+      hooks: [delayed],
+    };
+    const first = stack.use(await startRunningBroker(settings));
+    await (await watch(first)).disconnect();
+    for (const user of ["ann", "bob"] as const) {
+      const client = await source.connect({ ...first, port: portOf(first, "mqtts") }, user);
+      await client.publishAcked("$delayed/5/door/open", user);
+      await client.disconnect();
+    }
+    await first.broker.stop();
+    await source.revoke();
+    await expectOnly(stack.use(await startRunningBroker(settings)), "bob");
   });
 }
