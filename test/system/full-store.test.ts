@@ -239,7 +239,7 @@ scenario("more dead letters than the disk has space for do not block the store",
   const crashing = await RawClient.connected(running, 5, { properties: [[prop.receiveMaximum, held]] });
   await crashing.subscribe("$queue/jobs", { qos: 1 });
   for (let number = 0; number < held; number++) await crashing.next("publish");
-  await crashing.disconnect();
+  crashing.close();
   const worker = await RawClient.connected(running, 5);
   await worker.subscribe("$queue/jobs", { qos: 1 });
   for (let number = held; number < count; number++) await worker.receive();
