@@ -183,6 +183,8 @@ export class Kafka implements AsyncDisposable {
       // A killed one is to be let in again at once.
       "broker.session.timeout.ms=1000\nbroker.heartbeat.interval.ms=200",
       `log.dirs=${join(folder, "data")}`,
+      // Test records have a fixed date. With the default of seven days, Kafka would delete them during a test.
+      "log.retention.ms=-1",
       "offsets.topic.replication.factor=1",
       // Of 50, which it would make for the first consumer, each takes time then and at every start.
       "offsets.topic.num.partitions=1",
