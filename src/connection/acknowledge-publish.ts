@@ -23,7 +23,12 @@ export function publishAndAcknowledge(
 ): PublishOutcome {
   const { dispatcher, journal } = connection.context.dependencies;
   journal.begin();
-  if (origin.qos === 2 && session.durable !== null && journal.refuses && !dispatcher.freesFullStore(publication)) {
+  if (
+    origin.qos === 2 &&
+    session.durable !== null &&
+    journal.admit("add") !== "admitted" &&
+    !dispatcher.storeAdmission.freesFullStore(publication)
+  ) {
     refuseUnstored(connection, origin);
     return PublishOutcome.storeRefused;
   }
@@ -71,7 +76,7 @@ export function delayAndAcknowledge(
 ): void {
   const { delayed, journal } = connection.context.dependencies;
   journal.begin();
-  const cannotStore = origin.qos === 2 && session.durable !== null && journal.refuses;
+  const cannotStore = origin.qos === 2 && session.durable !== null && journal.admit("add") !== "admitted";
   const kept = publication.keep();
   connection.context.rechecks?.delayedSenders.record(connection, kept);
   const outcome = cannotStore ? DelayOutcome.storeRefused : delayed.add(kept, topic, delay.seconds, delay);

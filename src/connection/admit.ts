@@ -161,11 +161,12 @@ export function checkWillSize({ context }: Connection, clientId: string, will: A
  */
 export function checkStore({ context }: Connection, { clientId, cleanStart, expirySeconds }: ConnectParameters): void {
   const { journal, sessions } = context.dependencies;
-  if (expirySeconds === 0 || !journal.refuses) return;
+  if (expirySeconds === 0 || journal.admit("add") === "admitted") return;
   // Replacing a stored session frees space.
   const isStored =
-    journal.log === null || (sessions.get(clientId) !== null && (!cleanStart || journal.onlyDeletes === true));
-  if (isStored && !journal.isCutOff) return;
+    journal.log === null ||
+    (sessions.get(clientId) !== null && (!cleanStart || journal.admit("replace") === "admitted"));
+  if (isStored && journal.state !== "cut_off") return;
   throw new ProtocolError(ReasonCode.serverUnavailable, "4.1", "the session cannot be stored now");
 }
 

@@ -244,8 +244,7 @@ export class ConnectionContext {
   pauseIfStoreIsBehind(connection: Connection): void {
     if (this.unstoredBytes <= this.settings.storeWaitingBytesMax || connection.isOver) return;
     // A store that fails has its own backlog limit, and its clients must still get their refusals.
-    const { refuses, onlyDeletes = false } = this.dependencies.journal;
-    if (refuses && !onlyDeletes) return;
+    if (this.dependencies.journal.admit("replace") !== "admitted") return;
     connection.hold(Hold.store);
     this.#pausedForStore.add(connection);
   }

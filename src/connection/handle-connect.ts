@@ -2,7 +2,7 @@ import { allowed, type AuthenticationRequest, type Permissions, type Verdict } f
 import { checkFlags, decodeConnect, sniffVersion } from "../codec/mod.ts";
 import { type ConnackPacket, type ConnectPacket, isAnnouncement, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import { type ArmedWill, ClaimOutcome, DeniedAction, type SessionClaims, willBytesOf } from "../session/mod.ts";
-import { encodeLastConnection } from "../store/mod.ts";
+import { encodeLastConnection, isDeleteOnly } from "../store/mod.ts";
 import {
   checkBan,
   checkConnectRate,
@@ -122,7 +122,7 @@ function* connect(connection: Connection, packet: ConnectPacket): PacketSteps {
   if (isSessionKnown) checkWill(connection, keyed);
   applyLimits(connection, identity);
   // A full store can still hand a session off, so the check then waits until the session is here.
-  const { onlyDeletes = false } = connection.context.dependencies.journal;
+  const onlyDeletes = isDeleteOnly(connection.context.dependencies.journal.state);
   if (!onlyDeletes) checkStore(connection, keyed);
   const connack = makeConnack(connection, packet, keyed, data);
 
@@ -286,8 +286,7 @@ function openSession(
   else loop.wheel.schedule(connection, connection.context.turn.now + connection.keepAliveTimeoutMilliseconds);
   const accepted = { ...connack, sessionPresent: present || connack.sessionPresent };
   // [MQTT-3.1.2-7] A returning client is accepted even while the store is failing, though its will is not stored.
-  if (promises && (!present || !journal.refuses || journal.onlyDeletes === true))
-    sendConnackWhenStored(connection, accepted);
+  if (promises && (!present || journal.admit("replace") === "admitted")) sendConnackWhenStored(connection, accepted);
   else sendConnack(connection, accepted);
   connection.context.events?.connected(connection, session, {
     cleanStart: terms.cleanStart,

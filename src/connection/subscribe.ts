@@ -88,7 +88,11 @@ export function subscribe(
     : { ...entry, qos, retainAsPublished: entry.retainAsPublished && hasRetainAsPublished(connection) };
   const wanted = { target, options, identifier };
   // Repeating a subscription stores nothing, and most clients do that before they fetch their queue.
-  if (session.durable !== null && dependencies.journal.refuses && !hasSubscription(session, wanted)) {
+  if (
+    session.durable !== null &&
+    dependencies.journal.admit("add") !== "admitted" &&
+    !hasSubscription(session, wanted)
+  ) {
     return dependencies.journal.refusal;
   }
   const isNew = session.subscriptions.get(target) === null;

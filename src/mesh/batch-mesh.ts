@@ -343,7 +343,7 @@ export class BatchMesh implements Mesh {
   async #orderEvents(): Promise<void> {
     if (this.forwarding === null) {
       await this.#announcements.roundTrip();
-    } else if (!this.#dependencies.journal.refuses) {
+    } else if (this.#dependencies.journal.admit("add") === "admitted") {
       await this.#dependencies.journal.attempted();
     }
   }
@@ -696,7 +696,7 @@ export class BatchMesh implements Mesh {
   /** Mesh messages carry no durability guarantee, so they are not recorded while the store's backlog is full. */
   #setDurability(topic: Topic): void {
     const { dispatcher, journal } = this.#dependencies;
-    this.#messages.publication.durable = dispatcher.levels.isDurable(topic) && !journal.isBacklogFull;
+    this.#messages.publication.durable = dispatcher.levels.isDurable(topic) && journal.admit("buffer") === "admitted";
   }
 
   #handedOn(reader: BatchReader): void {

@@ -85,7 +85,7 @@ export function release(shard: OperationShard, args: ReleaseArgs): Promise<true 
     disconnectClient(shard.context, clientId, ReasonCode.administrativeAction, "the session was released");
     const session = find();
     if (session !== null) releaseSession(session, to, loop.now());
-    if (!journal.refuses) await journal.attempted();
+    if (journal.admit("add") === "admitted") await journal.attempted();
     return true;
   });
 }

@@ -2,7 +2,7 @@ import type { Loop, WheelEntry } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import { tenantOf } from "../protocol/mod.ts";
 import type { Router, Topic } from "../router/mod.ts";
-import type { Journal, Publication, StoredDelayed } from "../store/mod.ts";
+import { admissionBytes, type Journal, type Publication, type StoredDelayed } from "../store/mod.ts";
 import { type DelayedMessage, DelayedQueue } from "./delayed-queue.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { DurabilityLevels } from "./durability-levels.ts";
@@ -102,7 +102,7 @@ export class DelayedMessages implements WheelEntry {
     const { log } = journal;
     const order = ++this.#lastOrder;
     const stored = publication.durable && log !== null ? { shardIndex: log.shardIndex ?? 0, number: order } : null;
-    if (stored !== null && (journal.refuses || journal.lacksRoomFor(publication, 1))) {
+    if (stored !== null && journal.admit("add", admissionBytes(publication)) !== "admitted") {
       dropMessage(this.#dependencies, DropReason.storeRefused, null, publication);
       return DelayOutcome.storeRefused;
     }
@@ -215,7 +215,7 @@ export class DelayedMessages implements WheelEntry {
   #mustWait({ publication, due }: DelayedMessage, now: number): boolean {
     const { journal } = this.#dependencies;
     if (due < this.#retryAt) return true;
-    const waits = (journal.refuses && journal.onlyDeletes !== true) || journal.lacksRoomFor(publication, 1);
+    const waits = journal.admit("replace", admissionBytes(publication)) !== "admitted";
     if (waits) this.#retryAt = now + retryMilliseconds;
     return waits;
   }

@@ -21,11 +21,11 @@ import { FullQueues } from "./full-queues.ts";
 import { LocalSession } from "./local-session.ts";
 import type { MessageTap } from "./message-tap.ts";
 import type { Receiver } from "./receiver.ts";
-import type { Session } from "./session.ts";
 import { hasQueueRoom } from "./session-context.ts";
 import type { SessionSettings } from "./settings.ts";
 import { GroupDelivery } from "./group-delivery.ts";
 import { DropReason, type Statistics } from "./statistics.ts";
+import { StoreAdmission, type WhenFull } from "./store-admission.ts";
 import { isAtFlowQuota, quotasOf, type Tenant } from "./tenants.ts";
 
 /** The result of publishing a message, which determines the reason code of its acknowledgement. */
@@ -44,15 +44,6 @@ export const PublishOutcome = {
 
 /** One of {@link PublishOutcome}'s values. */
 export type PublishOutcome = (typeof PublishOutcome)[keyof typeof PublishOutcome];
-
-/**
- * How to handle a message while a lossless queue is full or the store rejects writes.
- * * `refuse`: deliver nothing, and report the failure to the publisher.
- * * `deliver`: like `refuse`, for a publisher that would not learn that its message was not retained. Such a message is
- *   still delivered.
- * * `take`: for messages that cannot be resent. The queue exceeds its limits, and store writes wait in memory.
- */
-type WhenFull = "refuse" | "deliver" | "take";
 
 /** Appends messages to streams and queues. The other methods are valid only after {@link wants} has returned true. */
 export interface Appender {
@@ -91,6 +82,7 @@ export class Dispatcher {
   /** Determines which topics are durable. */
   readonly levels: DurabilityLevels;
   readonly #now: () => number;
+  readonly storeAdmission: StoreAdmission;
   readonly fullQueues: FullQueues = new FullQueues();
   /** Null unless a trace is active. */
   tap: MessageTap | null = null;
@@ -107,6 +99,7 @@ export class Dispatcher {
     this.#retained = dependencies.retained;
     this.#statistics = dependencies.statistics;
     this.#journal = dependencies.journal;
+    this.storeAdmission = new StoreAdmission(dependencies);
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
     this.#dependencies = dependencies;
@@ -142,16 +135,10 @@ export class Dispatcher {
     this.#statistics.messagesPublished++;
     this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
     publication.durable = this.levels.isDurable(topic);
-    const mode = publication.retain && this.freesFullStore(publication) ? "take" : whenFull;
+    const mode = publication.retain && this.storeAdmission.freesFullStore(publication) ? "take" : whenFull;
     const { appender } = this;
     if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, mode, appender);
     return this.#route(publication, topic, mode);
-  }
-
-  /** Returns true if the store is full and the message deletes a retained message. Such a message is never refused. */
-  freesFullStore(publication: Publication): boolean {
-    if (!publication.retain || !publication.isEmpty || this.#journal.onlyDeletes !== true) return false;
-    return this.#retained.get(publication.topic.name) !== null;
   }
 
   #routeAndAppend(publication: Publication, topic: Topic, whenFull: WhenFull, appender: Appender): PublishOutcome {
@@ -169,9 +156,7 @@ export class Dispatcher {
 
   #route(publication: Publication, topic: Topic, whenFull: WhenFull): PublishOutcome {
     let retains = publication.retain;
-    const isFull =
-      (publication.qos > 0 || retains) && (this.#journal.refuses || this.#journal.lacksRoomFor(publication, 1));
-    if (isFull && this.#isRefused(publication, topic, whenFull)) {
+    if ((publication.qos > 0 || retains) && this.storeAdmission.refuses(publication, topic, whenFull)) {
       this.#drop(DropReason.storeRefused, null, publication);
       // Every publisher learns that a QoS 1 or 2 message was not stored, if only by the missing acknowledgement.
       if (publication.qos > 0 || whenFull === "refuse") return PublishOutcome.storeRefused;
@@ -209,8 +194,7 @@ export class Dispatcher {
   /** Queues a client event for the flows that want it. The event does not count as a published message. */
   publishEvent(event: Publication, topic: Topic): void {
     const route = this.#router.route(topic);
-    if (this.#journal.refuses && this.#isRefused(event, topic, "take"))
-      this.#drop(DropReason.storeRefused, null, event);
+    if (this.storeAdmission.refuses(event, topic, "take")) this.#drop(DropReason.storeRefused, null, event);
     else if (this.#otherShards?.forwardEvent(event, route) !== true) this.#deliver(event, route.direct);
   }
 
@@ -342,36 +326,6 @@ export class Dispatcher {
     if (outcome !== PublishOutcome.queueRefused) return false;
     if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
     return this.appender?.wants(topic) === true && this.appender.refusalOf(publication, topic) === outcome;
-  }
-
-  /** A partitioned node rejects all QoS 1 and 2 messages: other nodes may have subscribers that it does not know of. */
-  #isRefused(publication: Publication, topic: Topic, whenFull: WhenFull): boolean {
-    if (publication.qos > 0 && this.#journal.isCutOff) return true;
-    if (whenFull === "take" && !this.#journal.isBacklogFull) return false;
-    return this.#needsStore(publication, topic);
-  }
-
-  /** Returns true if the acknowledgement would have to wait for the store. */
-  #needsStore(publication: Publication, topic: Topic): boolean {
-    if (publication.retain && publication.durable && !this.#fitsFullStore(publication)) return true;
-    if (publication.qos === 0) return false;
-    const route = this.#router.route(topic);
-    const recorded = (entry: Subscription): boolean => {
-      const qos = Math.min(publication.qos, entry.qos);
-      return (entry.subscriber as Session).durable !== null && (qos === 2 || (qos === 1 && publication.durable));
-    };
-    if (!publication.durable) return route.direct.some(recorded);
-    const { remote } = route;
-    const otherShards = remote !== null && (remote.persistent.length > 0 || remote.groups.length > 0);
-    const mayRecord = (group: SharedGroup): boolean => group.crossShard !== null || group.members.some(recorded);
-    return otherShards || route.shared.some(mayRecord) || route.direct.some(recorded);
-  }
-
-  /** Returns true if a retained message does not make a full store larger, and its log record fits on the disk. */
-  #fitsFullStore(publication: Publication): boolean {
-    if (this.#journal.onlyDeletes !== true || this.#journal.lacksRoomFor(publication, 1)) return false;
-    const { topic, keptBytes, isEmpty } = publication;
-    return isEmpty || keptBytes <= (this.#retained.get(topic.name)?.storedBytes ?? 0);
   }
 
   #share(group: SharedGroup, publication: Publication, except: Subscriber | null): boolean {

@@ -121,12 +121,12 @@ export class DurableQueue {
 
   /** True while the store is failing or full. */
   get refuses(): boolean {
-    return this.#journal.refuses;
+    return this.#journal.admit("add") !== "admitted";
   }
 
-  /** See {@link Journal.isBacklogFull}. */
+  /** True while the store is failing and the write backlog is at its limit. */
   get isBacklogFull(): boolean {
-    return this.#journal.isBacklogFull;
+    return this.#journal.admit("buffer") !== "admitted";
   }
 
   /** True while a read from the store is pending. */

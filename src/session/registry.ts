@@ -1,7 +1,7 @@
 import { assert, type Loop, StripedMap, type StripedPage } from "../base/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import { hasAffinity, type Router, type Subscription } from "../router/mod.ts";
-import { decodeLastConnection, type Journal } from "../store/mod.ts";
+import { decodeLastConnection, isDeleteOnly, type Journal } from "../store/mod.ts";
 import { clientFields, localName } from "../protocol/mod.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import { dropQueued } from "./drop-message.ts";
@@ -200,7 +200,7 @@ export class SessionRegistry {
     session.queueLimits = request.queueLimits ?? this.#dependencies.settings;
     const { journal } = this.#dependencies;
     // [MQTT-3.1.2-4] A failover must not restore a session that the client has discarded.
-    const discards = this.isEnding(clientId) && !journal.refuses;
+    const discards = this.isEnding(clientId) && journal.admit("add") === "admitted";
     const promises = recordOpen(session, present, journal, request) || discards;
     if (discards && journal.log !== null) journal.log.ticket ||= journal.pending;
     this.#countClient(session, 1);
@@ -295,7 +295,7 @@ export class SessionRegistry {
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
     this.#stalledMembers.onTick(now);
-    if (this.#dependencies.journal.onlyDeletes === true && now >= this.#expirySearchAt) void this.#removeExpired(now);
+    if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) void this.#removeExpired(now);
   }
 
   async #removeExpired(startedAt: number): Promise<void> {
@@ -606,7 +606,7 @@ export class SessionRegistry {
    * now, and then publishes the will.
    */
   #isPartitioned({ durable }: Session): boolean {
-    return durable !== null && this.#dependencies.journal.isCutOff;
+    return durable !== null && this.#dependencies.journal.state === "cut_off";
   }
 }
 

@@ -22,7 +22,7 @@ export function recordOpen(
   }
   const { durable } = session;
   // While the store is failing, clients that keep reconnecting with a will must not exhaust memory.
-  const isWillRecorded = will !== null && !journal.isBacklogFull;
+  const isWillRecorded = will !== null && journal.admit("buffer") === "admitted";
   if (durable === null) {
     if (isWillRecorded) recordLastWill(will, log, keepAliveSeconds);
     return false;

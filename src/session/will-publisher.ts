@@ -145,7 +145,8 @@ export class WillPublisher {
     this.#pending.set(clientId, [...this.#pendingOf(clientId), will]);
     this.gate.close(clientId);
     // Announced wills use memory until the next commit.
-    if (!this.#dependencies.journal.isBacklogFull && this.#peers?.announce(will) === true) will.peers = this.#peers;
+    if (this.#dependencies.journal.admit("buffer") === "admitted" && this.#peers?.announce(will) === true)
+      will.peers = this.#peers;
     return will;
   }
 
@@ -156,7 +157,7 @@ export class WillPublisher {
   beforePublish(session: Session): Promise<void> | null {
     const { clientId } = session;
     if (this.gate.isClosed(clientId)) {
-      if (!this.#dependencies.journal.refuses) return this.gate.changed(clientId);
+      if (this.#dependencies.journal.admit("add") === "admitted") return this.gate.changed(clientId);
       // A will cannot settle without the store, and the messages that need no store must keep flowing.
       this.discard(clientId);
       this.#peers?.overtake(clientId);
@@ -195,7 +196,7 @@ export class WillPublisher {
 
   /** Call after each commit and on each tick. */
   onStoreChanged(): void {
-    if (this.#dependencies.journal.refuses) this.gate.wake();
+    if (this.#dependencies.journal.admit("add") !== "admitted") this.gate.wake();
     else if (this.#held.size > 0 && !this.#isStopping) for (const will of this.#held) this.#send(will);
   }
 
@@ -282,8 +283,9 @@ export class WillPublisher {
 
   #send(will: PendingWill): void {
     if (will.peers?.isOutdated(will) === true) return this.#end(will, "discard");
-    const { isReplicated = false, refuses, isBacklogFull } = this.#dependencies.journal;
-    if (will.publication.qos < 2 || !isReplicated || !refuses || isBacklogFull) return this.#end(will, "publish");
+    const { journal } = this.#dependencies;
+    const wouldWait = journal.admit("add") !== "admitted" && journal.admit("buffer") === "admitted";
+    if (will.publication.qos < 2 || journal.isReplicated !== true || !wouldWait) return this.#end(will, "publish");
     will.state = "held";
     this.#held.add(will);
     return this.#store(will);
@@ -325,7 +327,7 @@ export class WillPublisher {
     publication.receivedAt = loop.now();
     const topic = router.topics.findName(publication.topic.name);
     // A QoS 2 message is not sent until it is committed, which may take hours while the store is failing.
-    if (publication.qos === 2 && journal.refuses) publication.qos = 1;
+    if (publication.qos === 2 && journal.admit("add") !== "admitted") publication.qos = 1;
     this.#current = will;
     // The will cannot be stored or resent, so deliver it at QoS 0 to the clients that are online.
     if (dispatcher.publish(publication, topic, "take") === PublishOutcome.storeRefused) {

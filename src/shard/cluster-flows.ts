@@ -26,7 +26,7 @@ export async function coordinateFlows(
     keepsPositions: () => node?.isHome === false && flowFilesIn(dependencies.directory).length === 0,
     slots: () => (mesh?.pendingShards() !== null ? null : node === null ? 1 : mesh.indexCount),
     assign: (assignment) => actions.call("assignFlows", assignment),
-    committed: async () => !journal.refuses && (await journal.attempted()),
+    committed: async () => journal.admit("add") === "admitted" && (await journal.attempted()),
   });
   actions.flows = coordinator.flows;
   return () => coordinator.stop();

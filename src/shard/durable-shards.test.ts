@@ -243,12 +243,12 @@ it("a will is delivered on all shards while the store fails, and queued there fo
   watcher.take();
   store.broken = new Error("IO error: 000005.log: No space left on device");
   other.publish("w", "noticed", { qos: 2 });
-  while (!cluster.journals.every(({ refuses }) => refuses)) await cluster.pass();
+  while (!cluster.journals.every((journal) => journal.admit("add") !== "admitted")) await cluster.pass();
   dying.peer.end();
   while (watcher.inbox.length === 0) await cluster.pass();
   assert.deepEqual(watcher.words(), ["gone qos1 #1"]);
   store.broken = null;
-  while (cluster.journals.some(({ refuses }) => refuses)) await cluster.pass();
+  while (cluster.journals.some((journal) => journal.admit("add") !== "admitted")) await cluster.pass();
   const back = await cluster.persistent(0, "away");
   assert.deepEqual(
     back.words().map((word) => word.split(" ")[0]),
@@ -270,12 +270,12 @@ it("a will reaches a shared group member on another shard while the store fails"
   member.take();
   store.broken = new Error("IO error: 000005.log: No space left on device");
   other.publish("other", "noticed", { qos: 1 });
-  while (!cluster.journals.every(({ refuses }) => refuses)) await cluster.pass();
+  while (!cluster.journals.every((journal) => journal.admit("add") !== "admitted")) await cluster.pass();
   dying.peer.end();
   while (member.inbox.length === 0) await cluster.pass();
   assert.deepEqual(member.words(), ["gone qos1 #1"]);
   store.broken = null;
-  while (cluster.journals.some(({ refuses }) => refuses)) await cluster.pass();
+  while (cluster.journals.some((journal) => journal.admit("add") !== "admitted")) await cluster.pass();
 });
 
 it("the state records of a flow move with its session, and are no subscriptions on either shard", async () => {

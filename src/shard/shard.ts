@@ -274,7 +274,7 @@ export class Shard {
         this.admission.tick(now, late);
       },
       afterTimers: (now) => this.#onTick(now),
-      isIdle: () => journal.pending === 0 && !journal.refuses && (mesh === null || mesh.isIdle),
+      isIdle: () => journal.pending === 0 && journal.admit("add") === "admitted" && (mesh === null || mesh.isIdle),
     });
   }
 
@@ -396,8 +396,7 @@ export class Shard {
     this.sessions.onTick(now);
     this.refusals.tick(now, this.statistics.connectionsAccepted);
     // Without a pending commit, nothing else would resume the paused clients.
-    const { refuses, onlyDeletes = false } = this.journal;
-    if ((refuses && !onlyDeletes) || this.journal.pending === 0) this.context.resumePausedForStore();
+    if (this.journal.admit("replace") !== "admitted" || this.journal.pending === 0) this.context.resumePausedForStore();
     if (this.journal.isTaken) this.#disconnectDurableClients();
     this.context.denials.flush();
     this.#sweepRetained();
@@ -434,7 +433,7 @@ export class Shard {
   /** Removes expired retained messages, which would otherwise count towards the limits until they are requested. */
   #sweepRetained(): void {
     const now = this.#clock.now();
-    if (now < this.#nextSweep && (now < this.#nextFullSweep || !this.journal.refuses)) return;
+    if (now < this.#nextSweep && (now < this.#nextFullSweep || this.journal.admit("add") === "admitted")) return;
     this.#nextSweep = now + sweepMilliseconds;
     const step = this.retained.sweep(now);
     if (step === null) return;

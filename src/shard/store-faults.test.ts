@@ -71,14 +71,14 @@ class FaultyBroker implements AsyncDisposable {
   async breakDisk(publisher: MemoryClient, how = "No space left on device"): Promise<void> {
     this.store.broken = new Error(`IO error: 000005.log: ${how}`);
     publisher.publish("d", "noticed", { qos: 1, packetId: 1 });
-    await this.until(() => this.journal.refuses);
+    await this.until(() => this.journal.admit("add") !== "admitted");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.store.broken = null;
     // What a test has written may be more than the limit.
     this.store.reportedSize = 0;
-    await this.until(() => !this.journal.refuses);
+    await this.until(() => this.journal.admit("add") === "admitted");
     await this.broker[Symbol.asyncDispose]();
     this.#folder[Symbol.dispose]();
   }
@@ -142,7 +142,7 @@ describe("while the store cannot be written", () => {
     assert.deepEqual(watcher.words(), ["gone qos1 #2"]);
     assert.equal(faulty.broker.shard.retained.count, 1);
     faulty.store.broken = null;
-    await faulty.until(() => !faulty.journal.refuses);
+    await faulty.until(() => faulty.journal.admit("add") === "admitted");
     const back = await faulty.client("away", persistent);
     await faulty.until(() => back.inbox.length >= 2);
     assert.deepEqual(back.words(), ["noticed qos1 #1", "gone qos1 #2"]);
@@ -183,7 +183,7 @@ describe("while the store cannot be written", () => {
     assert.equal(faulty.broker.shard.retained.count, 0);
     await faulty.until(() => {
       faulty.store.broken = null;
-      return !faulty.journal.refuses;
+      return faulty.journal.admit("add") === "admitted";
     });
     await faulty.until(() => persistentClient.inbox.length > 0);
     assert.deepEqual(persistentClient.words(), ["suback 151"]);
@@ -196,7 +196,7 @@ describe("while the store cannot be written", () => {
     const will = { topic: "w", payload: Buffer.from("gone"), qos: 1, retain: false, properties: {} } as const;
     const [first, second] = [faulty.broker.stream(), faulty.broker.stream()];
     first.connect("away", { ...persistent, will });
-    await faulty.until(() => faulty.journal.refuses);
+    await faulty.until(() => faulty.journal.admit("add") !== "admitted");
     assert.deepEqual(first.words(), []);
     second.connect("away", { ...persistent, will });
     await faulty.broker.settled();
@@ -233,13 +233,13 @@ describe("while the store is larger than max_store_bytes", () => {
     await faulty.away();
     const publisher = await faulty.client("p");
     faulty.store.reportedSize = 2_000_000;
-    await faulty.until(() => faulty.journal.refuses);
+    await faulty.until(() => faulty.journal.admit("add") !== "admitted");
     publisher.publish("d", "more", { qos: 1, packetId: 1 });
     await faulty.broker.settled();
     assert.deepEqual(publisher.words(), ["puback #1 0x97"]);
     assert.equal(faulty.broker.shard.statistics.messagesDropped[9], 1);
     faulty.store.reportedSize = 0;
-    await faulty.until(() => !faulty.journal.refuses);
+    await faulty.until(() => faulty.journal.admit("add") === "admitted");
     publisher.publish("d", "more", { qos: 1, packetId: 1 });
     await faulty.until(() => publisher.inbox.length > 0);
     assert.deepEqual(publisher.words(), ["puback #1"]);

@@ -1,16 +1,23 @@
 import type { Clock, Timer } from "../base/mod.ts";
 import { ReasonCode } from "../protocol/mod.ts";
+import {
+  admissionRules,
+  healthy,
+  isFailing,
+  roomBytesMax,
+  type StoreState,
+  type WriteAdmission,
+  type WriteKind,
+} from "./admission.ts";
 import { BodyNumbers, type NumberRange } from "./body-numbers.ts";
 import { EventLog, type EventSegment } from "./events/event-log.ts";
 import type { EventSink } from "./event-sink.ts";
 import type { FlushPolicy } from "./flush-policy.ts";
 import type { Journal, JournalStatistics } from "./journal.ts";
-import type { Publication } from "./publication.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
 import type { StoreTime } from "./store-time.ts";
 import type { ReadStreams, StreamRequest } from "./streams/stream-request.ts";
-import { roomBytesMax } from "./writer/store-health.ts";
 
 /** The clocks of an {@link EventJournal}. */
 export interface JournalClocks {
@@ -102,20 +109,8 @@ export class EventJournal implements Journal {
     return this.log.openTicket > 0 ? this.log.openTicket : (this.#writing?.ticket ?? 0);
   }
 
-  get refuses(): boolean {
-    return this.#sink.refuses;
-  }
-
-  get onlyDeletes(): boolean {
-    return this.#sink.refuses && !this.#sink.failing && !this.isCutOff;
-  }
-
-  get isAlmostFull(): boolean {
-    return this.#sink.isAlmostFull === true;
-  }
-
-  get isCutOff(): boolean {
-    return false;
+  get state(): StoreState {
+    return this.#sink.condition.state;
   }
 
   get isTaken(): boolean {
@@ -126,12 +121,13 @@ export class EventJournal implements Journal {
     return 0;
   }
 
-  get isBacklogFull(): boolean {
-    return this.#sink.failing && this.log.bytes >= backlogBytesMax;
+  get #isFailing(): boolean {
+    return isFailing(this.#sink.condition.state);
   }
 
   get refusal(): ReasonCode {
-    return this.#sink.outOfRoom || this.#lacksRoom ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
+    const lacksSpace = this.#lacksRoom || admissionRules[this.#sink.condition.state].add === "no_space";
+    return lacksSpace ? ReasonCode.quotaExceeded : ReasonCode.implementationSpecificError;
   }
 
   begin(): void {
@@ -139,11 +135,20 @@ export class EventJournal implements Journal {
     this.log.begin();
   }
 
-  lacksRoomFor(publication: Publication, copies: number): boolean {
-    const room = this.#sink.roomBytes ?? roomBytesMax;
-    if (room === roomBytesMax || (publication.retain && publication.isEmpty)) return false;
-    this.#lacksRoom = this.log.bytes + (this.#writing?.bytes.length ?? 0) + publication.keptBytes * copies > room;
-    return this.#lacksRoom;
+  admit(kind: WriteKind, bytes: number = 0): WriteAdmission {
+    const { condition } = this.#sink;
+    return condition === healthy ? "admitted" : this.admitIn(condition.state, kind, bytes);
+  }
+
+  /** Applies the rule of a state. */
+  protected admitIn(state: StoreState, kind: WriteKind, bytes: number): WriteAdmission {
+    const rule = admissionRules[state][kind];
+    if (rule === "within_backlog") return this.log.bytes + bytes < backlogBytesMax ? "admitted" : "backlog_full";
+    if (rule !== "within_room") return rule;
+    const { roomBytes } = this.#sink.condition;
+    if (bytes === 0 || roomBytes === roomBytesMax) return "admitted";
+    this.#lacksRoom = this.log.bytes + (this.#writing?.bytes.length ?? 0) + bytes > roomBytes;
+    return this.#lacksRoom ? "no_space" : "admitted";
   }
 
   isSafe(handle: number): boolean {
@@ -178,12 +183,12 @@ export class EventJournal implements Journal {
   }
 
   async attempted(): Promise<boolean> {
-    if (this.#sink.failing) return false;
+    if (this.#isFailing) return false;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#attempting.push(resolve);
     await Promise.race([this.settled(), promise]);
     this.#attempting = this.#attempting.filter((giveUp) => giveUp !== resolve);
-    return !this.#sink.failing;
+    return !this.#isFailing;
   }
 
   commit(): void {
@@ -204,8 +209,11 @@ export class EventJournal implements Journal {
 
   /** A full store buffers nothing, because only written deletions free space. */
   get #isBufferFull(): boolean {
-    const { refuses, roomBytes = roomBytesMax } = this.#sink;
-    return this.log.bytes > (refuses ? 0 : Math.min(this.#policy?.bufferedBytesMax ?? 0, roomBytes >> 2));
+    const { roomBytes } = this.#sink.condition;
+    return (
+      this.log.bytes >
+      (this.admit("add") !== "admitted" ? 0 : Math.min(this.#policy?.bufferedBytesMax ?? 0, roomBytes >> 2))
+    );
   }
 
   #writeWhenDue(): void {
@@ -244,7 +252,7 @@ export class EventJournal implements Journal {
     // Write everything now, including lazy events.
     for (this.#requestFlush(); this.#writing !== null || this.#isFlushDue; this.#requestFlush()) {
       if (this.#writing === null) this.#write();
-      if (this.#sink.failing) break;
+      if (this.#isFailing) break;
       await new Promise<void>((resolve) => {
         this.#idle = resolve;
       });

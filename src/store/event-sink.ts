@@ -1,3 +1,4 @@
+import type { StoreCondition } from "./admission.ts";
 import type { NumberRange } from "./body-numbers.ts";
 import type { JournalStatistics } from "./journal.ts";
 import type { StoreListener } from "./writer/store-writer.ts";
@@ -14,16 +15,7 @@ export type SinkListener = Pick<StoreListener, "written" | "failing">;
  */
 export interface EventSink {
   readonly statistics: JournalStatistics;
-  /** True while writes fail: the last segment is not durable yet. */
-  readonly failing: boolean;
-  /** True while the store is failing or full: requests that need durable storage must be rejected. */
-  readonly refuses: boolean;
-  /** True if the store rejects writes for lack of space rather than because of another error. */
-  readonly outOfRoom: boolean;
-  /** See `Journal.isAlmostFull`. */
-  readonly isAlmostFull?: boolean;
-  /** The size of the unwritten events for which the disk has space. Default: unlimited. */
-  readonly roomBytes?: number;
+  readonly condition: StoreCondition;
   /** Set by the journal. */
   listener: SinkListener;
   /**

@@ -1,6 +1,6 @@
 import { ReasonCode } from "../protocol/mod.ts";
+import type { StoreState, WriteAdmission, WriteKind } from "./admission.ts";
 import type { EventLog } from "./events/event-log.ts";
-import type { Publication } from "./publication.ts";
 import type { QueueRequest, StoredMessage } from "./stored-message.ts";
 import { StoredPage } from "./stored-page.ts";
 import type { ReadStreams } from "./streams/stream-request.ts";
@@ -37,18 +37,9 @@ export interface Journal {
   readonly pending: number;
   /** Everything up to this ticket is durable. */
   readonly committed: number;
-  /** True while the store is failing or full: requests that need durable storage must be rejected. */
-  readonly refuses: boolean;
-  /** True while the store rejects new data but can commit deletions. Default: false. */
-  readonly onlyDeletes?: boolean;
-  /** True if the store accepts data, but is near its size limit or its disk is almost full. Default: false. */
-  readonly isAlmostFull?: boolean;
-  /**
-   * True while this node is partitioned from its cluster. Requests that do not need the store are then rejected too,
-   * unless they are allowed to be lost.
-   */
-  readonly isCutOff: boolean;
-  /** Milliseconds for which {@link isCutOff} has been true. Default: 0. */
+  /** To decide whether to record something, call {@link admit} instead. */
+  readonly state: StoreState;
+  /** Milliseconds for which the state has been `cut_off`. Default: 0. */
   readonly cutOffMilliseconds?: number;
   /** True in a cluster, where another node can take over what this journal has stored. Default: false. */
   readonly isReplicated?: boolean;
@@ -56,8 +47,6 @@ export interface Journal {
   readonly isTaken: boolean;
   /** Upper bound of the messages that other shards have forwarded to this shard and that it has not processed. */
   readonly arriving: number;
-  /** True while the store is failing and the write backlog is at its limit. Only data that clients rely on is added. */
-  readonly isBacklogFull: boolean;
   /** MQTT 5.0 reason code for a rejection: Quota exceeded if out of space, otherwise Implementation specific error. */
   readonly refusal: ReasonCode;
   readonly statistics: JournalStatistics;
@@ -66,10 +55,10 @@ export interface Journal {
   /** Call before handling a packet. */
   begin(): void;
   /**
-   * Returns true if the disk lacks the space to commit a message together with the unwritten events. The message must
-   * then be rejected as if {@link refuses} were true.
+   * Decides whether a write may be recorded now. Allocates nothing.
+   * @param bytes size of the messages in the write. Default: 0, for a small record that needs no room on the disk.
    */
-  lacksRoomFor(publication: Publication, copies: number): boolean;
+  admit(kind: WriteKind, bytes?: number): WriteAdmission;
   /** Returns true if the entry with this handle from {@link EventLog.queued} is durable. */
   isSafe(handle: number): boolean;
   /** Reads committed entries of a session's queue. Waits while the store is failing; rejects only after close. */
@@ -93,11 +82,9 @@ export class MemoryJournal implements Journal {
   readonly log: EventLog | null = null;
   readonly ticket: number = 0;
   readonly committed: number = 0;
-  readonly refuses: boolean = false;
-  readonly isCutOff: boolean = false;
+  readonly state: StoreState = "open";
   readonly isTaken: boolean = false;
   readonly arriving: number = 0;
-  readonly isBacklogFull: boolean = false;
   readonly refusal: ReasonCode = ReasonCode.quotaExceeded;
   readonly statistics: JournalStatistics = { commits: 0, committedBytes: 0, failures: 0, storeBytes: 0 };
   readonly readStreams: ReadStreams = () => Promise.reject(new Error("streams and queues require a store"));
@@ -109,8 +96,8 @@ export class MemoryJournal implements Journal {
 
   begin(): void {}
 
-  lacksRoomFor(): boolean {
-    return false;
+  admit(): WriteAdmission {
+    return "admitted";
   }
 
   isSafe(): boolean {

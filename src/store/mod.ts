@@ -11,6 +11,15 @@ export { damagedStore } from "./events/damaged-store.ts";
 export { isDamage } from "./events/damaged.ts";
 export { positionEvent } from "./events/position-event.ts";
 export { type FlushPolicy, localFlushPolicy } from "./flush-policy.ts";
+export {
+  admissionBytes,
+  isDeleteOnly,
+  isFailing,
+  type StoreState,
+  withoutQuorum,
+  type WriteAdmission,
+  type WriteKind,
+} from "./admission.ts";
 export { type Journal, type JournalStatistics, MemoryJournal } from "./journal.ts";
 export { MessageSlab } from "./message-slab.ts";
 export type { RepairResult } from "./folder/repair-store.ts";

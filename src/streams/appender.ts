@@ -2,7 +2,7 @@ import { destinationFilters } from "../config/mod.ts";
 import { type TopicFilter, topicMatches } from "../protocol/mod.ts";
 import type { Topic } from "../router/mod.ts";
 import { type Appender, dropMessage, DropReason, type DropReports, PublishOutcome } from "../session/mod.ts";
-import type { EventLog, Journal, Publication } from "../store/mod.ts";
+import { admissionBytes, type EventLog, type Journal, type Publication } from "../store/mod.ts";
 import type { KnownDestination } from "./destinations.ts";
 
 const none: readonly number[] = [];
@@ -82,8 +82,9 @@ export class DestinationAppender implements Appender {
 
   append(publication: Publication, { destinations }: Topic, mustTake: boolean): void {
     // The publisher of a QoS 0 message cannot be rejected, and other subscribers still get the message.
-    const isRefused = publication.qos === 0 ? this.#isRefused(publication, destinations) : this.#journal.refuses;
-    const isLost = mustTake ? this.#journal.isBacklogFull : isRefused;
+    const isRefused =
+      publication.qos === 0 ? this.#isRefused(publication, destinations) : this.#journal.admit("add") !== "admitted";
+    const isLost = mustTake ? this.#journal.admit("buffer") !== "admitted" : isRefused;
     if (isLost || destinations[0] === pendingId) {
       return dropMessage(this.#reports, DropReason.storeRefused, null, publication);
     }
@@ -100,7 +101,7 @@ export class DestinationAppender implements Appender {
   }
 
   #isRefused(publication: Publication, destinations: readonly number[]): boolean {
-    return this.#journal.refuses || this.#journal.lacksRoomFor(publication, destinations.length);
+    return this.#journal.admit("add", admissionBytes(publication) * destinations.length) !== "admitted";
   }
 
   #match(topic: Topic): void {

@@ -49,7 +49,7 @@ export class StreamAccess {
 
   /** True while this node cannot reach a quorum, so that a read with the consistency `all` would wait. */
   get isCutOff(): boolean {
-    return this.#journal.isCutOff;
+    return this.#journal.state === "cut_off";
   }
 
   /** Store time in whole milliseconds. */

@@ -36,7 +36,7 @@ test("a node with a full disk keeps recording for the other nodes, and accepts n
     writer.write([{ shardIndex: 0, events: Buffer.alloc(0) }]);
     await written.promise;
   }
-  assert.deepEqual([writer.refuses, writer.outOfRoom], [true, true]);
+  assert.equal(writer.state, "failing_full");
   await writer.close();
   // The log has what the disk did not take.
   assert.doesNotMatch(errors.join(), /lost/);

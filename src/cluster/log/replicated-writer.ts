@@ -2,23 +2,26 @@ import { coalesced, AkasaError, freeBuffer, type Timer } from "../../base/mod.ts
 import {
   type EntryVisitor,
   inboxBodyBytes,
+  isFailing,
   type JournalStatistics,
   type LastNumbers,
   loadSessionDirectory,
   type LogPosition,
   noEntries,
   noListener,
-  type PageRead,
   type PackedValues,
+  type PageRead,
   positionEvent,
   type QueueRequest,
   type SessionDirectory,
   type SharedWriter,
   type StoreListener,
+  type StoreState,
   type StoreWriter,
   type StreamRequest,
   type StreamResponse,
   type TurnEvents,
+  withoutQuorum,
 } from "../../store/mod.ts";
 import type { LogRecord, NodeLog } from "./node-log.ts";
 import { OwnRecords, type OwnRecordsOptions, type RecordHead } from "./own-records.ts";
@@ -168,25 +171,14 @@ export class ReplicatedWriter implements SharedWriter {
     return this.#options.replica.statistics;
   }
 
-  get failing(): boolean {
-    return this.#closed || this.#own.isQuorumLost || this.#options.replica.failing;
-  }
-
-  get refuses(): boolean {
-    return this.#own.isQuorumLost || this.#options.replica.refuses;
-  }
-
-  get outOfRoom(): boolean {
-    return this.#options.replica.outOfRoom;
-  }
-
-  get isAlmostFull(): boolean {
-    return this.#options.replica.isAlmostFull;
+  get state(): StoreState {
+    const { state } = this.#options.replica;
+    return this.#closed || this.#own.isQuorumLost ? withoutQuorum(state) : state;
   }
 
   /** True while writes to the local disk fail, regardless of the quorum. */
   get storeFails(): boolean {
-    return this.#options.replica.failing;
+    return isFailing(this.#options.replica.state);
   }
 
   /** The log position that this node has applied. */
@@ -375,7 +367,7 @@ export class ReplicatedWriter implements SharedWriter {
    * pending writes, so a node with a full disk must keep committing, or it would delay all handoffs in the cluster.
    */
   #commitWithoutDisk(): void {
-    if (this.#own.isLogged && this.#options.replica.failing) this.#committed();
+    if (this.#own.isLogged && this.storeFails) this.#committed();
   }
 
   #committed(): void {

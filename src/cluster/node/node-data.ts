@@ -12,6 +12,7 @@ import {
   CorruptSnapshot,
   holdsStore,
   isDamage,
+  isFailing,
   loadStoreServer,
   openReplica,
   type StoreEntries,
@@ -167,7 +168,7 @@ function serve(
     store,
     writer,
     get canHostOthers() {
-      return !writer.failing && health.state === "intact";
+      return !isFailing(writer.state) && health.state === "intact";
     },
     get diskFails() {
       return writer.storeFails;

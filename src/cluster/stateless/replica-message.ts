@@ -1,4 +1,5 @@
 import type { FromStore, ToStore } from "../../store/mod.ts";
+import type { StateFlags, StateReport } from "./state-flags.ts";
 import type { RecordHead } from "../log/own-records.ts";
 
 /** Identifies an incarnation of a node. */
@@ -25,6 +26,9 @@ export type ToReplica = { readonly visit: number } &
     | { readonly kind: "end" }
   );
 
+/** A store's message to a shard on another node. */
+export type ReplicaResponse = Exclude<FromStore, StateReport> | StateFlags;
+
 /** A response from the storage node. */
 export type FromReplica = { readonly visit: number } &
   /** The storage node has applied everything that was in the log when the request arrived. */
@@ -32,7 +36,7 @@ export type FromReplica = { readonly visit: number } &
     | { readonly kind: "current" }
     | {
         readonly kind: "answer";
-        readonly message: FromStore;
+        readonly message: ReplicaResponse;
         /** Sent with forwarded messages: the header of each node's latest record that the response may include. */
         readonly heads: readonly (readonly [node: number, head: RecordHead])[];
       }

@@ -3,8 +3,8 @@
 // crossed the network is replaced by its number.
 import { crc32 } from "node:zlib";
 import { assert } from "../../base/mod.ts";
-import { eventEnd, type FromStore } from "../../store/mod.ts";
-import type { FromReplica } from "./replica-message.ts";
+import { eventEnd } from "../../store/mod.ts";
+import type { FromReplica, ReplicaResponse } from "./replica-message.ts";
 
 /** A response whose page may have been reduced to the messages that the receiver does not have. */
 export type PackedResponse = FromReplica & {
@@ -94,7 +94,7 @@ export class ReplicaPages {
   }
 }
 
-function pageOf(message: FromStore): Buffer | null {
+function pageOf(message: ReplicaResponse): Buffer | null {
   if (message.kind === "retainedChanges") return viewOf(message.events);
   if (message.kind === "forwardedMessages") return viewOf(message.page.values);
   return message.kind === "part" ? viewOf(message.values) : null;
@@ -104,7 +104,7 @@ function viewOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
   return Buffer.from(buffer, byteOffset, length);
 }
 
-function withPage(message: FromStore, messages: readonly Buffer[]): FromStore {
+function withPage(message: ReplicaResponse, messages: readonly Buffer[]): ReplicaResponse {
   const page = Buffer.allocUnsafeSlow(messages.reduce((bytes, { length }) => bytes + length, 0));
   let at = 0;
   for (const each of messages) at += each.copy(page, at);

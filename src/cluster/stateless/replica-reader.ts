@@ -1,12 +1,10 @@
 import type { FromStore, StorePort, ToStore } from "../../store/mod.ts";
+import { decodeState, type StateReport } from "./state-flags.ts";
 import type { FrameCounts } from "../log/own-records.ts";
-import type { FromReplica, IncarnationRef, Reading, ToReplica } from "./replica-message.ts";
-
-/** The state of a store, as its shards see it. */
-export type StoreState = Extract<FromStore, { kind: "state" }>;
+import type { FromReplica, IncarnationRef, Reading, ReplicaResponse, ToReplica } from "./replica-message.ts";
 
 /** The state of a replica that has not reported a problem. */
-export const working: StoreState = { kind: "state", failing: false, refuses: false, outOfRoom: false, storeBytes: 0 };
+export const working: StateReport = { kind: "state", state: "open", storeBytes: 0 };
 
 /** What the readers of one stateless node have in common. */
 export interface ReaderContext {
@@ -36,7 +34,7 @@ export interface Visit {
   askedAt: number | null;
   /** Bytes of this node's records that the replica is known to have applied. */
   applied: number;
-  state: StoreState;
+  report: StateReport;
 }
 
 /** IDs for requests that carry none. `retainedChanges` never completes: each new visit starts the feed again. */
@@ -77,7 +75,7 @@ export class ReplicaReader {
     if (this.isRestoring) return onInterrupted();
     if (replica !== null) {
       const bytes = committedBytes();
-      this.visit = { at: replica, number: nextVisit(), isOpen: false, askedAt: bytes, applied: bytes, state: working };
+      this.visit = { at: replica, number: nextVisit(), isOpen: false, askedAt: bytes, applied: bytes, report: working };
       send(replica, { kind: "begin", visit: this.visit.number, slot: this.slot });
     }
     onState(this);
@@ -109,9 +107,9 @@ export class ReplicaReader {
     this.#context.send(visit.at, { kind: "read", visit: visit.number, message });
   }
 
-  #answer(visit: Visit, message: FromStore): void {
+  #answer(visit: Visit, message: ReplicaResponse): void {
     if (message.kind === "state") {
-      visit.state = message;
+      visit.report = decodeState(message);
       return this.#context.onState(this);
     }
     // A failure without a code is not a data error; usually the replica is stopping. Retry in a new visit.

@@ -1,6 +1,7 @@
 import type { FromStore, StorePort, StoreServer, ToStore } from "../../store/mod.ts";
 import type { FromReplica, IncarnationRef, ToReplica } from "./replica-message.ts";
 import type { ReplicatedWriter } from "../log/replicated-writer.ts";
+import { encodeState } from "./state-flags.ts";
 
 /** Options of a {@link ReplicaService}. */
 export interface ReplicaServiceOptions {
@@ -59,7 +60,8 @@ export class ReplicaService {
     const port: Visit["port"] = {
       send: (message) => {
         const heads = message.kind === "forwardedMessages" ? [...writer.heads] : [];
-        send(from, { kind: "answer", visit: number, message, heads });
+        const response = message.kind === "state" ? encodeState(message) : message;
+        send(from, { kind: "answer", visit: number, message: response, heads });
       },
       onMessage: () => {},
       close: () => {},

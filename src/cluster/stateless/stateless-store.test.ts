@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { ManualClock, silentLogger, Lease } from "../../base/mod.ts";
 import { type FromStore, type StorePort, type ToStore } from "../../store/mod.ts";
-import type { ToReplica } from "./replica-message.ts";
+import type { ReplicaResponse, ToReplica } from "./replica-message.ts";
 import { aheadBytesMax, StatelessStore } from "./stateless-store.ts";
 
 const one = { index: 0, run: "one", isHealthy: true };
@@ -51,7 +51,7 @@ class Rig {
     this.store.take({ kind: "current", visit: this.visit });
   }
 
-  answer(message: FromStore, visit: number = this.visit): void {
+  answer(message: ReplicaResponse, visit: number = this.visit): void {
     this.store.take({ kind: "answer", visit, message, heads: [[0, { run: "one", sent: [] }]] });
   }
 
@@ -108,7 +108,7 @@ test("while no node runs that stores, it refuses what is new and still records w
   rig.store.choose([]);
   await rig.write(1);
   const state = rig.told.findLast((message) => message.kind === "state");
-  assert.deepEqual([state?.refuses, rig.count("written")], [true, 2]);
+  assert.deepEqual([state?.state, rig.count("written")], ["failing", 2]);
 });
 
 test("a shard does not begin with the parts of two readings", async () => {

@@ -1,5 +1,13 @@
 import type { Lease } from "../../base/mod.ts";
-import type { FromStore, JournalStatistics, SharedStore, StorePort, ToStore } from "../../store/mod.ts";
+import {
+  type FromStore,
+  isFailing,
+  type JournalStatistics,
+  type SharedStore,
+  type StorePort,
+  type ToStore,
+  withoutQuorum,
+} from "../../store/mod.ts";
 import { OwnRecords, type OwnRecordsOptions } from "../log/own-records.ts";
 import type { FromReplica, IncarnationRef, ToReplica } from "./replica-message.ts";
 import { type ReaderContext, ReplicaReader, type Visit, working } from "./replica-reader.ts";
@@ -188,7 +196,10 @@ export class StatelessStore implements SharedStore {
     if (!this.#records.isLogged) return;
     const visit = this.#mainVisit;
     // Do not wait for a failing replica: handoffs between other nodes depend on this node's records.
-    const isAhead = visit?.state.failing === false && this.statistics.committedBytes - visit.applied > aheadBytesMax;
+    const isAhead =
+      visit !== null &&
+      !isFailing(visit.report.state) &&
+      this.statistics.committedBytes - visit.applied > aheadBytesMax;
     if (isAhead) return;
     const written = this.#writing;
     this.#writing = [];
@@ -214,9 +225,9 @@ export class StatelessStore implements SharedStore {
   #reportState(readers: Iterable<ReplicaReader> = this.#readers.values()): void {
     const isQuorumLost = this.#closed || this.#records.isQuorumLost || this.#replica === null;
     for (const { port, visit } of readers) {
-      const state = visit?.state ?? working;
-      if (state !== working) this.statistics.storeBytes = state.storeBytes;
-      port.send({ ...state, failing: isQuorumLost || state.failing, refuses: isQuorumLost || state.refuses });
+      const report = visit?.report ?? working;
+      if (report !== working) this.statistics.storeBytes = report.storeBytes;
+      port.send(isQuorumLost ? { ...report, state: withoutQuorum(report.state) } : report);
     }
     this.#wakeWaiters();
   }

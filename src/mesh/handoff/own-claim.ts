@@ -174,7 +174,7 @@ export class OwnClaim implements ClaimName {
   #lookUp(state: Searching): void {
     const { forwarding, journal } = this.#dependencies;
     // A session that is not stored does not need a quorum, so the local replica has to suffice.
-    const mayBeLocal = this.#client?.isPersistent === false && (state.polls > 1 || journal.refuses);
+    const mayBeLocal = this.#client?.isPersistent === false && (state.polls > 1 || journal.admit("add") !== "admitted");
     void forwarding?.ownerOf(this.clientId, mayBeLocal ? "local" : "current").then((owner) => {
       if (this.#state === state && state.offer === null) this.#lookedUp(state, owner);
     });
@@ -331,8 +331,7 @@ export function grant(client: ClaimRequest, timestamp: number, dependencies: Cla
   if (claimant !== null && isForeign(claimant, sessions.userOf(clientId))) return client.done(ClaimOutcome.foreign);
   // [MQTT-3.1.2-4] Unless the end of a stored session is committed, a failover would bring the session back.
   const cannotDiscard =
-    journal.refuses &&
-    journal.onlyDeletes !== true &&
+    journal.admit("replace") !== "admitted" &&
     isDistributed() &&
     (sessions.isEnding(clientId) || (cleanStart && sessions.get(clientId)?.persistent === true));
   if (cannotDiscard) return client.done(ClaimOutcome.unavailable);

@@ -159,7 +159,7 @@ export class RetainedReplication {
 
   /** Call about ten times per second. */
   onTick(): void {
-    if (this.#dependencies.journal?.refuses === false) this.#byCommit.onTick();
+    if (this.#dependencies.journal?.admit("add") === "admitted") this.#byCommit.onTick();
     if (++this.#ticks % ticksPerCleanup > 0 || this.#isCleaning) return;
     if (this.#byClock.tombstones.size > 0) void this.#dropTombstones();
   }

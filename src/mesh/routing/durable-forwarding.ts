@@ -186,8 +186,8 @@ export class DurableForwarding {
    */
   takesNew(publication: Publication): boolean {
     const { journal } = this.#dependencies;
-    if (this.takes(publication)) return !journal.refuses || journal.onlyDeletes;
-    return this.#isOrdered(publication) && !journal.refuses;
+    if (this.takes(publication)) return journal.admit("replace") === "admitted";
+    return this.#isOrdered(publication) && journal.admit("add") === "admitted";
   }
 
   #isOrdered({ topic, durable }: Publication): boolean {

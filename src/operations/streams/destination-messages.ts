@@ -1,6 +1,6 @@
 import { nextTurn } from "../../base/mod.ts";
 import { type TopicFilter, topicMatches } from "../../protocol/mod.ts";
-import type { Publication, StreamPosition } from "../../store/mod.ts";
+import { admissionBytes, type Publication, type StreamPosition } from "../../store/mod.ts";
 import { LastPerTopic, parsePosition, SharedPage, type StreamAccess } from "../../streams/mod.ts";
 import { messageReport, payloadBytesMax } from "../retained.ts";
 import {
@@ -142,8 +142,9 @@ export class DestinationMessages {
   /** A retry or skip copies each message, and a commit that does not fit on the disk would block all later commits. */
   requireRoom({ streams }: Found, letters: readonly { readonly message: Uint8Array | null }[]): void {
     const { journal } = this.#lookup.context.dependencies;
-    if (!letters.some(({ message }) => message !== null && journal.lacksRoomFor(streams.access.decode(message), 1)))
-      return;
+    const fits = (message: Uint8Array): boolean =>
+      journal.admit("replace", admissionBytes(streams.access.decode(message))) !== "no_space";
+    if (letters.every(({ message }) => message === null || fits(message))) return;
     throw new OperationFailure("unavailable", "the disk has too little space to move a message of this size");
   }
 

@@ -1,4 +1,5 @@
 import { ManualClock } from "../../base/mod.ts";
+import { healthy, type StoreCondition } from "../admission.ts";
 import { EventJournal } from "../event-journal.ts";
 import type { EventSink, SinkListener } from "../event-sink.ts";
 import { type FlushPolicy, localFlushPolicy } from "../flush-policy.ts";
@@ -13,9 +14,7 @@ import { MapStore } from "./map-store.ts";
 /** A sink whose writes finish when the test calls {@link finish}. */
 export class ManualSink implements EventSink {
   readonly statistics: JournalStatistics = newStatistics();
-  readonly failing: boolean = false;
-  readonly refuses: boolean = false;
-  readonly outOfRoom: boolean = false;
+  condition: StoreCondition = healthy;
   listener: SinkListener = noListener;
   /** The events of all finished writes. */
   readonly store: MapStore = new MapStore();

@@ -1,9 +1,9 @@
 import { AkasaError } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
+import { conditionOf, healthy, isFailing, type StoreCondition } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { EventSink, SinkListener } from "../event-sink.ts";
 import type { JournalStatistics } from "../journal.ts";
-import { roomBytesMax } from "../writer/store-health.ts";
 import { noListener } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { PackedValues } from "../packed-values.ts";
@@ -14,11 +14,7 @@ import { type FromStore, type LiveMarks, newStatistics, type StorePort, type ToS
 export class RemoteSink implements EventSink {
   /** Commits and committed bytes count only this shard. The size covers the whole store. */
   readonly statistics: JournalStatistics = newStatistics();
-  failing = false;
-  refuses = false;
-  outOfRoom = false;
-  isAlmostFull = false;
-  roomBytes: number = roomBytesMax;
+  condition: StoreCondition = healthy;
   listener: SinkListener = noListener;
   /** Sent with the next segment. */
   marks: LiveMarks = {};
@@ -75,14 +71,10 @@ export class RemoteSink implements EventSink {
         this.statistics.committedBytes += this.#writtenBytes;
         return this.listener.written();
       case "state":
-        this.failing = message.failing;
-        this.refuses = message.refuses;
-        this.outOfRoom = message.outOfRoom;
-        this.isAlmostFull = message.isAlmostFull === true;
-        this.roomBytes = message.roomBytes ?? roomBytesMax;
+        this.condition = conditionOf(message.state, message.roomBytes);
         this.statistics.storeBytes = message.storeBytes;
         this.statistics.lostBytes = message.lostBytes ?? 0;
-        if (message.failing) this.listener.failing();
+        if (isFailing(message.state)) this.listener.failing();
         return undefined;
       case "queue":
         return this.#reads.resolve(message.id, message.values);

@@ -1,5 +1,6 @@
 import type { Lease } from "../../base/mod.ts";
 import { PendingCalls } from "../../runtime/mod.ts";
+import { roomBytesMax, type StoreState, type WriteAdmission, type WriteKind } from "../admission.ts";
 import { numberBefore } from "../body-numbers.ts";
 import { initialSteps } from "../clock-steps.ts";
 import { asBuffer } from "../engine/entries.ts";
@@ -13,7 +14,6 @@ import type { FlushPolicy } from "../flush-policy.ts";
 import type { StoreVisitor, ForwardedMessage } from "../stored-message.ts";
 import { unpackValues } from "../packed-values.ts";
 import { inboxBodyBytesMin } from "../writer/inbox-bodies.ts";
-import { roomBytesMax } from "../writer/store-health.ts";
 import { ForwardedReader, type MessageReceiver } from "./forwarded-reader.ts";
 import { LiveSender } from "./live-sender.ts";
 import { errorOf, RemoteSink } from "./remote-sink.ts";
@@ -119,12 +119,12 @@ export class SharedJournal extends EventJournal {
     return this.#live !== null && this.#live.events.used > 0;
   }
 
-  override get refuses(): boolean {
-    return this.isCutOff || super.refuses;
+  override get state(): StoreState {
+    return this.#lease?.isOver === true ? "cut_off" : super.state;
   }
 
-  override get isCutOff(): boolean {
-    return this.#lease !== null && this.#lease.isOver;
+  override admit(kind: WriteKind, bytes: number = 0): WriteAdmission {
+    return this.#lease?.isOver === true ? this.admitIn("cut_off", kind, bytes) : super.admit(kind, bytes);
   }
 
   get cutOffMilliseconds(): number {
@@ -206,7 +206,10 @@ export class SharedJournal extends EventJournal {
     const { publication } = content;
     const isResendable = publication === log.resendable && publication?.qos === 1 && !publication.retain;
     // Only events in the log count against the room of a small disk.
-    const hasRoom = !this.#sink.refuses && this.#sink.roomBytes === roomBytesMax && this.#live?.isFull === false;
+    const hasRoom =
+      this.admit("add") === "admitted" &&
+      this.#sink.condition.roomBytes === roomBytesMax &&
+      this.#live?.isFull === false;
     if (this.#live === null || !isResendable || !hasRoom || log.forwards) log.forwarded(shardIndexes, content);
     else log.forwardedLive(this.#live.events, shardIndexes, content);
   }

@@ -1,4 +1,5 @@
 import type { AkasaErrorCode } from "../../base/mod.ts";
+import type { StoreState } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
 import type { JournalStatistics } from "../journal.ts";
@@ -105,11 +106,7 @@ export type FromStore =
   | { readonly kind: "liveSafe"; readonly id: number; readonly memory: ArrayBuffer }
   | {
       readonly kind: "state";
-      readonly failing: boolean;
-      readonly refuses: boolean;
-      readonly outOfRoom: boolean;
-      /** Absent in the messages of older nodes. */
-      readonly isAlmostFull?: boolean;
+      readonly state: StoreState;
       /** This shard's part of the room. Absent in a cluster, whose commits have to fit a quorum and not this node. */
       readonly roomBytes?: number;
       readonly storeBytes: number;

@@ -1,11 +1,11 @@
 import { AkasaError, freeBuffer, type Lease } from "../../base/mod.ts";
+import { isFailing, roomBytesMax } from "../admission.ts";
 import type { NumberRange } from "../body-numbers.ts";
 import type { ClockSteps } from "../clock-steps.ts";
 import { asBuffer } from "../engine/entries.ts";
 import type { ForwardedEntry } from "../writer/read-forwarded.ts";
 import { type EntryVisitor, type LastNumbers, noEntries } from "../writer/restore.ts";
 import type { SessionConflict } from "../writer/session-directory.ts";
-import { roomBytesMax } from "../writer/store-health.ts";
 import type { TurnEvents } from "../writer/store-writer.ts";
 import type { QueueRequest } from "../stored-message.ts";
 import type { JournalStatistics } from "../journal.ts";
@@ -128,10 +128,6 @@ export class StoreServer implements SharedStore {
     return this.lease === null && this.#writer.directory === null;
   }
 
-  get refuses(): boolean {
-    return this.#writer.refuses;
-  }
-
   /**
    * Call first when joining a running cluster, where each attached shard replaces a shard that ran on another node.
    * Nothing may be written during the call.
@@ -206,7 +202,7 @@ export class StoreServer implements SharedStore {
 
   /** Closes the store after writing all received events. */
   async close(): Promise<void> {
-    while (this.#writing !== null && !this.#writer.failing) await this.#batch();
+    while (this.#writing !== null && !isFailing(this.#writer.state)) await this.#batch();
     await this.#writer.close();
   }
 
@@ -336,15 +332,15 @@ export class StoreServer implements SharedStore {
 
   #broadcastState(): void {
     for (const client of [...this.#clients.values(), ...this.#readers]) this.#sendState(client);
-    if (this.#writer.failing) this.#wakeBatchWaiters();
+    if (isFailing(this.#writer.state)) this.#wakeBatchWaiters();
   }
 
   #sendState({ port }: Client): void {
-    const { failing, refuses, outOfRoom, isAlmostFull, statistics, roomBytes = roomBytesMax } = this.#writer;
+    const { state, statistics, roomBytes = roomBytesMax } = this.#writer;
     const room = roomBytes < roomBytesMax ? { roomBytes: Math.floor(roomBytes / Math.max(1, this.#clients.size)) } : {};
     const { storeBytes, lostBytes = 0 } = statistics;
     const loss = lostBytes > 0 ? { lostBytes } : {};
-    port.send({ kind: "state", failing, refuses, outOfRoom, isAlmostFull, storeBytes, ...room, ...loss });
+    port.send({ kind: "state", state, storeBytes, ...room, ...loss });
   }
 
   async #ownerOf({ clientId, isCurrent }: Extract<ToStore, { kind: "owner" }>): Promise<SessionOwner> {

@@ -94,24 +94,8 @@ class WriterSink implements EventSink {
     return this.#writer.statistics;
   }
 
-  get failing(): boolean {
-    return this.#writer.failing;
-  }
-
-  get refuses(): boolean {
-    return this.#writer.refuses;
-  }
-
-  get outOfRoom(): boolean {
-    return this.#writer.outOfRoom;
-  }
-
-  get isAlmostFull(): boolean {
-    return this.#writer.isAlmostFull;
-  }
-
-  get roomBytes(): number {
-    return this.#writer.roomBytes;
+  get condition(): EventSink["condition"] {
+    return this.#writer.condition;
   }
 
   set listener(listener: EventSink["listener"]) {

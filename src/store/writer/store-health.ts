@@ -1,5 +1,7 @@
 import { isError, type Logger } from "../../base/mod.ts";
+import { roomBytesMax, type StoreState } from "../admission.ts";
 import type { DatabaseProblem } from "../engine/database.ts";
+import { isOutOfSpace } from "../engine/disk-space.ts";
 
 /**
  * Whether a store takes new data. In all but the first two states, requests that add data are rejected.
@@ -28,9 +30,6 @@ export interface HealthInputs {
 /** The part of `max_store_bytes` from which a store is almost full. */
 const almostFullPart = 0.8;
 
-/** More room than any commit needs. It is a small integer to V8, so comparing with it allocates nothing. */
-export const roomBytesMax: number = 2 ** 30 - 1;
-
 /** Rounds the room down to four significant bits, so that shards rarely have to be told of a change. */
 export function roundedRoom(bytes: number = Infinity): number {
   if (bytes >= roomBytesMax) return roomBytesMax;
@@ -41,6 +40,21 @@ export function roundedRoom(bytes: number = Infinity): number {
 /** Returns true if requests that add data are rejected. */
 export function refusesData({ state }: StoreHealth): boolean {
   return state !== "open" && state !== "almost_full";
+}
+
+/** Returns the state that the shards act on. */
+export function stateOf(health: StoreHealth): StoreState {
+  switch (health.state) {
+    case "over_limit":
+    case "disk_full":
+      return "full";
+    case "degraded":
+      return isOutOfSpace(health.error) ? "full" : "degraded";
+    case "failing":
+      return isOutOfSpace(health.error) ? "failing_full" : "failing";
+    default:
+      return health.state;
+  }
 }
 
 /** Returns the most severe state that applies. */

@@ -1,7 +1,7 @@
 // Turns the events of all shards into batches of the database, one commit at a time, and serves the store's reads.
 import { AkasaError, assert, type Clock, type Logger, Semaphore, type Timer } from "../../base/mod.ts";
+import { conditionOf, healthy, isFailing, roomBytesMax, type StoreCondition, type StoreState } from "../admission.ts";
 import { allKeys, type Database, type Entry, entriesOf, type Flush, pagesOf } from "../engine/database.ts";
-import { isOutOfSpace } from "../engine/disk-space.ts";
 import { EntryList } from "../engine/entries.ts";
 import { applyEvents } from "../events/apply-events.ts";
 import { BodyCounts } from "../events/body-counts.ts";
@@ -36,15 +36,7 @@ import {
 } from "./restore.ts";
 import type { SessionConflict, SessionDirectory } from "./session-directory.ts";
 import { SessionSweeper } from "./session-sweeper.ts";
-import {
-  healthOf,
-  logHealth,
-  messageOf,
-  refusesData,
-  roomBytesMax,
-  roundedRoom,
-  type StoreHealth,
-} from "./store-health.ts";
+import { healthOf, logHealth, messageOf, refusesData, roundedRoom, stateOf, type StoreHealth } from "./store-health.ts";
 import { expiredKeys, readRetainedPage, type RetainedEntries } from "./stored-retained.ts";
 import { readTimeMark, writeTimeMark } from "./time-record.ts";
 
@@ -82,7 +74,7 @@ export interface StoreListener {
   readonly forwardedPage: (forwardedMessages: readonly ForwardedEntry[]) => void;
   /** A write or a retry has failed. */
   readonly failing: () => void;
-  /** `refuses`, `failing`, `roomBytes` or the store's size may have changed. */
+  /** The condition or the store's size may have changed. */
   readonly state: () => void;
 }
 
@@ -140,8 +132,9 @@ export class StoreWriter {
   directory: SessionDirectory | null = null;
   /** Time base of stored timestamps. Valid after {@link restore}. */
   readonly time: StoreTime;
-  /** See `EventSink.roomBytes`. All shards share this room. */
+  /** See `StoreCondition.roomBytes`. All shards share this room. */
   roomBytes: number = roomBytesMax;
+  condition: StoreCondition = healthy;
   /** The stored time record; null until it has been read or written. */
   #timeMark: TimeMark | null = null;
   readonly #store: JournalDatabase;
@@ -177,7 +170,7 @@ export class StoreWriter {
     database.limitTo(limits.storeBytesMax);
     const warn = (message: string, error: unknown): void => {
       // The cause has been logged if the store rejects writes.
-      if (!this.refuses && !this.#isClosed) logger.warn(message, { error: messageOf(error) });
+      if (!refusesData(this.#health) && !this.#isClosed) logger.warn(message, { error: messageOf(error) });
     };
     this.#sweeper = new SessionSweeper({
       database,
@@ -195,28 +188,13 @@ export class StoreWriter {
     this.#maintenance = pace.after(maintenanceMilliseconds, () => void this.#maintain());
   }
 
-  get failing(): boolean {
-    return this.#health.state === "failing";
-  }
-
-  get refuses(): boolean {
-    return refusesData(this.#health);
-  }
-
-  /** True if the store accepts data, but will soon be full. */
-  get isAlmostFull(): boolean {
-    return this.#health.state === "almost_full";
+  get state(): StoreState {
+    return this.condition.state;
   }
 
   /** True if the store has a stream or queue. Valid after {@link restore}. */
   get hasStreams(): boolean {
     return (this.#streams.store?.size ?? 0) > 0;
-  }
-
-  /** True if the store rejects writes for lack of space rather than because of another error. */
-  get outOfRoom(): boolean {
-    const health = this.#health;
-    return "error" in health ? isOutOfSpace(health.error) : this.refuses;
   }
 
   get #isClosed(): boolean {
@@ -431,7 +409,7 @@ export class StoreWriter {
         return await read();
       } catch (error) {
         if (this.#isClosed) throw error;
-        const isReported = this.failing || (this.#store.reportsDamage === true && isDamage(error));
+        const isReported = isFailing(this.state) || (this.#store.reportsDamage === true && isDamage(error));
         if (error instanceof AkasaError && !isReported) throw damagedStore(this.#store.path, error.message, error);
         if (!isLogged && !isReported) {
           this.#logger.error("store read failed; delivery paused, retrying", { error: messageOf(error) });
@@ -469,7 +447,7 @@ export class StoreWriter {
     await this.#sweeper.close();
     if (this.#timeMark !== null) await this.#recordTime();
     await this.#store.close();
-    if (this.failing && !hasLog) this.#logger.error("store still failing at shutdown; unwritten data lost");
+    if (isFailing(this.state) && !hasLog) this.#logger.error("store still failing at shutdown; unwritten data lost");
   }
 
   /** Runs a read, and reports its errors as corruption with the data directory's path. */
@@ -549,7 +527,9 @@ export class StoreWriter {
       bytes: this.statistics.storeBytes,
       limit: this.#limits.storeBytesMax,
     });
-    if (this.#health.state === before.state) return this.roomBytes !== roomBefore;
+    const stateBefore = this.state;
+    this.condition = conditionOf(stateOf(this.#health), this.roomBytes);
+    if (this.#health.state === before.state) return this.roomBytes !== roomBefore || this.state !== stateBefore;
     logHealth(this.#logger, before, this.#health);
     if (before.state === "failing") this.#wakeReaders();
     return true;
@@ -568,7 +548,7 @@ export class StoreWriter {
 
   #recordTimeIfDue(): Promise<void> | null {
     const mark = this.#timeMark;
-    if (mark === null || this.failing) return null;
+    if (mark === null || isFailing(this.state)) return null;
     const isCurrent = !this.time.hasJumpedSince(mark) && this.time.now() < mark.stored + timeRecordMilliseconds;
     return isCurrent ? null : this.#recordTime();
   }

@@ -13,8 +13,9 @@ import { JoiningShard } from "../../../src/shard/fuzz/joining-shard.ts";
 import { PacedPort, PacedChannel } from "../../../src/store/fuzz/paced-ports.ts";
 import {
   type FromStore,
-  loadSharedJournal,
+  isFailing,
   loadSessionDirectory,
+  loadSharedJournal,
   loadStoreServer,
   type StoreServer,
   StoreWriter,
@@ -309,7 +310,7 @@ export class NodeRun {
         await this.#stopShard(writer, store, slot);
         const now = await this.#read();
         if (now.slots.get(slot)?.run === this.name) await this.#assign(slot, home, now);
-      } else if (isOwn ? isEmpty && !isArriving : !isHomeReady && !writer.failing && !isLive(state, slot)) {
+      } else if (isOwn ? isEmpty && !isArriving : !isHomeReady && !isFailing(writer.state) && !isLive(state, slot)) {
         const round = isStarting ? null : await this.#assign(slot, index, state);
         if (round !== null)
           this.life.watch(this.#startShard(store, slot, round).started.then(() => this.#listen(slot)));
