@@ -46,7 +46,7 @@ export class LocalSession extends Session {
   }
 
   /** The client acknowledges only after a sink has accepted the message or an operator has handled it. */
-  protected override get acknowledgesQuickly(): boolean {
+  override get acknowledgesQuickly(): boolean {
     return false;
   }
 
@@ -216,16 +216,16 @@ export class LocalSession extends Session {
   }
 
   /** Without a store, other queues may use up the memory after the message was accepted. */
-  protected override hasMemoryFor(bytes: number): boolean {
+  override hasMemoryFor(bytes: number): boolean {
     return (this.durable === null && this.queueLimits === noLimits) || super.hasMemoryFor(bytes);
   }
 
-  protected override keep(publication: Publication): Publication {
+  override keep(publication: Publication): Publication {
     return publication.keepBriefly(this.#slab);
   }
 
   /** The client reads each message from the outbox, so packing it would only add a copy. */
-  protected override keepSent(publication: Publication): Publication {
+  override keepSent(publication: Publication): Publication {
     return this.keep(publication);
   }
 
@@ -273,7 +273,7 @@ export class LocalSession extends Session {
     if (this.load > load) this.shares.added(publication);
   }
 
-  protected override removing(outbox: Outbox, position: number): void {
+  override removing(outbox: Outbox, position: number): void {
     if (this.shares.isCounting) this.shares.removing(outbox.publication(position), outbox.sequence(position));
     super.removing(outbox, position);
   }

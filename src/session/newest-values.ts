@@ -118,7 +118,7 @@ export class NewestValues {
     const session = this.#session;
     return session.queued + moreMessages > session.queuedMessagesMax
       ? DropReason.queueFull
-      : session.limitFor(moreBytes);
+      : session.queue.limitFor(moreBytes);
   }
 
   /** Stops reading the store. */

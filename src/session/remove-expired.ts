@@ -27,7 +27,7 @@ export async function removeExpired(
       const { publication, sequence } = message;
       const mayBeSent = sequence <= durable.sentTo || (unsure-- > 0 && sequence <= durable.unsureTo);
       if (mayBeSent || publication?.secondsLeft(now()) !== 0) continue;
-      session.discardNewest();
+      session.queue.discardNewest();
       durable.handedOver(message);
       departures = durable.departures;
       session.accountQueuedBytes();

@@ -1,26 +1,24 @@
 import type { Permissions, ReceiveGate } from "../auth/mod.ts";
 import type { TimerWheel } from "../base/mod.ts";
-import { isFailure, type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
-import { type DeliveryOptions, Readiness, type SharedGroup, type Subscription } from "../router/mod.ts";
-import { type KeptMessage, type Publication, durableHandle, type StoredMessage } from "../store/mod.ts";
+import { type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
+import { Readiness, type SharedGroup, type Subscription } from "../router/mod.ts";
+import type { KeptMessage, Publication } from "../store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
-import { dropDamaged, dropMessage } from "./drop-message.ts";
-import { admitted, notifyAcknowledged } from "./hooked-delivery.ts";
-import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
+import { dropMessage } from "./drop-message.ts";
+import { admitted } from "./hooked-delivery.ts";
+import type { ExtractedMessage, Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { NewestValues, newestValueKey } from "./newest-values.ts";
-import { QueueAccount } from "./queue-account.ts";
 import type { Receiver } from "./receiver.ts";
 import { ReceivedIds } from "./received-ids.ts";
 import type { QueueLimits } from "./settings.ts";
-import { DropReason, Limit } from "./statistics.ts";
-import { deliveryOptionsOf } from "./stored-delivery-options.ts";
+import { DropReason } from "./statistics.ts";
+import { SendQueue } from "./send-queue.ts";
 import { hasQueueRoom, queueMemoryFilled, type SessionContext } from "./session-context.ts";
 import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
-import { freeSentBytes, offlineMessagesMax, pumpedMax, windowOf } from "./window-sizes.ts";
+import { offlineMessagesMax } from "./window-sizes.ts";
 import type { Tenant } from "./tenants.ts";
 
 /**
@@ -39,7 +37,7 @@ export class Session implements Receiver {
   /** True if the configuration lets some QoS 0 messages wait in the queue. */
   readonly #mayQueueQos0: boolean;
   readonly #context: SessionContext;
-  #outbox: Outbox | null = null;
+  #queue: SendQueue | null = null;
   /** The stored part of the session; null if the session is not stored. */
   durable: DurableQueue | null = null;
   /** Session Expiry Interval; 0 if the session ends with its connection. */
@@ -55,10 +53,6 @@ export class Session implements Receiver {
   #timer: SessionTimer | null = null;
   routeMark = 0;
   routeIndex = 0;
-  /** Null until a message is queued. */
-  #account: QueueAccount | null = null;
-  /** Null until a message of a `newest_value_only` topic is queued. */
-  #newest: NewestValues | null = null;
   /** The value of {@link progress} when the client was found to take no messages; 0 if that has not happened. */
   stalledAt = 0;
   /** The result of `encodeLastConnection` while the client is offline; otherwise, or if it is unknown, empty. */
@@ -153,13 +147,14 @@ export class Session implements Receiver {
 
   /** A positive number that changes whenever a QoS 1 or 2 message is sent for the first time. */
   get progress(): number {
-    return this.#outbox?.nextPacketId ?? 1;
+    return this.#queue?.outbox?.nextPacketId ?? 1;
   }
 
   get readiness(): Readiness {
     const { writer } = this;
     if (writer === null) return Readiness.ready;
-    if (!writer.congested && this.load < writer.sendQuota && !this.#isWindowFull(this.#outbox)) return Readiness.ready;
+    if (!writer.congested && this.load < writer.sendQuota && this.#queue?.isWindowFull() !== true)
+      return Readiness.ready;
     return this.stalledAt === this.progress ? Readiness.stalled : Readiness.busy;
   }
 
@@ -171,35 +166,35 @@ export class Session implements Receiver {
     }
     const { readiness } = this;
     if (writer !== null && readiness === Readiness.ready && this.queued === 0) return readiness;
-    const isFull = this.room === 0 || this.limitFor(publication.queuedBytes(identifiers)) !== null;
+    const isFull = this.room === 0 || this.queue.limitFor(publication.queuedBytes(identifiers)) !== null;
     return isFull ? Readiness.full : readiness;
   }
 
   /** Messages sent and not yet acknowledged. */
   get inflight(): number {
-    return this.#outbox?.inflight ?? 0;
+    return this.#queue?.outbox?.inflight ?? 0;
   }
 
   /** Number of queued messages, in memory and in the store. */
   get queued(): number {
-    return (this.#outbox?.queued ?? 0) + (this.durable?.messages ?? 0);
+    return (this.#queue?.outbox?.queued ?? 0) + (this.durable?.messages ?? 0);
   }
 
   /**
    * True if the client may acknowledge a message before it is written. The store then briefly delays the write, and
    * with it the publisher's acknowledgement.
    */
-  protected get acknowledgesQuickly(): boolean {
+  get acknowledgesQuickly(): boolean {
     return true;
   }
 
   /** Returns a form of the message that stays valid until the client acknowledges it. */
-  protected keep(publication: Publication): Publication {
+  keep(publication: Publication): Publication {
     return this.durable === null ? publication.keep() : publication.keepPooled();
   }
 
   /** Like {@link keep}, for a message that is sent immediately. A network client needs it again only for a resend. */
-  protected keepSent(publication: Publication): KeptMessage {
+  keepSent(publication: Publication): KeptMessage {
     return publication.pack();
   }
 
@@ -215,7 +210,7 @@ export class Session implements Receiver {
 
   /** Total bytes of the queued messages. */
   get queuedBytes(): number {
-    return (this.#outbox?.queuedBytes ?? 0) + (this.durable?.bytes ?? 0);
+    return (this.#queue?.outbox?.queuedBytes ?? 0) + (this.durable?.bytes ?? 0);
   }
 
   /** Returns true if a message of this size fits within the session's byte limit. */
@@ -229,7 +224,7 @@ export class Session implements Receiver {
   }
 
   /** Returns true if a message of this size fits within the broker-wide memory limit for queues. */
-  protected hasMemoryFor(bytes: number): boolean {
+  hasMemoryFor(bytes: number): boolean {
     return hasQueueRoom(this.#context, bytes);
   }
 
@@ -270,7 +265,7 @@ export class Session implements Receiver {
       return;
     // QoS 1 and 2 are handled separately to keep this method small enough to inline (see bench/publish-path.ts).
     if (qos !== 0) {
-      this.#deliverWithAck(publication, subscription, retain, qos);
+      this.queue.deliver(publication, subscription, retain, qos);
       return;
     }
     this.#deliverWithoutAck(publication, subscription, retain);
@@ -287,7 +282,7 @@ export class Session implements Receiver {
     if (isAllowed === false) this.drop(DropReason.denied, publication);
     if (isAllowed !== null) return isAllowed;
     if (qos === 0) this.#holdAtGate(gate, publication.keep(), subscription, retain);
-    else this.#enqueue((this.#outbox ??= new Outbox(this.durable !== null)), publication, subscription, retain);
+    else this.queue.enqueue(publication, subscription, retain);
     return false;
   }
 
@@ -298,12 +293,6 @@ export class Session implements Receiver {
       else this.drop(DropReason.denied, kept);
     });
     if (!isHeld) this.drop(DropReason.slowConsumer, kept);
-  }
-
-  /** Returns whether a queued message may be sent, or null while the receive gate waits for a decision. */
-  #maySend(writer: ClientWriter, { accessTopic }: Publication): boolean | null {
-    const gate = this.permissions?.receiveGate;
-    return gate === undefined ? this.mayReceive(accessTopic) : gate.decide(accessTopic, writer);
   }
 
   #deliverWithoutAck(publication: Publication, subscription: Subscription, retain: boolean): void {
@@ -321,231 +310,32 @@ export class Session implements Receiver {
     // After a reconnect, new messages must not overtake the queued ones.
     const isKept = this.queuesQos0 && (writer === null || this.queued > 0);
     const isBehind = writer !== null && (writer.congested || this.queued > 0);
-    if (!isKept && (!isBehind || this.#newestKey(publication, subscription) === null)) return false;
+    if (!isKept && (!isBehind || this.queue.newestKey(publication, subscription) === null)) return false;
     if (writer?.holdLive(publication, subscription, retain) === true) return true;
     if (durable?.refuses === true) this.drop(DropReason.storeRefused, publication);
-    else this.#enqueue((this.#outbox ??= new Outbox(durable !== null)), publication, subscription, retain);
+    else this.queue.enqueue(publication, subscription, retain);
     writer?.pumpLater();
     return true;
   }
 
-  /** An in-process client, which raises the QoS, must get every message. */
-  #newestKey(publication: Publication, options: DeliveryOptions): string | null {
-    return this.qosMin > 0 ? null : newestValueKey(this.#context.settings, publication, options);
-  }
-
-  #deliverWithAck(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
-    const { writer } = this;
-    const flags = retain ? PublishFlag.retain : 0;
-    // The session has ended, and its subscriptions are still being removed from the router.
-    if (writer === null && !this.outlivesConnection) return;
-    const { durable } = this;
-    const outbox = (this.#outbox ??= new Outbox(durable !== null));
-    // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
-    const held = durable !== null && qos === 2;
-    // [MQTT-4.6.0-5] A message must not overtake queued messages.
-    const waits = this.queued > 0 || held || this.#isWindowFull(outbox);
-    if (writer === null || waits || outbox.inflight >= writer.sendQuota || writer.congested) {
-      if (durable === null && writer?.holdLive(publication, subscription, retain) === true) return;
-      this.#enqueue(outbox, publication, subscription, retain);
-      if (writer?.congested) writer.pumpLater();
-      else if (held && writer !== null) this.#context.pumpWhenCommitted(this);
-      return;
-    }
-    // Keep the message only if it may be resent, redelivered to a shared group or passed to a hook.
-    const kept = this.#mustKeep(subscription) ? this.keepSent(publication) : null;
-    if (durable !== null) {
-      // Publishers of QoS 0 messages do not wait for the commit, so their writes can be batched.
-      durable.describe(qos, retain, publication.qos === 0 || this.acknowledgesQuickly);
-      if (kept === null) durable.pass(outbox);
-      else durable.recordSent(outbox, publication, subscription, kept);
-      durable.sentTo = durable.lastSequence;
-      durable.loadedTo = durable.lastSequence;
-    }
-    this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
-  }
-
-  /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
-  #isWindowFull(outbox: Outbox | null): boolean {
-    if (outbox === null || outbox.sentBytes <= freeSentBytes || this.qosMin > 0) return false;
-    return (this.#account ??= new QueueAccount(this, this.#context)).isWindowFull(outbox.sentBytes);
-  }
-
-  /** The number of QoS 1 messages that {@link sendDirectly} can send now. Queued messages have priority. */
+  /** The number of QoS 1 messages that {@link SendQueue.sendDirectly} can send now. Queued messages have priority. */
   get directRoom(): number {
     return this.writer === null || this.queued > 0 ? 0 : Math.max(0, this.writer.sendQuota - this.inflight);
   }
 
-  /**
-   * Sends a message of a stream or queue to the online client, at QoS 1 at most. The session only reserves its packet
-   * identifier, which the caller must {@link abandon} if the connection ends first.
-   * @returns the packet identifier; 0 at QoS 0; null if the client cannot receive the message
-   */
-  sendDirectly(publication: Publication, subscription: Subscription): number | null {
-    const retain = publication.retain && subscription.retainAsPublished;
-    let packetId = 0;
-    if (subscription.qos > 0) {
-      const { durable } = this;
-      const outbox = (this.#outbox ??= new Outbox(durable !== null));
-      if (durable !== null) {
-        durable.pass(outbox);
-        durable.sentTo = durable.lastSequence;
-        durable.loadedTo = durable.lastSequence;
-      }
-      packetId = outbox.begin(this.#context.hooks.acknowledged === null ? null : publication, subscription, 1, retain);
-    }
-    const flags = (packetId === 0 ? 0 : PublishFlag.qos1) | (retain ? PublishFlag.retain : 0);
-    const result = (this.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
-    if (result === SendResult.sent) this.sent(result, publication);
-    else if (packetId > 0) this.abandon(packetId);
-    return result === SendResult.sent ? packetId : null;
-  }
-
-  /** Frees a packet identifier from {@link sendDirectly}. */
-  abandon(packetId: number): void {
-    const position = this.#outbox?.find(packetId) ?? -1;
-    if (position >= 0) this.#outbox?.finish(position);
-  }
-
-  /**
-   * Sends as many queued messages as the client can take.
-   * @returns true if it stopped early to let other sessions run
-   */
+  /** See {@link SendQueue.pump}. */
   pump(): boolean {
-    if (this.durable !== null && this.durable.messages > 0) this.#outbox ??= new Outbox(true);
-    const { writer } = this;
-    const outbox = this.#outbox;
-    if (writer === null || outbox === null) return false;
-    const unfinished = this.#pump(writer, outbox);
-    this.accountQueuedBytes();
-    return unfinished;
-  }
-
-  #pump(writer: ClientWriter, outbox: Outbox): boolean {
-    let unfinished = false;
-    for (let sent = 0; sent < pumpedMax; sent++) {
-      const position = outbox.next;
-      if (position < 0 || (outbox.inflight >= writer.sendQuota && outbox.qos(position) > 0) || writer.congested) break;
-      if (outbox.state(position) !== OutState.queued) {
-        if (!this.#resend(writer, outbox, position)) break;
-      } else if (this.#isHeld(outbox, position)) {
-        this.#context.pumpWhenCommitted(this);
-        break;
-      } else if (!this.#sendFirst(writer, outbox, position)) {
-        break;
-      }
-      if (sent === pumpedMax - 1) unfinished = outbox.queued > 0;
-    }
-    const { durable } = this;
-    if (durable === null || durable.messages === 0) return unfinished;
-    // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
-    const isIdle = outbox.next < 0 && outbox.inflight < writer.sendQuota && !writer.congested;
-    if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) this.#load(durable);
-    return unfinished;
-  }
-
-  /** Returns true for a QoS 2 message that is not committed yet. */
-  #isHeld(outbox: Outbox, position: number): boolean {
-    return this.durable !== null && outbox.qos(position) === 2 && !this.durable.isSafe(outbox.handle(position));
-  }
-
-  /** Loads more stored messages into the outbox. */
-  #load(durable: DurableQueue): void {
-    durable.load(this.#context.readAhead, {
-      take: (messages) => {
-        const writer = this.writer;
-        if (durable !== this.durable || writer === null) return;
-        let lost = 0;
-        for (const message of messages ?? []) {
-          if (durable.skips(message)) continue;
-          if (message.isLost) lost++;
-          this.#take(durable, message);
-        }
-        dropDamaged(this.#context, this.clientId, lost);
-        this.accountQueuedBytes();
-        // An empty result means that the messages are not committed yet.
-        if (messages?.length === 0) this.#context.pumpWhenCommitted(this);
-        else writer.pumpLater();
-      },
-      failed: (error) => this.#context.onUnreadable(this, error),
-    });
-  }
-
-  /** Puts a message that was read from the store at the end of the outbox. */
-  #take(durable: DurableQueue, message: StoredMessage): void {
-    const outbox = (this.#outbox ??= new Outbox(true));
-    const { publication, qos, retain } = message;
-    outbox.name.sequence = message.sequence;
-    outbox.name.handle = durableHandle;
-    outbox.name.body = message.body;
-    const wasSent = durable.taken(message);
-    // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
-    const isSpent = wasSent && qos === 0 && publication !== null;
-    if (isSpent) this.drop(DropReason.slowConsumer, publication);
-    if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
-    const options = deliveryOptionsOf(this, message);
-    if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
-    outbox.enqueue(publication, options, qos, retain);
-    const key = this.#newest === null ? null : this.#newestKey(publication, options);
-    return key === null ? undefined : this.#newest?.added(key, null);
-  }
-
-  /** Sends or drops a queued message. Returns false if the message must wait. */
-  #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): boolean {
-    if (outbox.qos(position) > 0 && this.#isWindowFull(outbox)) return false;
-    const publication = outbox.publication(position) as Publication;
-    const subscription = outbox.subscription(position);
-    // [MQTT-3.3.2-5]
-    const expired = publication.secondsLeft(this.#context.now()) === 0;
-    // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
-    const maySend = !expired && this.#maySend(writer, publication);
-    if (maySend === null) return false;
-    const key = this.#newest === null ? null : this.#newestKey(publication, subscription);
-    if (key !== null) this.#newest?.leaves(key, position);
-    let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
-    if (!maySend || outbox.qos(position) === 0) {
-      this.removing(outbox, position);
-      outbox.dropNext();
-      if (maySend) this.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
-      else this.drop(expired ? DropReason.expired : DropReason.denied, publication);
-      return true;
-    }
-    if (this.durable !== null) {
-      this.durable.sentTo = outbox.sequence(position);
-      if (this.durable.sentTo <= this.durable.unsureTo) flags |= PublishFlag.dup;
-    }
-    const packetId = outbox.sendNext(this.#mustKeep(subscription));
-    this.#transmit(publication, subscription, flags, packetId);
-    return true;
-  }
-
-  /**
-   * [MQTT-4.4.0-1] Resends a PUBLISH or PUBREL that was unacknowledged on the previous connection. Returns false if the
-   * message must wait.
-   */
-  #resend(writer: ClientWriter, outbox: Outbox, position: number): boolean {
-    const publication = outbox.publication(position);
-    const maySend = publication === null || this.#maySend(writer, publication);
-    if (maySend === null) return false;
-    const packetId = outbox.sendNext(true);
-    if (publication === null) {
-      writer.sendPubrel(packetId);
-      return true;
-    }
-    if (!maySend) {
-      this.drop(DropReason.denied, publication);
-      this.#finish(outbox, outbox.find(packetId));
-      return true;
-    }
-    // [MQTT-3.3.1-1] [MQTT-4.3.3-7] Message expiry applies only before the first send.
-    const flags = PublishFlag.dup | (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
-    this.#transmit(publication, outbox.subscription(position), flags, packetId);
-    return true;
+    return (this.#queue !== null || this.queued > 0) && this.queue.pump();
   }
 
   /** The outgoing QoS 1 and 2 messages; null until first needed. */
   get outbox(): Outbox | null {
-    return this.#outbox;
+    return this.#queue?.outbox ?? null;
+  }
+
+  /** The send queue, which the first access creates. */
+  get queue(): SendQueue {
+    return (this.#queue ??= new SendQueue(this, this.#context));
   }
 
   /** Packet identifiers of all QoS 2 messages that wait for their PUBREL. */
@@ -555,15 +345,14 @@ export class Session implements Receiver {
 
   /** Adopts the outgoing messages and received packet identifiers of a handed-off session. */
   takeOn(outbox: Outbox | null, received: readonly number[]): void {
-    this.#outbox = outbox;
-    this.discardNewest();
     if (received.length > 0) this.#received = new ReceivedIds(received);
-    this.accountQueuedBytes();
+    if (outbox === null && (this.durable?.messages ?? 0) === 0) this.#dropQueue();
+    else this.queue.adopt(outbox);
   }
 
   /** Marks all unacknowledged messages for resending after a reconnect. */
   rewind(): void {
-    this.#outbox?.rewind();
+    this.#queue?.outbox?.rewind();
     this.#received?.rewind();
   }
 
@@ -572,20 +361,15 @@ export class Session implements Receiver {
     (this.#received ??= new ReceivedIds()).addBefore(packetId);
   }
 
-  /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
+  /** See {@link SendQueue.evict}. */
   evict(kept: number = offlineMessagesMax): void {
-    if (this.durable === null || this.#outbox === null) return;
-    this.#outbox.rewind();
-    this.discardNewest();
-    this.durable.evict(this.#outbox, kept);
-    if (this.#outbox.queued === 0) this.#outbox = null;
-    this.accountQueuedBytes();
+    this.#queue?.evict(kept);
+    if (this.outbox === null && this.queued === 0) this.#dropQueue();
   }
 
-  /** Discards the index of newest values. The next message that needs the index rebuilds it. */
-  discardNewest(): void {
-    this.#newest?.discard();
-    this.#newest = null;
+  #dropQueue(): void {
+    this.#queue?.adopt(null);
+    this.#queue = null;
   }
 
   /** Releases the state of an ended session, in case references to the session remain. */
@@ -597,43 +381,19 @@ export class Session implements Receiver {
     this.takeOn(null, []);
   }
 
-  /** PUBACK from the client, with any reason code: a failure ends the exchange as well [MQTT-4.4.0-2]. */
+  /** See {@link SendQueue.puback}. */
   puback(packetId: number, reasonCode: number = ReasonCode.success): void {
-    const outbox = this.#outbox;
-    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPuback) ?? -1;
-    if (outbox === null || position < 0) return;
-    this.#acknowledged(outbox, position, 1, reasonCode);
-    this.#finish(outbox, position);
+    this.#queue?.puback(packetId, reasonCode);
   }
 
-  /** Handles PUBREC. Returns the reason code for PUBREL, or null if no PUBREL is sent [MQTT-4.3.3-4]. */
+  /** See {@link SendQueue.pubrec}. */
   pubrec(packetId: number, reasonCode: number): ReasonCode | null {
-    const failed = isFailure(reasonCode);
-    const outbox = this.#outbox;
-    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPubrec, OutState.awaitsPubcomp) ?? -1;
-    const state = outbox === null || position < 0 ? OutState.done : outbox.state(position);
-    if (outbox !== null && state === OutState.awaitsPubrec) {
-      this.#acknowledged(outbox, position, 2, reasonCode);
-      if (failed) {
-        this.#finish(outbox, position);
-        return null;
-      }
-      this.durable?.acknowledged(outbox, position);
-      outbox.received(position);
-      return ReasonCode.success;
-    }
-    // The identifier may belong to a message that is not loaded from the store yet.
-    if (failed || (this.durable?.messages ?? 0) > 0) return null;
-    // A duplicate PUBREC gets another PUBREL. An unknown identifier gets an error code (section 3.6.2.1).
-    return state === OutState.awaitsPubcomp ? ReasonCode.success : ReasonCode.packetIdentifierNotFound;
+    return this.queue.pubrec(packetId, reasonCode);
   }
 
-  /** PUBCOMP from the client. */
+  /** See {@link SendQueue.pubcomp}. */
   pubcomp(packetId: number): void {
-    const outbox = this.#outbox;
-    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPubcomp) ?? -1;
-    if (outbox === null || position < 0) return;
-    this.#finish(outbox, position);
+    this.#queue?.pubcomp(packetId);
   }
 
   /** Records a new or updated subscription. */
@@ -671,42 +431,14 @@ export class Session implements Receiver {
     return known;
   }
 
-  /**
-   * Removes and returns the queued messages and in-flight QoS 1 messages of the shared groups that `wanted` selects. A
-   * QoS 2 message that was already sent stays with this client [MQTT-4.8.2-4] [MQTT-4.8.2-5].
-   */
+  /** See {@link SendQueue.takeShared}. */
   takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent" = "all"): ExtractedMessage[] {
-    const outbox = this.#outbox;
-    if (outbox === null) return [];
-    const taken = outbox.extract((position) => {
-      const group = outbox.subscription(position).group;
-      if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
-      if (which === "unsent" && outbox.state(position) !== OutState.queued) return false;
-      this.durable?.log.requireWrite();
-      this.durable?.finished(outbox, position);
-      return true;
-    });
-    this.accountQueuedBytes();
-    return taken;
+    return this.#queue?.takeShared(wanted, which) ?? [];
   }
 
   /** Records that the message at `position` is about to leave the outbox permanently. */
-  protected removing(outbox: Outbox, position: number): void {
+  removing(outbox: Outbox, position: number): void {
     this.durable?.finished(outbox, position);
-  }
-
-  #finish(outbox: Outbox, position: number): void {
-    this.removing(outbox, position);
-    outbox.finish(position);
-    if (this.#account !== null && this.#account.excessSentBytes > 0) this.#account.updateSent(outbox.sentBytes);
-  }
-
-  #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {
-    const result = (this.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
-    this.sent(result, publication);
-    if (result === SendResult.sent) return;
-    // [MQTT-3.1.2-25] A message that is too large for the client counts as delivered.
-    if (this.#outbox !== null) this.#finish(this.#outbox, this.#outbox.find(packetId));
   }
 
   /** Updates the statistics with the result of sending a PUBLISH. */
@@ -724,69 +456,9 @@ export class Session implements Receiver {
     tenant.payloadBytesSent += bytes;
   }
 
-  /** Returns true if a sent message may be needed again: for a resend, another group member or a hook. */
-  #mustKeep({ group }: Pick<DeliveryOptions, "group">): boolean {
-    return this.outlivesConnection || group !== null || this.#context.hooks.acknowledged !== null;
-  }
-
-  #acknowledged(outbox: Outbox, position: number, qos: 1 | 2, reasonCode: number): void {
-    const { hooks } = this.#context;
-    if (hooks.acknowledged === null) return;
-    const ack = { packetId: outbox.packetId(position), qos, reasonCode, publication: outbox.publication(position) };
-    notifyAcknowledged(hooks, hooks.acknowledged, this.clientId, ack);
-  }
-
-  #enqueue(outbox: Outbox, publication: Publication, subscription: Subscription, retain: boolean): void {
-    const { durable } = this;
-    const bytes = publication.queuedBytes(subscription.identifiers);
-    const key = this.#newestKey(publication, subscription);
-    const newest = key === null ? null : (this.#newest ??= new NewestValues(this, outbox, this.#context));
-    const replaced = key === null ? null : (newest?.get(key) ?? null);
-    const more = bytes - (replaced?.storedBytes ?? 0);
-    let limit = replaced === null && this.room === 0 ? DropReason.queueFull : more > 0 ? this.limitFor(more) : null;
-    if (limit !== null && key !== null && newest?.admitsExcess(key, more) === true) limit = null;
-    if (limit === DropReason.queueBytesFull && this.tenant !== null && this.hasRoomFor(more))
-      this.tenant.quotaRejections++;
-    if (limit !== null) return this.drop(limit, publication);
-    const qos = deliveryQos(publication.qos, subscription.qos, this.qosMin);
-    if (durable === null && key !== null && replaced !== null) {
-      newest?.overwrite(key, this.keep(publication), subscription, { qos, retain });
-      return this.accountQueuedBytes();
-    }
-    const room = durable === null || this.hasMemoryFor(bytes);
-    if (!room) this.#context.statistics.reached(Limit.queuedBytes);
-    const inMemory = durable === null || (room && durable.messages === 0 && outbox.queued < windowOf(this));
-    if (durable !== null) {
-      // The message is not durable, so it may be dropped.
-      if (!inMemory && !publication.durable && durable.isBacklogFull)
-        return this.drop(DropReason.storeRefused, publication);
-      durable.describe(qos, retain, false);
-      durable.record(outbox, publication, subscription, !inMemory);
-      if (inMemory) durable.loadedTo = durable.lastSequence;
-      else durable.waits(bytes);
-    }
-    if (inMemory) outbox.enqueue(this.keep(publication), subscription, qos, retain);
-    if (key !== null) newest?.added(key, inMemory ? null : bytes);
-    if (subscription.group !== null && this.writer !== null) this.#context.onMemberBehind?.(this);
-    return this.accountQueuedBytes();
-  }
-
-  /** Returns the reason why the queue cannot grow by this many bytes, or null. */
-  limitFor(moreBytes: number): DropReason | null {
-    const account = (this.#account ??= new QueueAccount(this, this.#context));
-    if (!this.hasRoomFor(moreBytes) || !account.fitsQuota(moreBytes)) return DropReason.queueBytesFull;
-    // A stored session keeps the message on disk instead.
-    if (this.durable !== null || this.hasMemoryFor(moreBytes)) return null;
-    // The publishers of an in-process client are refused instead, so its queue needs no share.
-    return this.qosMin === 0 && account.fitsMemoryShare(moreBytes) ? null : DropReason.allQueuesFull;
-  }
-
-  /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
+  /** See {@link SendQueue.account}. */
   accountQueuedBytes(): void {
-    const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#newest?.bytes ?? 0);
-    if (memoryBytes > 0 || this.queuedBytes > 0) this.#account ??= new QueueAccount(this, this.#context);
-    this.#account?.update(memoryBytes);
-    if (this.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
+    if (this.#queue !== null || this.queued > 0) this.queue.account();
   }
 
   /** Reports a message as dropped for this client. */

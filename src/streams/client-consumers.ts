@@ -122,7 +122,7 @@ export class ClientConsumers implements Consumers {
     blamed?.consumer.worker?.settle(blamed, "disconnected");
     const workers = new Set([...this.all.values(), ...Array.from(this.#sent.values(), ({ consumer }) => consumer)]);
     // These messages are not resent with the session. A stream continues at its cursor, and a queue redelivers.
-    for (const packetId of this.#sent.keys()) this.session.abandon(packetId);
+    for (const packetId of this.#sent.keys()) this.session.queue.abandon(packetId);
     this.#sent.clear();
     this.all.clear();
     for (const { reader, worker } of workers) {

@@ -145,12 +145,12 @@ export class SubscriptionOutput implements StreamOutput, QueueOutput {
 
   #send(publication: Publication, offset: number, claim: number): "sent" | "done" | "refused" {
     const { connection, session, subscription, onSent } = this.#options;
-    const packetId = session.sendDirectly(publication, subscription);
+    const packetId = session.queue.sendDirectly(publication, subscription);
     if (packetId === null) return "refused";
     if (packetId === 0) return "done";
     // If sending has closed the connection, its other messages have already been abandoned.
     if (session.writer === connection) onSent(packetId, offset, claim);
-    else session.abandon(packetId);
+    else session.queue.abandon(packetId);
     return "sent";
   }
 }

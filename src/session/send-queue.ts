@@ -1,0 +1,429 @@
+// The outgoing messages of one session, from their arrival to the client's acknowledgement.
+import { isFailure, ReasonCode } from "../protocol/mod.ts";
+import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
+import { durableHandle, type Publication, type StoredMessage } from "../store/mod.ts";
+import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+import { deliveryQos } from "./delivery-qos.ts";
+import { dropDamaged } from "./drop-message.ts";
+import type { DurableQueue } from "./durable-queue.ts";
+import { notifyAcknowledged } from "./hooked-delivery.ts";
+import { NewestValues, newestValueKey } from "./newest-values.ts";
+import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
+import { QueueAccount } from "./queue-account.ts";
+import type { SessionContext } from "./session-context.ts";
+import type { Session } from "./session.ts";
+import { DropReason, Limit } from "./statistics.ts";
+import { deliveryOptionsOf } from "./stored-delivery-options.ts";
+import { freeSentBytes, pumpedMax, windowOf } from "./window-sizes.ts";
+
+/** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
+export class SendQueue {
+  readonly #session: Session;
+  readonly #context: SessionContext;
+  #outbox: Outbox | null = null;
+  /** Null until a message is queued. */
+  #account: QueueAccount | null = null;
+  /** Null until a message of a `newest_value_only` topic is queued. */
+  #newest: NewestValues | null = null;
+
+  constructor(session: Session, context: SessionContext) {
+    this.#session = session;
+    this.#context = context;
+  }
+
+  /** The messages that are in memory; null until first needed. */
+  get outbox(): Outbox | null {
+    return this.#outbox;
+  }
+
+  /** Sends a QoS 1 or 2 message immediately if the client can take it, and queues the message otherwise. */
+  deliver(publication: Publication, subscription: Subscription, retain: boolean, qos: 1 | 2): void {
+    const session = this.#session;
+    const { writer } = session;
+    const flags = retain ? PublishFlag.retain : 0;
+    // The session has ended, and its subscriptions are still being removed from the router.
+    if (writer === null && !session.outlivesConnection) return;
+    const { durable } = session;
+    const outbox = (this.#outbox ??= new Outbox(durable !== null));
+    // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
+    const held = durable !== null && qos === 2;
+    // [MQTT-4.6.0-5] A message must not overtake queued messages.
+    const waits = session.queued > 0 || held || this.isWindowFull();
+    if (writer === null || waits || outbox.inflight >= writer.sendQuota || writer.congested) {
+      if (durable === null && writer?.holdLive(publication, subscription, retain) === true) return;
+      this.enqueue(publication, subscription, retain);
+      if (writer?.congested) writer.pumpLater();
+      else if (held && writer !== null) this.#context.pumpWhenCommitted(session);
+      return;
+    }
+    // Keep the message only if it may be resent, redelivered to a shared group or passed to a hook.
+    const kept = this.#mustKeep(subscription) ? session.keepSent(publication) : null;
+    if (durable !== null) {
+      // Publishers of QoS 0 messages do not wait for the commit, so their writes can be batched.
+      durable.describe(qos, retain, publication.qos === 0 || session.acknowledgesQuickly);
+      if (kept === null) durable.pass(outbox);
+      else durable.recordSent(outbox, publication, subscription, kept);
+      durable.sentTo = durable.lastSequence;
+      durable.loadedTo = durable.lastSequence;
+    }
+    this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
+  }
+
+  /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
+  isWindowFull(): boolean {
+    const outbox = this.#outbox;
+    if (outbox === null || outbox.sentBytes <= freeSentBytes || this.#session.qosMin > 0) return false;
+    return (this.#account ??= new QueueAccount(this.#session, this.#context)).isWindowFull(outbox.sentBytes);
+  }
+
+  /** Queues a message, or drops it at a limit. */
+  enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
+    const session = this.#session;
+    const { durable } = session;
+    const outbox = (this.#outbox ??= new Outbox(durable !== null));
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    const key = this.newestKey(publication, subscription);
+    const newest = key === null ? null : (this.#newest ??= new NewestValues(session, outbox, this.#context));
+    const replaced = key === null ? null : (newest?.get(key) ?? null);
+    const more = bytes - (replaced?.storedBytes ?? 0);
+    let limit = replaced === null && session.room === 0 ? DropReason.queueFull : more > 0 ? this.limitFor(more) : null;
+    if (limit !== null && key !== null && newest?.admitsExcess(key, more) === true) limit = null;
+    if (limit === DropReason.queueBytesFull && session.tenant !== null && session.hasRoomFor(more))
+      session.tenant.quotaRejections++;
+    if (limit !== null) return session.drop(limit, publication);
+    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
+    if (durable === null && key !== null && replaced !== null) {
+      newest?.overwrite(key, session.keep(publication), subscription, { qos, retain });
+      return this.account();
+    }
+    const room = durable === null || session.hasMemoryFor(bytes);
+    if (!room) this.#context.statistics.reached(Limit.queuedBytes);
+    const inMemory = durable === null || (room && durable.messages === 0 && outbox.queued < windowOf(session));
+    if (durable !== null) {
+      // The message is not durable, so it may be dropped.
+      if (!inMemory && !publication.durable && durable.isBacklogFull)
+        return session.drop(DropReason.storeRefused, publication);
+      durable.describe(qos, retain, false);
+      durable.record(outbox, publication, subscription, !inMemory);
+      if (inMemory) durable.loadedTo = durable.lastSequence;
+      else durable.waits(bytes);
+    }
+    if (inMemory) outbox.enqueue(session.keep(publication), subscription, qos, retain);
+    if (key !== null) newest?.added(key, inMemory ? null : bytes);
+    if (subscription.group !== null && session.writer !== null) this.#context.onMemberBehind?.(session);
+    return this.account();
+  }
+
+  /** An in-process client, which raises the QoS, must get every message. */
+  newestKey(publication: Publication, options: DeliveryOptions): string | null {
+    return this.#session.qosMin > 0 ? null : newestValueKey(this.#context.settings, publication, options);
+  }
+
+  /** Returns the reason why the queue cannot grow by this many bytes, or null. */
+  limitFor(moreBytes: number): DropReason | null {
+    const session = this.#session;
+    const account = (this.#account ??= new QueueAccount(session, this.#context));
+    if (!session.hasRoomFor(moreBytes) || !account.fitsQuota(moreBytes)) return DropReason.queueBytesFull;
+    // A stored session keeps the message on disk instead.
+    if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
+    // The publishers of an in-process client are refused instead, so its queue needs no share.
+    return session.qosMin === 0 && account.fitsMemoryShare(moreBytes) ? null : DropReason.allQueuesFull;
+  }
+
+  /**
+   * Sends a message of a stream or queue to the online client, at QoS 1 at most. The session only reserves its packet
+   * identifier, which the caller must {@link abandon} if the connection ends first.
+   * @returns the packet identifier; 0 at QoS 0; null if the client cannot receive the message
+   */
+  sendDirectly(publication: Publication, subscription: Subscription): number | null {
+    const session = this.#session;
+    const retain = publication.retain && subscription.retainAsPublished;
+    let packetId = 0;
+    if (subscription.qos > 0) {
+      const { durable } = session;
+      const outbox = (this.#outbox ??= new Outbox(durable !== null));
+      if (durable !== null) {
+        durable.pass(outbox);
+        durable.sentTo = durable.lastSequence;
+        durable.loadedTo = durable.lastSequence;
+      }
+      packetId = outbox.begin(this.#context.hooks.acknowledged === null ? null : publication, subscription, 1, retain);
+    }
+    const flags = (packetId === 0 ? 0 : PublishFlag.qos1) | (retain ? PublishFlag.retain : 0);
+    const result = (session.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
+    if (result === SendResult.sent) session.sent(result, publication);
+    else if (packetId > 0) this.abandon(packetId);
+    return result === SendResult.sent ? packetId : null;
+  }
+
+  /** Frees a packet identifier from {@link sendDirectly}. */
+  abandon(packetId: number): void {
+    const position = this.#outbox?.find(packetId) ?? -1;
+    if (position >= 0) this.#outbox?.finish(position);
+  }
+
+  /**
+   * Sends as many queued messages as the client can take.
+   * @returns true if it stopped early to let other sessions run
+   */
+  pump(): boolean {
+    const session = this.#session;
+    if (session.durable !== null && session.durable.messages > 0) this.#outbox ??= new Outbox(true);
+    const { writer } = session;
+    const outbox = this.#outbox;
+    if (writer === null || outbox === null) return false;
+    const unfinished = this.#pump(writer, outbox);
+    this.account();
+    return unfinished;
+  }
+
+  #pump(writer: ClientWriter, outbox: Outbox): boolean {
+    let unfinished = false;
+    for (let sent = 0; sent < pumpedMax; sent++) {
+      const position = outbox.next;
+      if (position < 0 || (outbox.inflight >= writer.sendQuota && outbox.qos(position) > 0) || writer.congested) break;
+      if (outbox.state(position) !== OutState.queued) {
+        if (!this.#resend(writer, outbox, position)) break;
+      } else if (this.#isHeld(outbox, position)) {
+        this.#context.pumpWhenCommitted(this.#session);
+        break;
+      } else if (!this.#sendFirst(writer, outbox, position)) {
+        break;
+      }
+      if (sent === pumpedMax - 1) unfinished = outbox.queued > 0;
+    }
+    const { durable } = this.#session;
+    if (durable === null || durable.messages === 0) return unfinished;
+    // Also load when the client is idle: stored messages must be sent without waiting for an ack [MQTT-4.4.0-1].
+    const isIdle = outbox.next < 0 && outbox.inflight < writer.sendQuota && !writer.congested;
+    if (isIdle || durable.wantsMore(outbox.queued + outbox.inflight)) this.#load(durable);
+    return unfinished;
+  }
+
+  /** Returns true for a QoS 2 message that is not committed yet. */
+  #isHeld(outbox: Outbox, position: number): boolean {
+    return (
+      this.#session.durable !== null &&
+      outbox.qos(position) === 2 &&
+      !this.#session.durable.isSafe(outbox.handle(position))
+    );
+  }
+
+  /** Loads more stored messages into the outbox. */
+  #load(durable: DurableQueue): void {
+    const session = this.#session;
+    durable.load(this.#context.readAhead, {
+      take: (messages) => {
+        const writer = session.writer;
+        if (durable !== session.durable || writer === null) return;
+        let lost = 0;
+        for (const message of messages ?? []) {
+          if (durable.skips(message)) continue;
+          if (message.isLost) lost++;
+          this.#take(durable, message);
+        }
+        dropDamaged(this.#context, session.clientId, lost);
+        this.account();
+        // An empty result means that the messages are not committed yet.
+        if (messages?.length === 0) this.#context.pumpWhenCommitted(session);
+        else writer.pumpLater();
+      },
+      failed: (error) => this.#context.onUnreadable(session, error),
+    });
+  }
+
+  /** Puts a message that was read from the store at the end of the outbox. */
+  #take(durable: DurableQueue, message: StoredMessage): void {
+    const outbox = (this.#outbox ??= new Outbox(true));
+    const { publication, qos, retain } = message;
+    outbox.name.sequence = message.sequence;
+    outbox.name.handle = durableHandle;
+    outbox.name.body = message.body;
+    const wasSent = durable.taken(message);
+    // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
+    const isSpent = wasSent && qos === 0 && publication !== null;
+    if (isSpent) this.#session.drop(DropReason.slowConsumer, publication);
+    if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
+    const options = deliveryOptionsOf(this.#session, message);
+    if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
+    outbox.enqueue(publication, options, qos, retain);
+    const key = this.#newest === null ? null : this.newestKey(publication, options);
+    return key === null ? undefined : this.#newest?.added(key, null);
+  }
+
+  /** Returns whether a queued message may be sent, or null while the receive gate waits for a decision. */
+  #maySend(writer: ClientWriter, { accessTopic }: Publication): boolean | null {
+    const gate = this.#session.permissions?.receiveGate;
+    return gate === undefined ? this.#session.mayReceive(accessTopic) : gate.decide(accessTopic, writer);
+  }
+
+  /** Sends or drops a queued message. Returns false if the message must wait. */
+  #sendFirst(writer: ClientWriter, outbox: Outbox, position: number): boolean {
+    const session = this.#session;
+    if (outbox.qos(position) > 0 && this.isWindowFull()) return false;
+    const publication = outbox.publication(position) as Publication;
+    const subscription = outbox.subscription(position);
+    // [MQTT-3.3.2-5]
+    const expired = publication.secondsLeft(this.#context.now()) === 0;
+    // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
+    const maySend = !expired && this.#maySend(writer, publication);
+    if (maySend === null) return false;
+    const key = this.#newest === null ? null : this.newestKey(publication, subscription);
+    if (key !== null) this.#newest?.leaves(key, position);
+    let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
+    if (!maySend || outbox.qos(position) === 0) {
+      session.removing(outbox, position);
+      outbox.dropNext();
+      if (maySend) session.sent(writer.sendPublish(publication, subscription, flags, 0), publication);
+      else session.drop(expired ? DropReason.expired : DropReason.denied, publication);
+      return true;
+    }
+    if (session.durable !== null) {
+      session.durable.sentTo = outbox.sequence(position);
+      if (session.durable.sentTo <= session.durable.unsureTo) flags |= PublishFlag.dup;
+    }
+    const packetId = outbox.sendNext(this.#mustKeep(subscription));
+    this.#transmit(publication, subscription, flags, packetId);
+    return true;
+  }
+
+  /**
+   * [MQTT-4.4.0-1] Resends a PUBLISH or PUBREL that was unacknowledged on the previous connection. Returns false if the
+   * message must wait.
+   */
+  #resend(writer: ClientWriter, outbox: Outbox, position: number): boolean {
+    const publication = outbox.publication(position);
+    const maySend = publication === null || this.#maySend(writer, publication);
+    if (maySend === null) return false;
+    const packetId = outbox.sendNext(true);
+    if (publication === null) {
+      writer.sendPubrel(packetId);
+      return true;
+    }
+    if (!maySend) {
+      this.#session.drop(DropReason.denied, publication);
+      this.#finish(outbox, outbox.find(packetId));
+      return true;
+    }
+    // [MQTT-3.3.1-1] [MQTT-4.3.3-7] Message expiry applies only before the first send.
+    const flags = PublishFlag.dup | (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
+    this.#transmit(publication, outbox.subscription(position), flags, packetId);
+    return true;
+  }
+
+  #transmit(publication: Publication, subscription: DeliveryOptions, flags: number, packetId: number): void {
+    const result = (this.#session.writer as ClientWriter).sendPublish(publication, subscription, flags, packetId);
+    this.#session.sent(result, publication);
+    if (result === SendResult.sent) return;
+    // [MQTT-3.1.2-25] A message that is too large for the client counts as delivered.
+    if (this.#outbox !== null) this.#finish(this.#outbox, this.#outbox.find(packetId));
+  }
+
+  /** Returns true if a sent message may be needed again: for a resend, another group member or a hook. */
+  #mustKeep({ group }: Pick<DeliveryOptions, "group">): boolean {
+    return this.#session.outlivesConnection || group !== null || this.#context.hooks.acknowledged !== null;
+  }
+
+  /** PUBACK from the client, with any reason code: a failure ends the exchange as well [MQTT-4.4.0-2]. */
+  puback(packetId: number, reasonCode: number): void {
+    const outbox = this.#outbox;
+    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPuback) ?? -1;
+    if (outbox === null || position < 0) return;
+    this.#acknowledged(outbox, position, 1, reasonCode);
+    this.#finish(outbox, position);
+  }
+
+  /** Handles PUBREC. Returns the reason code for PUBREL, or null if no PUBREL is sent [MQTT-4.3.3-4]. */
+  pubrec(packetId: number, reasonCode: number): ReasonCode | null {
+    const failed = isFailure(reasonCode);
+    const outbox = this.#outbox;
+    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPubrec, OutState.awaitsPubcomp) ?? -1;
+    const state = outbox === null || position < 0 ? OutState.done : outbox.state(position);
+    if (outbox !== null && state === OutState.awaitsPubrec) {
+      this.#acknowledged(outbox, position, 2, reasonCode);
+      if (failed) {
+        this.#finish(outbox, position);
+        return null;
+      }
+      this.#session.durable?.acknowledged(outbox, position);
+      outbox.received(position);
+      return ReasonCode.success;
+    }
+    // The identifier may belong to a message that is not loaded from the store yet.
+    if (failed || (this.#session.durable?.messages ?? 0) > 0) return null;
+    // A duplicate PUBREC gets another PUBREL. An unknown identifier gets an error code (section 3.6.2.1).
+    return state === OutState.awaitsPubcomp ? ReasonCode.success : ReasonCode.packetIdentifierNotFound;
+  }
+
+  /** PUBCOMP from the client. */
+  pubcomp(packetId: number): void {
+    const outbox = this.#outbox;
+    const position = outbox?.findAcknowledged(packetId, OutState.awaitsPubcomp) ?? -1;
+    if (outbox === null || position < 0) return;
+    this.#finish(outbox, position);
+  }
+
+  #acknowledged(outbox: Outbox, position: number, qos: 1 | 2, reasonCode: number): void {
+    const { hooks } = this.#context;
+    if (hooks.acknowledged === null) return;
+    const ack = { packetId: outbox.packetId(position), qos, reasonCode, publication: outbox.publication(position) };
+    notifyAcknowledged(hooks, hooks.acknowledged, this.#session.clientId, ack);
+  }
+
+  #finish(outbox: Outbox, position: number): void {
+    this.#session.removing(outbox, position);
+    outbox.finish(position);
+    if (this.#account !== null && this.#account.excessSentBytes > 0) this.#account.updateSent(outbox.sentBytes);
+  }
+
+  /**
+   * Removes and returns the queued messages and in-flight QoS 1 messages of the shared groups that `wanted` selects. A
+   * QoS 2 message that was already sent stays with this client [MQTT-4.8.2-4] [MQTT-4.8.2-5].
+   */
+  takeShared(wanted: (group: SharedGroup) => boolean, which: "all" | "unsent"): ExtractedMessage[] {
+    const outbox = this.#outbox;
+    if (outbox === null) return [];
+    const taken = outbox.extract((position) => {
+      const group = outbox.subscription(position).group;
+      if (group === null || outbox.state(position) === OutState.awaitsPubrec || !wanted(group)) return false;
+      if (which === "unsent" && outbox.state(position) !== OutState.queued) return false;
+      this.#session.durable?.log.requireWrite();
+      this.#session.durable?.finished(outbox, position);
+      return true;
+    });
+    this.account();
+    return taken;
+  }
+
+  /** Frees the stored messages beyond the first `kept`, and an empty outbox, after the client has disconnected. */
+  evict(kept: number): void {
+    if (this.#session.durable === null || this.#outbox === null) return;
+    this.#outbox.rewind();
+    this.discardNewest();
+    this.#session.durable.evict(this.#outbox, kept);
+    if (this.#outbox.queued === 0) this.#outbox = null;
+    this.account();
+  }
+
+  /** Discards the index of newest values. The next message that needs the index rebuilds it. */
+  discardNewest(): void {
+    this.#newest?.discard();
+    this.#newest = null;
+  }
+
+  /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
+  account(): void {
+    const session = this.#session;
+    const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#newest?.bytes ?? 0);
+    if (memoryBytes > 0 || session.queuedBytes > 0) this.#account ??= new QueueAccount(session, this.#context);
+    this.#account?.update(memoryBytes);
+    if (session.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
+  }
+
+  /** Replaces the messages in memory, after a handoff or at the end of the session. */
+  adopt(outbox: Outbox | null): void {
+    this.#outbox = outbox;
+    this.discardNewest();
+    this.account();
+  }
+}
