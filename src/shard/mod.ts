@@ -24,6 +24,7 @@ export {
   noCluster,
   type NodeStatus,
   type ObstacleCause,
+  type LinkStatus,
   obstacleCauses,
   type RefusedNode,
 } from "./cluster-reading.ts";

@@ -1,5 +1,5 @@
 import type { Agent } from "node:http";
-import type { Clock } from "../../base/mod.ts";
+import type { Clock, Timer } from "../../base/mod.ts";
 import { keepAliveAgent, sendHttpRequest } from "../../runtime/mod.ts";
 import type { EtcdHeader } from "./etcd-keys.ts";
 import { GrpcConnection } from "./grpc-connection.ts";
@@ -62,6 +62,8 @@ export interface Stream {
 export interface StreamEvents {
   /** Called for each response, encoded as Protocol Buffers. */
   readonly onAnswer: (answer: Buffer<ArrayBuffer>) => void;
+  /** Called whenever bytes arrive, even if they complete no response. */
+  readonly onProgress?: () => void;
   /** Called when the stream ends, unless {@link Stream.close} ended it. */
   readonly onEnd: () => void;
 }
@@ -243,7 +245,7 @@ export class EtcdClient {
   }
 
   /** Opens a server stream to one member, on a dedicated connection. */
-  stream(method: string, message: Pieces, { onAnswer, onEnd }: StreamEvents): Stream {
+  stream(method: string, message: Pieces, { onAnswer, onProgress, onEnd }: StreamEvents): Stream {
     const member = this.#member;
     const connection = new GrpcConnection(this.#urls[member] as string, this.#options.tls);
     let open = true;
@@ -255,6 +257,7 @@ export class EtcdClient {
       isOpen: true,
       token: this.#token,
     });
+    if (onProgress !== undefined) stream.on("data", onProgress);
     void ended.then(() => {
       connection.close();
       if (!open) return;
@@ -296,8 +299,16 @@ export class EtcdClient {
     };
     isLost?.addEventListener("abort", giveUp);
     // The member's machine may be down, so make the next call reconnect.
-    const timer = this.#options.clock.after(timeoutMilliseconds, () => connection.close());
+    const startTimer = (): Timer => this.#options.clock.after(timeoutMilliseconds, () => connection.close());
+    let timer = startTimer();
+    const restartTimer = (): void => {
+      timer.cancel();
+      timer = startTimer();
+    };
+    // A large response may take any time while it keeps arriving.
+    stream.on("data", restartTimer);
     const status = await ended;
+    stream.off("data", restartTimer);
     timer.cancel();
     isLost?.removeEventListener("abort", giveUp);
     if (status === null) throw new Error(reason);

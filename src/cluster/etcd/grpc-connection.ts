@@ -24,11 +24,19 @@ const messageBytesMax = 256 * 1024 * 1024;
 /** Idle time before TCP keepalive probes start. */
 const keepAliveMilliseconds = 5000;
 
-/** A connection to a gRPC server. It connects on first use and reconnects after it has closed. */
+/** Larger requests use the bulk session. */
+const controlBytesMax = 16 * 1024;
+
+type SessionKind = "control" | "bulk";
+
+/**
+ * A connection to a gRPC server. It connects on first use and reconnects after it has closed. Large requests have an
+ * HTTP/2 session of their own, so that small requests do not wait behind them on a slow link.
+ */
 export class GrpcConnection {
   readonly #url: string;
   readonly #tls: { readonly ca: string; readonly cert: string; readonly key: string } | null;
-  #session: ClientHttp2Session | null = null;
+  readonly #sessions = new Map<SessionKind, ClientHttp2Session>();
 
   constructor(url: string, tls: { readonly ca: string; readonly cert: string; readonly key: string } | null) {
     this.#url = url;
@@ -42,7 +50,8 @@ export class GrpcConnection {
    * @param isOpen keeps the request stream open, so that the server keeps streaming responses
    */
   call(method: string, message: Pieces, { onMessage, isOpen = false, token = "" }: GrpcEvents): GrpcCall {
-    const stream = this.#open().request({
+    const length = message.reduce((sum, piece) => sum + piece.length, 0);
+    const stream = this.#open(length > controlBytesMax ? "bulk" : "control").request({
       ":method": "POST",
       ":path": `/${method}`,
       "content-type": "application/grpc",
@@ -64,10 +73,7 @@ export class GrpcConnection {
     stream.on("close", () => resolve(null));
     // Message prefix: compression flag (1), length (4).
     const head = Buffer.alloc(headBytes);
-    head.writeUInt32BE(
-      message.reduce((sum, piece) => sum + piece.length, 0),
-      1,
-    );
+    head.writeUInt32BE(length, 1);
     const bytes = Buffer.concat([head, ...message]);
     if (isOpen) stream.write(bytes);
     else stream.end(bytes);
@@ -76,12 +82,13 @@ export class GrpcConnection {
 
   /** Closes the connection and ends all its calls. */
   close(): void {
-    this.#session?.destroy();
-    this.#session = null;
+    for (const session of this.#sessions.values()) session.destroy();
+    this.#sessions.clear();
   }
 
-  #open(): ClientHttp2Session {
-    if (this.#session !== null && !this.#session.closed && !this.#session.destroyed) return this.#session;
+  #open(kind: SessionKind): ClientHttp2Session {
+    const open = this.#sessions.get(kind);
+    if (open !== undefined && !open.closed && !open.destroyed) return open;
     const settings = { enablePush: false, initialWindowSize: windowBytes };
     const session = connect(this.#url, { ...this.#tls, settings });
     session.on("connect", (_, socket) => {
@@ -94,7 +101,7 @@ export class GrpcConnection {
     session.on("error", () => {
       // The session's calls end too, and report the failure.
     });
-    this.#session = session;
+    this.#sessions.set(kind, session);
     return session;
   }
 }

@@ -333,7 +333,12 @@ export class SimulatedRelay implements FrameCounts {
 
 function attach(end: CableEnd, link: NodeLink, taken: number): void {
   const socket = end as unknown as Socket;
-  readFrames(socket, (kind, body) => link.take(socket, kind, body));
+  readFrames(
+    socket,
+    (kind, body) => link.take(socket, kind, body),
+    Infinity,
+    (count) => link.takeBytes(socket, count),
+  );
   link.attach(socket, taken);
 }
 

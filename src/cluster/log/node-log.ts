@@ -1,5 +1,5 @@
 import { type Clock, pause } from "../../base/mod.ts";
-import { compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
+import { callMilliseconds, compactedCode, type EtcdClient, EtcdError, type Stream } from "../etcd/etcd-client.ts";
 import { encoded, type EtcdRange, listKey, Prefix, prefixEnd, valueOf } from "../etcd/etcd-keys.ts";
 import type { NodeList } from "../node/node-list.ts";
 import { LeaderWatch } from "../etcd/leader-watch.ts";
@@ -18,6 +18,7 @@ import {
   readWatched,
   watch,
 } from "./log-messages.ts";
+import { PartWindow, transferMilliseconds } from "./part-window.ts";
 import { RaftPadding } from "./raft-padding.ts";
 import type { Pieces } from "../etcd/protocol-buffers.ts";
 
@@ -75,8 +76,8 @@ const wholeBytesMax = 512 * 1024;
 /** Size of a part. etcd stores each value in contiguous pages, so large values fragment its database. */
 const partBytes = 64 * 1024;
 
-/** Parts that are written or read concurrently, so that etcd can commit them with one fsync. */
-const concurrentParts = 16;
+/** Limit for the checks that a new watch gets to deliver its first bytes; see {@link NodeLog.checkProgress}. */
+const idleChecksMax = 16;
 
 /** Length of the prefix that identifies a record uniquely. */
 const distinctBytes = 64;
@@ -89,6 +90,9 @@ const logKeys = { from: Prefix.log, to: prefixEnd(Prefix.log) };
 /** Timeout of an append. It can be shorter than other timeouts, because a retry detects a record that was committed. */
 const appendMilliseconds = 1000;
 const pauseMilliseconds = 100;
+
+/** The time that a request gets for its size grows with each attempt, up to this factor. */
+const attemptsMax = 16;
 
 /**
  * The cluster's replicated log. Each node has one etcd key, which it overwrites with each new record, and the revision
@@ -121,17 +125,35 @@ export class NodeLog {
   #delivering: Promise<void> = Promise.resolve();
   /** The log end that was last passed to {@link checkProgress}. */
   #seenEnd = 0;
+  /** Checks since the late watch last delivered bytes, and the number of checks after which the watch is replaced. */
+  #idleChecks = 0;
+  #idleChecksAllowed = 1;
+  readonly #windows: Readonly<Record<"KV/Txn" | "KV/Range", PartWindow>>;
+  #busyUntil = -Infinity;
 
   constructor(options: NodeLogOptions) {
     this.#options = options;
     this.#key = `${Prefix.log}${options.node}`;
     this.#leader = new LeaderWatch(options.client, options.clock);
+    this.#windows = { "KV/Txn": new PartWindow(options.clock), "KV/Range": new PartWindow(options.clock) };
     this.#padding = new RaftPadding(options.client, options.clock);
   }
 
   /** True while appends wait for space in etcd. */
   get isFull(): boolean {
     return this.#roomBytes <= 0;
+  }
+
+  /**
+   * When a transfer that this node's commit depends on last made progress. In the future while a large request is
+   * within the time that its size allows.
+   */
+  get busyUntil(): number {
+    return this.#busyUntil;
+  }
+
+  #progressed(nextBytes = 0): void {
+    this.#busyUntil = this.#options.clock.now() + transferMilliseconds(nextBytes);
   }
 
   /** Limits further appends. The record that exceeds the limit is still appended, and later records wait. */
@@ -162,10 +184,13 @@ export class NodeLog {
     }
     this.#roomBytes -= record.length;
     const value = await this.#stored(record, onFailed);
-    while (!this.#closed) {
+    this.#progressed(value.length);
+    for (let attempt = 1; !this.#closed; attempt++) {
       const message = overwrite(this.#key, value, this.#last);
+      // A fixed timeout would resend a large record forever on a link that is too slow for it.
+      const timeout = appendMilliseconds + Math.min(attempt, attemptsMax) * transferMilliseconds(value.length);
       const append = (isLost: AbortSignal): Promise<Buffer> =>
-        this.#options.client.callMethod("KV/Txn", message, appendMilliseconds, isLost);
+        this.#options.client.callMethod("KV/Txn", message, timeout, isLost);
       const answer = await this.#attempt(() => this.#leader.during(append), onFailed);
       if (answer === null) continue;
       const { succeeded, revision, term, found } = readOverwritten(answer);
@@ -186,7 +211,10 @@ export class NodeLog {
 
   async #range(request: Pieces): Promise<Buffer> {
     while (!this.#closed) {
-      const answer = await this.#call("KV/Range", request, () => {});
+      const answer = await this.#attempt(
+        () => this.#options.client.callMethod("KV/Range", request),
+        () => {},
+      );
       if (answer !== null) return answer;
     }
     throw new Error("the log is closed");
@@ -225,14 +253,21 @@ export class NodeLog {
   }
 
   /**
-   * Reports the current end of the log. If that record has not arrived by the next call, the member that serves the
-   * watch is assumed to be partitioned, and the watch moves to another member.
+   * Reports the current end of the log. If the watch lacks that record and delivers no bytes until the next call, its
+   * member is assumed to be partitioned, and the watch moves to another member.
    */
   checkProgress(end: number): void {
     const isLate = this.#seenEnd > this.#receivedTo;
-    this.#seenEnd = isLate ? 0 : end;
+    if (!isLate) this.#seenEnd = end;
     // While records are buffered here, the delay is caused by this node and not by the member.
-    if (!isLate || this.#stream === null || this.#waiting > 0) return;
+    if (!isLate || this.#stream === null || this.#waiting > 0) {
+      this.#idleChecks = 1;
+      return;
+    }
+    if (this.#idleChecks++ < this.#idleChecksAllowed) return;
+    // A distant member needs several round trips to start a watch.
+    this.#idleChecksAllowed = Math.min(2 * this.#idleChecksAllowed, idleChecksMax);
+    this.#idleChecks = 1;
     const { member } = this.#stream;
     this.#stream.close();
     this.#stream = null;
@@ -273,9 +308,14 @@ export class NodeLog {
           return onEnd();
         }
         const last = entries.at(-1);
+        if (last !== undefined && this.#idleChecksAllowed > 1) this.#idleChecksAllowed--;
         for (const entry of entries)
           this.#arrived(entry === last ? { ...entry, memory: answer.buffer } : entry, follower);
         if (this.#waiting > waitingMax) current.pause();
+      },
+      onProgress: () => {
+        this.#idleChecks = 0;
+        if (this.#receivedTo < this.#last) this.#progressed();
       },
       onEnd,
     });
@@ -356,27 +396,23 @@ export class NodeLog {
 
   /** Calls `method` for each part, with retries. Returns the responses in order, or null if the log was closed. */
   async #callForParts(
-    method: string,
+    method: "KV/Txn" | "KV/Range",
     count: number,
     requestOf: (part: number) => Pieces,
     onFailed: (reason: string) => void,
   ): Promise<Buffer[] | null> {
     const responses: Buffer[] = [];
-    let next = 0;
-    const work = async (): Promise<void> => {
-      for (let part = next++; part < count && !this.#closed;) {
-        const response = await this.#call(method, requestOf(part), onFailed);
-        if (response === null) continue;
-        responses[part] = response;
-        part = next++;
-      }
-    };
-    await Promise.all(Array.from({ length: concurrentParts }, work));
+    const { client } = this.#options;
+    await this.#windows[method].transfer(count, async (part, failures) => {
+      if (this.#closed) return true;
+      const timeout = callMilliseconds + Math.min(1 + failures, attemptsMax) * transferMilliseconds(partBytes);
+      const response = await this.#attempt(() => client.callMethod(method, requestOf(part), timeout), onFailed);
+      if (response === null) return false;
+      responses[part] = response;
+      this.#progressed();
+      return true;
+    });
     return this.#closed ? null : responses;
-  }
-
-  #call(method: string, message: Pieces, onFailed: (reason: string) => void): Promise<Buffer | null> {
-    return this.#attempt(() => this.#options.client.callMethod(method, message), onFailed);
   }
 
   /** Makes one attempt. On failure, pauses briefly and returns null. */

@@ -17,7 +17,7 @@ export interface FrameCounts {
 
 /** Options of {@link OwnRecords}. */
 export interface OwnRecordsOptions {
-  readonly log: Pick<NodeLog, "append" | "close" | "isFull">;
+  readonly log: Pick<NodeLog, "append" | "close" | "isFull"> & Partial<Pick<NodeLog, "busyUntil">>;
   /** ID of this incarnation. */
   readonly run: string;
   readonly frames: FrameCounts;
@@ -37,7 +37,7 @@ export interface OwnRecordsListener {
   readonly state: () => void;
 }
 
-/** Durable writes are rejected when a commit takes longer than this. An etcd leader election takes less time. */
+/** Durable writes are rejected when a commit makes no progress for this long. An etcd election takes less time. */
 const commitTimeoutMilliseconds = 3000;
 
 /** Appends this node's records to the log, one at a time. The owner decides when a record counts as committed. */
@@ -80,7 +80,12 @@ export class OwnRecords {
     const number = ++this.#number;
     this.#pending = number;
     let reason = "no response";
-    this.#commitTimer = clock.after(commitTimeoutMilliseconds, () => this.#setQuorumLost(true, reason));
+    const checkProgress = (): void => {
+      const left = (log.busyUntil ?? -Infinity) + commitTimeoutMilliseconds - clock.now();
+      if (left >= 1) this.#commitTimer = clock.after(left, checkProgress);
+      else this.#setQuorumLost(true, reason);
+    };
+    this.#commitTimer = clock.after(commitTimeoutMilliseconds, checkProgress);
     const record = this.protocol.writeRecord({ run, number, sent: frames.sent(), segments });
     const onFailed = (why: string): void => {
       reason = why;

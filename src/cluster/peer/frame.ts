@@ -6,7 +6,7 @@ import { headBytes, readBodies } from "./read-bodies.ts";
 export const Frame = {
   /** Handshake as JSON, the first frame on each connection; see `Greeting`. Not counted. */
   greeting: 0,
-  /** Acknowledgement: number of frames received (6), the sender's wall clock (6). Not counted. */
+  /** Acknowledgement: frames accepted (6), wall clock (6), frames received (6), bytes received (6). Not counted. */
   taken: 1,
   /** Shard (2): the shard has started on the sender's node. */
   joined: 2,
@@ -16,7 +16,7 @@ export const Frame = {
   listed: 4,
   /** Sending shard (2), receiving shard (2), mesh batch. */
   batch: 5,
-  /** Request ID (4): requests the node's statistics. */
+  /** Request ID (4): requests the node's statistics. Not counted on a control connection, nor is the response. */
   question: 6,
   /** Request ID (4), response. */
   answer: 7,
@@ -55,11 +55,13 @@ export function frameHead(kind: Frame, fieldBytes: number, moreBytes: number): B
  * Reads frames from a socket. Each body gets its own buffer, so that it can be transferred to another thread. The
  * socket's chunks are freed, so no other listener may read their bytes.
  * @param firstBytesMax the connection is closed if the body of the first frame is larger
+ * @param onBytes called with the size of each chunk, after the frames that the chunk completes
  */
 export function readFrames(
   socket: Socket,
   onFrame: (kind: Frame, body: Buffer<ArrayBuffer>) => void,
   firstBytesMax: number = bodyBytesMax,
+  onBytes: (count: number) => void = () => {},
 ): void {
   let bytesMax = firstBytesMax;
   readBodies(socket, { lengthAt: 0, bytesMax: () => bytesMax }, (body, head) => {
@@ -67,6 +69,7 @@ export function readFrames(
     onFrame(head[4] as Frame, body);
   });
   socket.on("data", ({ buffer, length }: Buffer<ArrayBuffer>) => {
+    onBytes(length);
     // The chunk has been copied. If it is only a part of its buffer, the rest may be in use.
     if (length === buffer.byteLength) freeBuffer(buffer);
   });

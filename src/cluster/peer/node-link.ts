@@ -1,23 +1,28 @@
 import type { Socket } from "node:net";
 import type { Clock, Timer } from "../../base/mod.ts";
-import { type FrameEncoding, Protocol } from "../lifecycle/protocol.ts";
+import type { LinkStatus } from "../../shard/mod.ts";
+import { Protocol } from "../lifecycle/protocol.ts";
 import { ClockOffset } from "./clock-offset.ts";
 import { Frame, frameHead, greetingBytesMax, readFrames } from "./frame.ts";
+import { LinkConnection } from "./link-connection.ts";
 
 /** Options of a {@link NodeLink}. */
 export interface NodeLinkOptions {
   readonly clock: Clock;
   /** Default: the oldest supported versions. */
   readonly protocol?: Protocol | undefined;
-  /** Called exactly once for each counted frame, in order. */
+  /** Called exactly once for each counted frame, in order, and at most once for each control frame. */
   readonly onFrame: (kind: Frame, body: Buffer<ArrayBuffer>) => void;
   /** Returns false while the local shards are congested. Acknowledgements are then withheld as backpressure. */
   readonly hasRoom: () => boolean;
+  /** Called when a peer that has room has received more data, even if only a part of a frame. */
+  readonly onProgress?: () => void;
 }
 
 interface Sent {
   readonly head: Buffer;
   readonly body: Uint8Array | null;
+  readonly sentAt: number;
   /** Called when the peer has acknowledged the frame. */
   readonly onAcked: () => void;
 }
@@ -28,64 +33,91 @@ const framesPerAck = 256;
 /** Delay of the acknowledgement for fewer frames. */
 const ackDelayMilliseconds = 5;
 
-/** Interval between acknowledgements while the local shards are congested. */
-const congestedAckMilliseconds = 50;
+/** Interval between acknowledgements while the local shards are congested, or a large frame is arriving. */
+const repeatedAckMilliseconds = 50;
 
-/** The connection is closed and reestablished if no acknowledgement arrives within this time. */
-const ackTimeoutMilliseconds = 3000;
+/** Interval between checks of a transfer's progress. */
+const checkMilliseconds = 500;
+
+/** The link reconnects after this many checks without progress. A pause of this process counts as only one check. */
+const idleChecksMax = 6;
+
+/** A link is reported as slow if a frame takes longer than this, and as stalled if nothing moves for this long. */
+const overdueMilliseconds = 1000;
 
 const numberBytes = 6;
+
+/** The byte count in an acknowledgement wraps around at this value. */
+const byteCountMax = 2 ** (8 * numberBytes);
+
+/** The offsets of the fields in a {@link Frame.taken}. Earlier releases send only the first two fields. */
+const Ack = { acked: 0, wallTime: 6, received: 12, bytes: 18, end: 24 } as const;
 
 /**
  * A reliable link to one incarnation of a peer. The link outlives its TCP connections and retransmits unacknowledged
  * frames after a reconnect, so every frame arrives exactly once and in order while both nodes run.
+ *
+ * A transfer may take any time while its bytes keep arriving. The acknowledgements report those bytes. They use a
+ * separate control connection, so that they do not wait behind the data of the opposite direction.
  */
 export class NodeLink {
   /** Number of counted frames sent. */
   sent = 0;
   /** Number of counted frames received. */
   received = 0;
-  /** When the latest frame arrived. */
+  /** When the latest bytes arrived. */
   heardAt = 0;
   /** The peer's clock offset. */
   readonly offset: ClockOffset;
   readonly #options: NodeLinkOptions;
-  /** Since when a connection or an acknowledgement has been expected from the peer. */
-  #awaitedSince: number;
-  #socket: Socket | null = null;
+  readonly #protocol: Protocol;
+  #data: LinkConnection | null = null;
+  /** Null during its handshake, and with a peer of an earlier release. */
+  #control: LinkConnection | null = null;
   /** Unacknowledged frames. The last one has the number {@link sent}. */
   readonly #unacked: Sent[] = [];
-  readonly #protocol: Protocol;
-  /** The wire version that was last announced on the current connection; null before the first counted frame. */
-  #outgoing: { readonly version: number; readonly encoding: FrameEncoding } | null = null;
-  /** The encoding that the peer last announced on the current connection. */
-  #incoming: FrameEncoding | null = null;
+  #unackedBytes = 0;
+  /** When the outgoing transfer began or last made progress. */
+  #progressAt: number;
+  #idleChecks = 0;
+  /** Bytes that have arrived on all data connections. */
+  #receivedBytes = 0;
+  /** The same count at the peer; null if the peer has not reported it. */
+  #deliveredBytes: number | null = null;
   #acked = 0;
   #ackTimer: Timer | null = null;
-  #ackTimeout: Timer | null = null;
+  #repeatTimer: Timer | null = null;
+  #checkTimer: Timer | null = null;
   #closed = false;
 
   constructor(options: NodeLinkOptions) {
     this.#options = options;
     this.#protocol = options.protocol ?? new Protocol();
     this.offset = new ClockOffset(options.clock);
-    this.#awaitedSince = options.clock.now();
+    this.#progressAt = options.clock.now();
   }
 
-  /** Milliseconds for which the peer has been silent although a connection or acknowledgement was expected. */
+  /** Milliseconds without progress although a connection or acknowledgement was expected. */
   get silence(): number {
     // An idle link is not a failure: nothing is sent while either node has no shard.
-    if (this.#socket !== null && this.#unacked.length === 0) return 0;
-    return this.#options.clock.now() - Math.max(this.heardAt, this.#awaitedSince);
+    if (this.#data !== null && this.#unacked.length === 0) return 0;
+    return this.#options.clock.now() - this.#progressAt;
+  }
+
+  get status(): LinkStatus {
+    const now = this.#options.clock.now();
+    const delay = now - (this.#unacked[0]?.sentAt ?? now);
+    const state = this.silence > overdueMilliseconds ? "stalled" : delay > overdueMilliseconds ? "slow" : "ok";
+    return { state, delaySeconds: Math.round(delay) / 1000, pendingBytes: this.#unackedBytes };
   }
 
   get isConnected(): boolean {
-    return this.#socket !== null;
+    return this.#data !== null;
   }
 
   /** True if the link is connected, and no write still reads from a frame's memory. */
   get isFlushed(): boolean {
-    return this.#socket?.writableLength === 0;
+    return this.#data?.socket.writableLength === 0;
   }
 
   /** Sends a frame. @param head the header and the first fields of the body; see {@link frameHead} */
@@ -93,114 +125,150 @@ export class NodeLink {
     // For example, a response that was computed while the peer failed.
     if (this.#closed) return onAcked();
     this.sent++;
-    if (this.#socket !== null && this.#unacked.length === 0) this.#awaitedSince = this.#options.clock.now();
-    this.#unacked.push({ head, body, onAcked });
-    this.#write(head, body);
-    this.#startAckTimeout();
+    if (this.#data !== null && this.#unacked.length === 0) this.#progressed();
+    this.#unacked.push({ head, body, sentAt: this.#options.clock.now(), onAcked });
+    this.#unackedBytes += head.readUInt32BE(0);
+    this.#data?.write(head, body);
+    this.#checkLater();
   }
 
-  /** Closes the current connection, so that {@link received} cannot change during the next handshake. */
+  /** Sends a frame that may overtake other frames, and may be lost in a reconnect. */
+  sendControl(head: Buffer, body: Uint8Array | null = null): void {
+    if (this.#control === null) this.send(head, body);
+    else this.#control.write(head, body);
+  }
+
+  /** Closes the current connections, so that {@link received} cannot change during the next handshake. */
   detach(): void {
-    this.#socket?.destroy();
-    this.#socket = null;
+    this.#data?.socket.destroy();
+    this.#control?.socket.destroy();
+    this.#data = null;
+    this.#control = null;
   }
 
   /**
-   * Continues on a connection whose handshake is complete.
+   * Continues on a data connection whose handshake is complete.
    * @param taken number of frames that the peer has received
    */
   attach(socket: Socket, taken: number): void {
     this.detach();
-    this.#socket = socket;
-    this.#outgoing = null;
-    this.#incoming = null;
-    socket.on("close", () => {
-      if (this.#socket === socket) this.#socket = null;
-    });
-    this.#onAck(taken);
+    this.#data = this.#open(socket);
+    this.#idleChecks = 0;
+    this.#release(taken);
     this.#acked = this.received;
-    for (const { head, body } of this.#unacked) this.#write(head, body);
+    for (const { head, body } of this.#unacked) this.#data.write(head, body);
+  }
+
+  /** Adds a control connection whose handshake is complete. If either connection closes, the link closes both. */
+  attachControl(socket: Socket): void {
+    if (this.#data === null) return void socket.destroy();
+    this.#control?.socket.destroy();
+    this.#control = this.#open(socket);
+    // Earlier acknowledgements may be waiting behind data.
+    return this.#sendAck();
+  }
+
+  /** Counts bytes from a connection, after the frames that they completed have been passed to {@link take}. */
+  takeBytes(socket: Socket, count: number): void {
+    if (socket !== this.#data?.socket) return;
+    this.heardAt = this.#options.clock.now();
+    this.#receivedBytes = (this.#receivedBytes + count) % byteCountMax;
+    // An earlier release reports no parts of frames, so its own traffic is the only sign of a working connection.
+    if (this.#deliveredBytes === null) this.#progressed();
+    if (this.#ackTimer === null) this.#repeatAck();
   }
 
   /** Handles a frame from a connection. */
-  take(socket: Socket, kind: Frame, body: Buffer<ArrayBuffer>): void {
+  take(socket: Socket, kind: Frame, encoded: Buffer<ArrayBuffer>): void {
+    const connection = this.#connectionOf(socket);
     // Ignore leftover frames from an earlier connection. The peer retransmits them.
-    if (socket !== this.#socket) return;
+    if (connection === null) return;
     this.heardAt = this.#options.clock.now();
-    if (kind === Frame.taken) {
-      this.offset.note(body.readUIntBE(numberBytes, numberBytes));
-      return this.#onAck(body.readUIntBE(0, numberBytes));
-    }
-    if (kind === Frame.version) this.#incoming = this.#protocol.frameEncoding(body.readUInt16BE(0));
-    // Never guess at an unsupported version. One of the two nodes is about to notice that it cannot be a member.
-    if (this.#incoming === null) return this.detach();
-    if (kind === Frame.version) return;
+    if (kind === Frame.taken) return this.#onAck(encoded);
+    const body = connection.read(kind, encoded);
+    if (body === null) return;
+    if (connection === this.#control) return this.#options.onFrame(kind, body);
     this.received++;
-    this.#options.onFrame(kind, this.#incoming.read(kind, body));
+    this.#options.onFrame(kind, body);
     if (this.received - this.#acked === framesPerAck) this.#sendAck();
     else this.#ackTimer ??= this.#options.clock.after(ackDelayMilliseconds, () => this.#sendAck());
   }
 
   close(): void {
     this.#closed = true;
-    this.#ackTimer?.cancel();
-    this.#ackTimeout?.cancel();
+    for (const timer of [this.#ackTimer, this.#repeatTimer, this.#checkTimer]) timer?.cancel();
     this.detach();
-    for (const { onAcked } of this.#unacked.splice(0)) onAcked();
+    this.#release(this.sent);
   }
 
-  #write(head: Buffer, body: Uint8Array | null): void {
-    const socket = this.#socket;
-    if (socket === null) return;
-    socket.cork();
-    if (head[4] === Frame.taken) socket.write(head);
-    else this.#encodingOn(socket).write(head, body, socket);
-    process.nextTick(() => socket.uncork());
-  }
-
-  /** Returns the encoding of the cluster's wire version, and announces the version if it is new on this connection. */
-  #encodingOn(socket: Socket): FrameEncoding {
-    const { wire: version } = this.#protocol.versions;
-    if (this.#outgoing?.version !== version) {
-      this.#outgoing = { version, encoding: this.#protocol.frameEncoding(version) as FrameEncoding };
-      const announcement = frameHead(Frame.version, 2, 0);
-      announcement.writeUInt16BE(version, announcement.length - 2);
-      socket.write(announcement);
-    }
-    return this.#outgoing.encoding;
-  }
-
-  /** Handles an acknowledgement of the first `count` frames. */
-  #onAck(count: number): void {
-    const left = this.sent - count;
-    const taken = this.#unacked.splice(0, Math.max(0, this.#unacked.length - left));
-    for (const { onAcked } of taken) onAcked();
-    this.#ackTimeout?.cancel();
-    this.#ackTimeout = null;
-    this.#startAckTimeout();
-  }
-
-  #startAckTimeout(): void {
-    if (this.#unacked.length === 0 || this.#ackTimeout !== null) return;
-    this.#ackTimeout = this.#options.clock.after(ackTimeoutMilliseconds, () => {
-      this.#ackTimeout = null;
-      this.#socket?.destroy();
-      this.#startAckTimeout();
+  #open(socket: Socket): LinkConnection {
+    socket.on("close", () => {
+      if (this.#connectionOf(socket) !== null) this.detach();
     });
+    return new LinkConnection(socket, this.#protocol);
+  }
+
+  #connectionOf(socket: Socket): LinkConnection | null {
+    return socket === this.#data?.socket ? this.#data : socket === this.#control?.socket ? this.#control : null;
+  }
+
+  #onAck(ack: Buffer): void {
+    this.offset.note(ack.readUIntBE(Ack.wallTime, numberBytes));
+    const acked = ack.readUIntBE(Ack.acked, numberBytes);
+    this.#release(acked);
+    if (ack.length < Ack.end) return this.#progressed();
+    const received = ack.readUIntBE(Ack.received, numberBytes);
+    const bytes = ack.readUIntBE(Ack.bytes, numberBytes);
+    const hasMoved = bytes !== (this.#deliveredBytes ?? 0);
+    if (hasMoved) this.#deliveredBytes = bytes;
+    // A congested peer that has received everything withholds its acknowledgement, but the link works.
+    if (hasMoved || received === this.sent || this.#deliveredBytes === null) this.#progressed();
+    if (hasMoved && acked === received) this.#options.onProgress?.();
+  }
+
+  /** Forgets the first `count` frames, which the peer has acknowledged. */
+  #release(count: number): void {
+    const acked = this.#unacked.splice(0, Math.max(0, this.#unacked.length - (this.sent - count)));
+    if (acked.length > 0) this.#progressed();
+    for (const { head, onAcked } of acked) {
+      this.#unackedBytes -= head.readUInt32BE(0);
+      onAcked();
+    }
+  }
+
+  #progressed(): void {
+    this.#progressAt = this.#options.clock.now();
+    this.#idleChecks = 0;
+  }
+
+  #checkLater(): void {
+    this.#checkTimer ??= this.#options.clock.after(checkMilliseconds, () => {
+      this.#checkTimer = null;
+      if (this.#unacked.length === 0) return;
+      if (++this.#idleChecks > idleChecksMax) this.detach();
+      this.#checkLater();
+    });
+  }
+
+  #repeatAck(): void {
+    this.#repeatTimer ??= this.#options.clock.after(repeatedAckMilliseconds, () => this.#sendAck());
   }
 
   #sendAck(): void {
     this.#ackTimer?.cancel();
+    this.#repeatTimer?.cancel();
     this.#ackTimer = null;
+    this.#repeatTimer = null;
     const { clock, hasRoom } = this.#options;
-    if (this.received === this.#acked) return;
-    // Even an acknowledgement without progress shows that this node is alive.
     if (hasRoom()) this.#acked = this.received;
-    else this.#ackTimer = clock.after(congestedAckMilliseconds, () => this.#sendAck());
-    const head = frameHead(Frame.taken, 2 * numberBytes, 0);
-    head.writeUIntBE(this.#acked, head.length - 2 * numberBytes, numberBytes);
-    head.writeUIntBE(clock.wallTime(), head.length - numberBytes, numberBytes);
-    this.#write(head, null);
+    else this.#repeatAck();
+    const head = frameHead(Frame.taken, Ack.end, 0);
+    const ack = head.subarray(-Ack.end);
+    ack.writeUIntBE(this.#acked, Ack.acked, numberBytes);
+    ack.writeUIntBE(clock.wallTime(), Ack.wallTime, numberBytes);
+    ack.writeUIntBE(this.received, Ack.received, numberBytes);
+    ack.writeUIntBE(this.#receivedBytes, Ack.bytes, numberBytes);
+    (this.#control ?? this.#data)?.write(head, null);
   }
 }
 
@@ -217,5 +285,10 @@ export function readLink(socket: Socket, onGreeting: (text: string) => NodeLink 
     link = kind === Frame.greeting ? onGreeting(body.toString()) : null;
     if (link === null) socket.destroy();
   };
-  readFrames(socket, take, greetingBytesMax);
+  // A handshake is not progress: a path that drops only large packets would otherwise count as working.
+  let established: NodeLink | null = null;
+  readFrames(socket, take, greetingBytesMax, (count) => {
+    established?.takeBytes(socket, count);
+    if (link !== "other") established = link;
+  });
 }

@@ -5,6 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { MessagePort } from "node:worker_threads";
 import { type Clock, readPemFile, silentLogger, systemClock } from "../../base/mod.ts";
+import { ShapedProxy } from "../../../test/kit/shaped-proxy.ts";
 import { TestAuthority } from "../../../test/kit/test-certificates.ts";
 import { Frame, frameHead } from "./frame.ts";
 import { type NodeTls, type OwnShard, Relay, type RelayOptions } from "./relay.ts";
@@ -109,6 +110,47 @@ test("batches arrive once and in order, even if the connection between two nodes
   for (let number = 0; number < 200; number++) one.send(1, new Uint8Array(1 + number * 500).fill(number));
   await all.promise;
   assert.deepEqual(came, [...came.keys()]);
+});
+
+/** Runs ten times as fast as real time. */
+const fastClock: Clock = {
+  ...systemClock,
+  now: () => systemClock.now() * 10,
+  after: (milliseconds, run) => systemClock.after(milliseconds / 10, run),
+};
+
+/** Two nodes with a proxy between them. */
+async function shapedPair(clock: Clock) {
+  const stack = new AsyncDisposableStack();
+  const one = stack.use(await OneShard.start(0, { clock, waitingBytesMax: 1e9 }));
+  const other = stack.use(await OneShard.start(1, { clock, waitingBytesMax: 1e9 }));
+  const proxy = stack.use(await ShapedProxy.start(clock, other.relay.port));
+  other.relay.setPeers([peerOf(0, one.relay.port)]);
+  one.relay.setPeers([peerOf(1, proxy.port)]);
+  const ports = await Promise.all([one.port, other.port]);
+  return { one, other, proxy, ports, [Symbol.asyncDispose]: () => stack.disposeAsync() };
+}
+
+test("large batches cross a slow link once, in both directions at the same time", async () => {
+  await using pair = await shapedPair(fastClock);
+  // Five seconds on the nodes' clock.
+  pair.proxy.bytesPerSecond = 200_000;
+  pair.one.send(1, new Uint8Array(1_000_000));
+  pair.other.send(0, new Uint8Array(1_000_000));
+  await Promise.all(pair.ports.map((port) => once(port, "message")));
+  assert.ok(pair.proxy.forwardedBytes < 1_100_000, `${pair.proxy.forwardedBytes}`);
+});
+
+test("a request for statistics does not wait behind a large batch", async () => {
+  await using pair = await shapedPair(systemClock);
+  pair.other.relay.onQuestion = () => Promise.resolve(Uint8Array.of(7));
+  // The control connection is ready after these round trips.
+  for (let trips = 0; trips < 5; trips++) await pair.one.relay.askAll();
+  pair.proxy.bytesPerSecond = 1_000_000;
+  pair.one.send(1, new Uint8Array(12_000_000));
+  pair.one.relay.sent();
+  assert.deepEqual(await pair.one.relay.askAll(), [Buffer.of(7)]);
+  assert.ok((pair.one.relay.linkTo(1)?.pendingBytes ?? 0) > 12_000_000);
 });
 
 test("a node stays connected despite a stale etcd response that does not list it yet", async () => {

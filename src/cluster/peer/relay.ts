@@ -7,6 +7,7 @@ import { PendingCalls } from "../../runtime/mod.ts";
 import { newChannel, type Outgoing, type PortEnd, shardsMax } from "../../mesh/mod.ts";
 import { Frame, frameHead } from "./frame.ts";
 import { receiveSnapshot, sendSnapshot } from "./snapshot-transfer.ts";
+import type { LinkStatus } from "../../shard/mod.ts";
 import type { StoreEntries } from "../../store/mod.ts";
 import { askFlushed, type FlushedRequest, greetingFrame } from "./ask-flushed.ts";
 import type { FlushedReport } from "../log/log-retention.ts";
@@ -72,6 +73,10 @@ interface Greeting extends Partial<FlushedRequest> {
   readonly time: number;
   /** True if the connection requests a snapshot of the receiver's database. */
   readonly copies?: boolean;
+  /** True if the sender accepts a control connection. An earlier release would take it for a data connection. */
+  readonly hasControl?: boolean;
+  /** True if this is the link's control connection. */
+  readonly isControl?: boolean;
 }
 
 /** Timeout of a statistics request. */
@@ -83,6 +88,8 @@ interface PeerState {
   /** The channels, by remote shard and then by local shard. */
   readonly shards: Map<number, Map<number, Channel>>;
   readonly pages: ReplicaPages;
+  /** See `PortEnd.progress`. */
+  readonly progress: Int32Array;
   readonly listed: PromiseWithResolvers<void>;
   /** True after a record was applied although frames sent before it were still missing. */
   isLate: boolean;
@@ -107,7 +114,7 @@ const lateMilliseconds = 900;
 
 /**
  * Connects the local shards to the shards of other nodes. The relay holds one end of the channel for each pair of a
- * local and a remote shard, and multiplexes their batches over one connection per peer.
+ * local and a remote shard, and multiplexes their batches over one link per peer.
  */
 export class Relay implements FrameCounts {
   /** Handles statistics requests from peers. Set by the owner. */
@@ -223,6 +230,11 @@ export class Relay implements FrameCounts {
     return [...this.#links].filter(([, { link }]) => link.silence > milliseconds).map(([index]) => index);
   }
 
+  /** The state of the link to a peer; null if the peer is not running. */
+  linkTo(index: number): LinkStatus | null {
+    return this.#links.get(index)?.link.status ?? null;
+  }
+
   /** Milliseconds by which a peer's clock is ahead of the local clock; null if unknown. */
   clockAhead(index: number): number | null {
     return this.#links.get(index)?.link.offset.ahead ?? null;
@@ -268,7 +280,7 @@ export class Relay implements FrameCounts {
     const send = (id: number): void => {
       const head = frameHead(Frame.question, 4, 0);
       head.writeUInt32BE(id, head.length - 4);
-      link.send(head);
+      link.sendControl(head);
     };
     const timeout = { clock: this.#options.clock, milliseconds: answerMilliseconds, reply: null };
     return this.#questions.call(send, { timeout });
@@ -278,7 +290,7 @@ export class Relay implements FrameCounts {
     const answer = await this.onQuestion();
     const head = frameHead(Frame.answer, 4, answer.length);
     head.writeUInt32BE(number, head.length - 4);
-    link.send(head, answer);
+    link.sendControl(head, answer);
   }
 
   /** Asks a node, which need not be a peer, for its flushed position. Resolves with null if it does not respond. */
@@ -344,7 +356,7 @@ export class Relay implements FrameCounts {
     const socket = this.#connect(connected.peer);
     this.#sockets.add(socket);
     socket.on("close", () => this.#sockets.delete(socket));
-    this.#greet(socket, connected, true);
+    this.#greet(socket, connected, { copies: true });
     await receiveSnapshot(socket, take, { clock: this.#options.clock, signal });
   }
 
@@ -370,14 +382,16 @@ export class Relay implements FrameCounts {
   }
 
   #addPeer(peer: Peer): void {
+    const progress = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
     const link: NodeLink = new NodeLink({
       clock: this.#options.clock,
       onFrame: (kind, body) => this.#take(connected, kind, body),
       hasRoom: () => this.#hasRoom(),
+      onProgress: () => void Atomics.add(progress, 0, 1),
       protocol: this.#options.protocol,
     });
     const state = { listed: Promise.withResolvers<void>(), isLate: false, wasConnected: false, waiting: [] };
-    const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), ...state };
+    const connected: PeerState = { peer, link, shards: new Map(), pages: new ReplicaPages(), progress, ...state };
     this.#links.set(peer.index, connected);
     for (const shard of this.#own.keys()) link.send(shardFrame(Frame.joined, shard));
     link.send(frameHead(Frame.listed, 0, 0));
@@ -413,12 +427,29 @@ export class Relay implements FrameCounts {
     if (!isCaller) return void socket.on(tls === null ? "connect" : "secureConnect", () => socket.destroy());
     readLink(socket, (text) => {
       const greeting = readGreeting(text);
-      return greeting !== null && this.#isAuthentic(connected, greeting)
-        ? this.#attach(socket, connected, greeting)
-        : null;
+      if (greeting === null || !this.#isAuthentic(connected, greeting)) return null;
+      if (greeting.hasControl === true) this.#dialControl(connected, socket);
+      return this.#attach(socket, connected, greeting);
     });
     link.detach();
     this.#greet(socket, connected);
+  }
+
+  /** Opens the control connection that belongs to a data connection. */
+  #dialControl(connected: PeerState, data: Socket): void {
+    const socket = this.#connect(connected.peer);
+    data.on("close", () => socket.destroy());
+    socket.on("close", () => data.destroy());
+    socket.on("error", () => {
+      // The next data connection reports a lasting cause.
+    });
+    socket.setTimeout(handshakeMilliseconds, () => socket.destroy());
+    readLink(socket, (text) => {
+      const greeting = readGreeting(text);
+      if (greeting === null || !this.#isAuthentic(connected, greeting)) return null;
+      return this.#attach(socket, connected, greeting);
+    });
+    this.#greet(socket, connected, { isControl: true });
   }
 
   /** Logs a connection error, unless it repeats the previous one. */
@@ -462,23 +493,25 @@ export class Relay implements FrameCounts {
         this.#sendCopy(socket, connected);
         return "other";
       }
-      connected.link.detach();
-      this.#greet(socket, connected);
+      const isControl = greeting.isControl === true;
+      if (!isControl) connected.link.detach();
+      this.#greet(socket, connected, { isControl });
       return this.#attach(socket, connected, greeting);
     });
   }
 
-  #greet(socket: Socket, { peer, link }: PeerState, copies = false): void {
+  #greet(socket: Socket, { peer, link }: PeerState, purpose: Pick<Greeting, "copies" | "isControl"> = {}): void {
     const { index: from, run, clock } = this.#options;
-    const greeting: Greeting = { from, run, to: peer.run, received: link.received, time: clock.wallTime(), copies };
-    socket.write(greetingFrame(greeting));
+    const greeting: Greeting = { from, run, to: peer.run, received: link.received, time: clock.wallTime() };
+    socket.write(greetingFrame({ ...greeting, hasControl: true, ...purpose }));
   }
 
-  #attach(socket: Socket, connected: PeerState, { received, time }: Greeting): NodeLink {
+  #attach(socket: Socket, connected: PeerState, { received, time, isControl }: Greeting): NodeLink {
     socket.setTimeout(0);
     connected.wasConnected = true;
     connected.link.offset.note(time);
-    connected.link.attach(socket, received);
+    if (isControl === true) connected.link.attachControl(socket);
+    else connected.link.attach(socket, received);
     return connected.link;
   }
 
@@ -558,7 +591,7 @@ export class Relay implements FrameCounts {
     const [shardEnd, ownEnd] = newChannel();
     const channel: Channel = { ...ownEnd, counts: new Int32Array(ownEnd.waiting) };
     channels.set(own, channel);
-    this.#own.get(own)?.join(other, { ...shardEnd, node: connected.peer.index });
+    this.#own.get(own)?.join(other, { ...shardEnd, node: connected.peer.index, progress: connected.progress });
   }
 
   #forward(own: number, outgoing: Outgoing): void {

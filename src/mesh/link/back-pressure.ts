@@ -22,6 +22,8 @@ interface CongestedShard {
   given: number;
   /** How many of these it had accepted at the last check. */
   taken: number;
+  /** `Carrier.progress` at the last check. */
+  progress: number | undefined;
   /** When it last accepted something, as far as is known. */
   movedAt: number;
 }
@@ -73,7 +75,7 @@ export class BackPressure {
     }
     const given = carrier.waiting(shard);
     if (given <= waitingBytesMax) return;
-    this.#congested.set(shard, { given, taken: 0, movedAt: now() });
+    this.#congested.set(shard, { given, taken: 0, progress: carrier.progress?.(shard), movedAt: now() });
     this.#drained ??= Promise.withResolvers();
   }
 
@@ -85,7 +87,9 @@ export class BackPressure {
     for (const [shard, congested] of this.#congested) {
       const bytes = carrier.waiting(shard);
       const taken = congested.given - bytes;
-      if (taken > congested.taken) congested.movedAt = now();
+      const progress = carrier.progress?.(shard);
+      if (taken > congested.taken || progress !== congested.progress) congested.movedAt = now();
+      congested.progress = progress;
       congested.taken = taken;
       // Resume at half the limit, so that publishers are not paused again immediately.
       if (!links.has(shard) || bytes <= waitingBytesMax / 2) this.#congested.delete(shard);

@@ -29,6 +29,8 @@ export interface Carrier {
   release(from: number): void;
   /** Bytes in flight to another shard. */
   waiting(to: number): number;
+  /** A number that changes while data moves to the machine of another shard, even within one large batch. */
+  progress?(to: number): number;
   /** Called for each batch that arrives. Set by the mesh. */
   onBatch: (from: number, batch: Uint8Array<ArrayBuffer>) => void;
   /** Called when a shard has joined, before its first batch. Set by the mesh. */

@@ -10,6 +10,8 @@ export interface PortEnd {
   readonly side: 0 | 1;
   /** The index of the other shard's node, if that is another machine. The port is then used only for receiving. */
   readonly node?: number;
+  /** A shared counter for {@link Carrier.progress}, if the other shard is on another machine. */
+  readonly progress?: Int32Array;
 }
 
 /** A message on a shard's uplink. All data for other machines uses that one port, which keeps the data in order. */
@@ -25,6 +27,7 @@ interface Channel {
   readonly waiting: Int32Array;
   readonly side: 0 | 1;
   readonly node: number | null;
+  readonly progress: Int32Array | undefined;
   /** Batches buffered since {@link PortCarrier.hold}; null if batches are delivered immediately. */
   held: Uint8Array<ArrayBuffer>[] | null;
 }
@@ -66,9 +69,9 @@ export class PortCarrier implements Carrier {
   }
 
   /** Adds the channel to a new shard. */
-  join(shard: number, { port, side, waiting, node }: PortEnd): void {
+  join(shard: number, { port, side, waiting, node, progress }: PortEnd): void {
     if (node !== undefined) this.isDistributed = true;
-    const channel = { port, side, node: node ?? null, waiting: new Int32Array(waiting), held: null };
+    const channel = { port, side, node: node ?? null, progress, waiting: new Int32Array(waiting), held: null };
     this.#channels.set(shard, channel);
     this.onJoined(shard);
     if (this.#onBatch !== null) this.#listen(shard, channel);
@@ -153,6 +156,11 @@ export class PortCarrier implements Carrier {
   waiting(to: number): number {
     const channel = this.#channels.get(to);
     return channel === undefined ? 0 : Atomics.load(channel.waiting, channel.side);
+  }
+
+  progress(to: number): number {
+    const progress = this.#channels.get(to)?.progress;
+    return progress === undefined ? 0 : Atomics.load(progress, 0);
   }
 
   /** Closes all channels. */
