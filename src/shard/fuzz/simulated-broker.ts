@@ -1,0 +1,197 @@
+// One run of Akasa, from its start to a shutdown or crash, without threads, sockets, files or real time. The histories
+// in test/delivery use it.
+import { type Logger, ManualClock, type Random, SeededRandom, silentLogger } from "../../base/mod.ts";
+import { type ConfigSettings, createConfig } from "../../config/mod.ts";
+import { HookRunner, type Hooks } from "../../hooks/mod.ts";
+import { loadMesh, LoopbackNetwork } from "../../mesh/mod.ts";
+import { memoryListenerContext } from "./memory-listener-context.ts";
+import { restoreShard } from "../restore-shard.ts";
+import { settingsOf } from "../settings.ts";
+import { Shard } from "../shard.ts";
+import { PacedChannel, PacedPort } from "../../store/fuzz/paced-ports.ts";
+import * as store from "../../store/mod.ts";
+import { MemoryListener, type MemoryPeer, nodeTransport } from "../../transport/mod.ts";
+import type { MemoryDatabase } from "../../store/fuzz/memory-database.ts";
+
+const createMesh = await loadMesh();
+const StoreServer = await store.loadStoreServer();
+const SharedJournal = await store.loadSharedJournal();
+
+const epoch = 1_700_000_000_000;
+const limits = { storeBytesMax: 1e12 };
+
+/** A broker that is still busy after this many passes is in an endless loop. */
+const passesMax = 50_000;
+
+/** A queue of deliveries between two parts of the broker. */
+type Link = Pick<PacedChannel, "waiting" | "step">;
+
+/** The broker of a history. */
+export interface Setup {
+  readonly shards: number;
+  readonly durable: boolean;
+  readonly settings: ConfigSettings;
+  /** Seeds the delays of mesh batches, store ports, reads and commits. */
+  readonly schedule: number;
+}
+
+/** The surroundings of a {@link SimulatedBroker}. */
+export interface Machine {
+  readonly database: MemoryDatabase;
+  /** Milliseconds since the start of the history. */
+  readonly startedAt: number;
+  readonly onDropped: NonNullable<Hooks["dropped"]>;
+  readonly onError: (text: string) => void;
+}
+
+/** The broker runs only during calls to this class. */
+export class SimulatedBroker {
+  readonly setup: Setup;
+  readonly database: MemoryDatabase;
+  readonly #clock: ManualClock;
+  readonly #random: Random;
+  readonly #logger: Logger;
+  readonly #shards: Shard[] = [];
+  readonly #listeners: MemoryListener[] = [];
+  /** The chance of each link, in percent, to make a delivery in a pass. */
+  readonly #links = new Map<Link, number>();
+  #server: store.StoreServer | null = null;
+  #idlePasses = 0;
+  #reportedDrops = 0;
+  #isDead = false;
+
+  constructor(setup: Setup, { database, startedAt, onDropped, onError }: Machine) {
+    this.setup = setup;
+    this.database = database;
+    const uptime = (): { boot: string; milliseconds: number } => ({ boot: "boot", milliseconds: this.now });
+    const clock = (this.#clock = Object.assign(new ManualClock(epoch + startedAt), { uptime }));
+    const random = (this.#random = new SeededRandom(setup.schedule + startedAt));
+    const error: Logger["error"] = (text, fields) => {
+      if (!this.#isDead && !text.startsWith("store ")) onError(`${text} ${JSON.stringify(fields)}`);
+    };
+    const logger = (this.#logger = { ...silentLogger, error });
+    const dropped: Machine["onDropped"] = (event, ...rest) => {
+      this.#reportedDrops += event.count;
+      return this.#isDead ? undefined : onDropped(event, ...rest);
+    };
+    const network = new LoopbackNetwork(setup.shards, random);
+    this.#addLinks(network, database.reads, database.writes);
+    const config = createConfig({ ...setup.settings, shards: setup.shards });
+    const transport = { ...nodeTransport, schedule: (run: () => void) => this.#scheduleTurn(run) };
+    for (let index = 0; index < setup.shards; index++) {
+      const hooks = new HookRunner({ clock, logger });
+      hooks.use([{ name: "trace", hooks: { dropped } }]);
+      const mesh = setup.shards > 1 && { carrier: network.carrier(index), createMesh };
+      const services = { clock, random, logger, hooks, transport, journal: this.#openJournal(index), ...mesh };
+      const shard = new Shard(settingsOf(config, 1000), { ...services, memoryUsed: () => 0 });
+      const context = memoryListenerContext(config, shard);
+      this.#shards.push(shard);
+      this.#listeners.push(new MemoryListener(shard.turn, (channel) => shard.accept(channel, context)));
+    }
+  }
+
+  /** Milliseconds since the start of the history. */
+  get now(): number {
+    return this.#clock.wallTime() - epoch;
+  }
+
+  /** Statistics that must be zero once all clients have received everything. */
+  get leftovers(): Record<string, number> {
+    const totals = { queuedBytes: 0, unreportedDrops: 0 - this.#reportedDrops };
+    for (const { statistics } of this.#shards) {
+      totals.queuedBytes += statistics.queuedBytes;
+      for (const count of statistics.messagesDropped) totals.unreportedDrops += count;
+    }
+    return totals;
+  }
+
+  async start(): Promise<void> {
+    const started = this.#shards.map(async (shard) => {
+      await shard.mesh?.met();
+      await restoreShard(shard, shard.journal, this.#logger);
+    });
+    await this.#finish("start", Promise.all(started));
+  }
+
+  async stop(): Promise<void> {
+    const stopped = Promise.all(this.#shards.map((shard) => shard.stop(5000))).then(() => this.#server?.close());
+    await this.#finish("stop", stopped);
+  }
+
+  kill(): void {
+    this.#isDead = true;
+  }
+
+  connect(shard: number): MemoryPeer {
+    const peer = this.#listeners[shard % this.#listeners.length]?.connect() ?? null;
+    if (peer === null) throw new Error("the broker refused a connection");
+    return peer;
+  }
+
+  /** Runs one iteration of the event loop, with a random part of the pending deliveries. */
+  async pass(): Promise<void> {
+    this.#idlePasses++;
+    for (const [link, percent] of this.#links) {
+      while (link.waiting > 0) {
+        this.#idlePasses = 0;
+        if (this.#random.below(100) >= percent) break;
+        link.step();
+        // As between two messages of a real port, all promise callbacks run before the next delivery.
+        await new Promise((resolve) => process.nextTick(resolve));
+      }
+    }
+    if (this.#idlePasses === 0 && this.#random.below(8) === 0) this.#clock.advance(1);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+
+  /** Runs until only timers are pending, or until `isDone`. */
+  async drain(isDone: () => boolean = () => false): Promise<void> {
+    this.#idlePasses = 0;
+    for (let passes = 0; this.#idlePasses < 4 && !isDone(); passes++) {
+      if (passes > passesMax) throw new Error("the broker never becomes idle");
+      await this.pass();
+    }
+  }
+
+  /** Lets time pass, or less time if `isDone` returns true earlier. */
+  async advance(milliseconds: number, isDone: () => boolean = () => false): Promise<void> {
+    await this.drain(isDone);
+    for (let left = milliseconds, step = 4; left > 0 && !isDone(); left -= step, step = Math.min(step * 5, 200)) {
+      this.#clock.advance(Math.min(left, step));
+      await this.drain(isDone);
+    }
+  }
+
+  async #finish(action: string, work: Promise<unknown>): Promise<void> {
+    const progress = { isDone: false };
+    void Promise.allSettled([work]).then(() => (progress.isDone = true));
+    await this.advance(30_000, () => progress.isDone);
+    if (!progress.isDone) throw new Error(`the broker does not ${action}`);
+    await work;
+  }
+
+  #scheduleTurn(run: () => void): void {
+    this.#idlePasses = 0;
+    setImmediate(() => {
+      if (!this.#isDead) run();
+    });
+  }
+
+  #addLinks(...links: Link[]): void {
+    for (const link of links) this.#links.set(link, [15, 50, 80, 95][this.#random.below(4)] as number);
+  }
+
+  #openJournal(shardIndex: number): store.Journal {
+    const { durable, shards } = this.setup;
+    if (!durable) return new store.MemoryJournal();
+    const disk = { path: "simulated", database: this.database, close: () => this.database.close() };
+    const services = { clock: this.#clock, pace: this.#clock, logger: this.#logger };
+    if (shards === 1) return new store.LocalJournal(disk, limits, services);
+    this.#server ??= new StoreServer(new store.StoreWriter(disk, limits, services), shards);
+    const directions = [new PacedChannel(), new PacedChannel()] as const;
+    this.#addLinks(...directions);
+    const [storeEnd, port] = PacedPort.pair<store.FromStore, store.ToStore>(directions);
+    this.#server.attach(shardIndex, storeEnd);
+    return new SharedJournal({ port, shardIndex, lease: null, flushPolicy: store.localFlushPolicy, ...services });
+  }
+}

@@ -1,0 +1,176 @@
+// Shared groups: one member gets each message, and the unsent messages belong to the group.
+import { isConfirmed, mayRepeat } from "./check-loss.ts";
+import { type DropLedger, mayDrop } from "./drop-ledger.ts";
+import { groups } from "./history.ts";
+import { matches, overlaps, type ReferenceBroker } from "./reference-broker.ts";
+import type { Session, Subscription } from "./reference-sessions.ts";
+import {
+  type Delivery,
+  type Drop,
+  isResponsive,
+  type Message,
+  nameOf,
+  stops,
+  storeFaults,
+  type Violation,
+} from "./trace.ts";
+
+/** The time that a group has for noticing a member that takes no messages. */
+const patienceMilliseconds = 3500;
+
+interface Member extends Subscription {
+  readonly session: Session;
+}
+
+export function* checkGroups(broker: ReferenceBroker, ledger: DropLedger): Generator<Violation> {
+  for (const group of groups) {
+    const members = broker.sessions.flatMap((session) =>
+      session.subscriptions.filter(({ filter }) => filter === group).map((each) => Object.assign(each, { session })),
+    );
+    for (const message of broker.trace.messages) {
+      if (message.size === "empty" || !matches(group, message.topic)) continue;
+      const job = new Job(broker, group, members, message);
+      const rule = job.checkDeliveries() ?? job.checkLoss(ledger);
+      if (rule !== null) yield { rule: `group-${rule}`, detail: `${nameOf(message)} for ${group}` };
+    }
+  }
+}
+
+/** One message of one group. The checks return the broken rule, or null. */
+class Job {
+  readonly #broker: ReferenceBroker;
+  readonly #message: Message;
+  /** The members at the time of the message or later. */
+  readonly #members: readonly Member[];
+  readonly #deliveries: readonly Delivery[];
+
+  constructor(broker: ReferenceBroker, group: string, members: readonly Member[], message: Message) {
+    this.#broker = broker;
+    this.#message = message;
+    this.#members = members.filter(({ possible }) => possible.to > message.sentAt);
+    this.#deliveries = broker.trace.deliveries
+      .filter((each) => each.message === message && each.group === group)
+      // The last packets of a closed connection can arrive after their redelivery on another connection.
+      .toSorted((one, other) => Math.min(one.at, one.connection.leftAt) - Math.min(other.at, other.connection.leftAt));
+  }
+
+  checkDeliveries(): string | null {
+    const { trace } = this.#broker;
+    const routing = this.#broker.routingOf(this.#message);
+    const isRouted = routing.accepted !== "no" && this.#members.some(({ possible }) => overlaps(possible, routing));
+    for (const [index, delivery] of this.#deliveries.entries()) {
+      const session = this.#sessionOf(delivery);
+      if (!isRouted || delivery.retain || session === undefined) return "unexpected";
+      if (this.#feedsHungMember(delivery)) return "hung-member";
+      const first = this.#deliveries[index - 1];
+      if (first === undefined) continue;
+      if (this.#sessionOf(first) === session && mayRepeat(trace, first, delivery)) continue;
+      // A crash can undo the move to a member, except for a stored QoS 2 delivery, which waits for its commit.
+      const isStored = first.qos === 2 && first.connection.options.expirySeconds > 0;
+      if (!isStored && trace.had(["crash"], first.at - 1, trace.settledAfter(first.at))) continue;
+      if (first.qos !== 1 || isConfirmed(trace, first) || first.connection.leftAt > delivery.at) return "duplicate";
+    }
+    return null;
+  }
+
+  checkLoss(ledger: DropLedger): string | null {
+    const { trace } = this.#broker;
+    const message = this.#message;
+    const { from, to, accepted } = this.#broker.routingOf(message);
+    if (accepted !== "yes" || !this.#members.some(({ certain }) => certain.from < from && certain.to >= to))
+      return null;
+    if (this.#isKeptFromIdleMember()) return "backlog";
+    if (this.#deliveries.some(({ acknowledgedAt, qos }) => acknowledgedAt < Infinity || qos === 2)) return null;
+    if (this.#mayVanish() || ledger.explain(message, (drop) => this.#mayDrop(drop))) return null;
+    const reason = trace.drops.findLast((drop) => drop.message === message)?.reason;
+    return reason === undefined ? "lost" : `dropped-${reason}`;
+  }
+
+  #sessionOf({ connection }: Delivery): Session | undefined {
+    return this.#members.find(({ session }) => session.connections.includes(connection))?.session;
+  }
+
+  /** Returns the members that could have taken the message during a whole period. */
+  #available(from: number, to: number): Member[] {
+    return this.#members.filter(({ certain, session }) => {
+      const connection = session.connections.find((each) => isResponsive(each, from, to));
+      const fits = this.#message.size !== "large" || connection?.options.smallPackets !== true;
+      return connection !== undefined && fits && certain.from <= from && certain.to >= to;
+    });
+  }
+
+  /** The other strategies keep their member on purpose. */
+  get #isBalanced(): boolean {
+    const { shared_subscription_mode: mode = "Random" } = this.#broker.trace.setup.settings;
+    return ["Random", "round_robin", "least_inflight"].includes(mode);
+  }
+
+  #feedsHungMember({ connection, at, qos, group }: Delivery): boolean {
+    const { trace } = this.#broker;
+    const since = at - patienceMilliseconds;
+    const own = trace.deliveries.filter((each) => each.connection === connection && each.qos > 0);
+    if (!this.#isBalanced || qos === 0) return false;
+    if (!own.some((each) => each.group === group && each.at < since && each.acknowledgedAt > at)) return false;
+    if (own.some(({ acknowledgedAt }) => acknowledgedAt > since && acknowledgedAt < at)) return false;
+    if (trace.setup.settings.max_in_mem_pending_messages !== undefined || trace.had(storeFaults, since, at))
+      return false;
+    return this.#available(since, at).length > 0;
+  }
+
+  /** Returns true if the message stayed unsent although a member had nothing to do. */
+  #isKeptFromIdleMember(): boolean {
+    const { trace } = this.#broker;
+    const [first] = this.#deliveries;
+    if (first === undefined || (first.dup && first.qos === 2)) return false;
+    const routedAt = this.#broker.routingOf(this.#message).to;
+    return trace.settled.some((to) => {
+      const from = to - patienceMilliseconds;
+      if (from < routedAt || to > first.at || trace.had(storeFaults, from, to)) return false;
+      if (!this.#isBalanced && first.connection.openedAt < to) return false;
+      return this.#available(from, to).length > 0;
+    });
+  }
+
+  /** Returns true if the message may have been lost with a connection or a process, which nobody counts. */
+  #mayVanish(): boolean {
+    const { trace } = this.#broker;
+    const { sentAt, qos } = this.#message;
+    const since = trace.settledBefore(sentAt);
+    const { to } = this.#broker.routingOf(this.#message);
+    return this.#members.some(({ session, qos: granted, possible }) => {
+      const { end, connections } = session;
+      if (end.from < Infinity && trace.had(stops, sentAt, end.to)) return true;
+      const level = Math.min(qos, granted);
+      if (level === 2) return end.from < Infinity && connections.some((each) => each.end === "reset");
+      if (level === 1 || (qos === 0 && possible.from > to)) return false;
+      const until = qos === 0 && trace.setup.settings.queue_qos0_messages !== true ? to : Infinity;
+      const hasLeft = connections.some(({ leftAt }) => leftAt > since && leftAt < until);
+      return hasLeft || this.#available(since, until).length === 0;
+    });
+  }
+
+  #mayDrop(drop: Drop): boolean {
+    const { trace } = this.#broker;
+    const message = this.#message;
+    const [from, to] = [trace.settledBefore(drop.at), trace.settledAfter(drop.at)];
+    const allows = ({ session }: Member): boolean => mayDrop(this.#broker, session, message, drop);
+    switch (drop.reason) {
+      case "session_ended":
+        return !this.#members.some(({ certain, qos }) => certain.from < from && certain.to >= to && qos > 0);
+      case "too_large":
+      case "queue_full":
+        return (
+          this.#members.some(allows) &&
+          this.#available(from, to).every((member) =>
+            mayDrop(this.#broker, member.session, message, { ...drop, reason: "queue_full" }),
+          )
+        );
+      case "store_refused":
+        return this.#members.some(
+          (member) => allows(member) && (message.isWill || Math.min(member.qos, message.qos) === 0),
+        );
+      default:
+        return drop.reason === "expired" && this.#members.some(allows);
+    }
+  }
+}

@@ -1,0 +1,121 @@
+// Loss and duplicates outside shared groups, and the responses to publishers.
+import { type DropLedger, mayDrop, mayReplay } from "./drop-ledger.ts";
+import type { Copy, ReferenceBroker } from "./reference-broker.ts";
+import { type Delivery, isResponsive, type Message, nameOf, stops, type Trace, type Violation } from "./trace.ts";
+
+/** Every certain copy is delivered or counted, at the latest when its client has been responsive for a while. */
+export function* checkLoss(broker: ReferenceBroker, ledger: DropLedger): Generator<Violation> {
+  for (const copy of broker.copies) {
+    const { message, session, deliveries } = copy;
+    if (copy.group !== null || !copy.isCertain || message.size === "empty") continue;
+    const deadline = deadlineOf(broker, copy);
+    if (deadline === null || deliveries.some(({ acknowledgedAt }) => acknowledgedAt < deadline)) continue;
+    if (deadline === Infinity && deliveries.length > 0) continue;
+    const isCounted = ledger.explain(
+      message,
+      (drop) =>
+        drop.client === session.client &&
+        // An acknowledged message is never refused afterwards.
+        (drop.reason !== "store_refused" || copy.qosMin === 0 || message.isWill) &&
+        mayDrop(broker, session, message, drop),
+    );
+    if (isCounted) continue;
+    const drop = broker.trace.drops.find((each) => each.message === message && each.client === session.client);
+    const rule = drop === undefined ? (deliveries.length > 0 ? "late" : "lost") : `dropped-${drop.reason}`;
+    yield { rule, detail: `${nameOf(message)} for ${session.client}, due at ${Math.floor(deadline)}` };
+  }
+}
+
+/** Returns when the copy is due; `Infinity` if its session ends first; null if it may vanish without being counted. */
+function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, message }: Copy): number | null {
+  const { trace } = broker;
+  const { connections, end } = session;
+  const responsiveAt = trace.settled.find(
+    (at) => at >= routing.to && connections.some((connection) => isResponsive(connection, at, at)),
+  );
+  const until = responsiveAt ?? end.to;
+  if (qosMin === 0) {
+    const queuesQos0 = trace.setup.settings.queue_qos0_messages === true;
+    const dueAt =
+      queuesQos0 || mayReplay(trace, session, routing) || broker.isNewestValue(message.topic) ? until : routing.to;
+    if (connections.some(({ acceptedAt, leftAt }) => acceptedAt < routing.from && leftAt > dueAt)) return dueAt;
+    const mayBeInTransit = connections.some(
+      ({ leftAt }) => leftAt < until && trace.settledAfter(leftAt) > routing.from,
+    );
+    if (!queuesQos0 || mayBeInTransit || trace.had(stops, routing.from, until)) return null;
+  }
+  if (responsiveAt !== undefined) return responsiveAt;
+  return trace.had(stops, routing.from, until) ? null : Infinity;
+}
+
+/** Every delivery has a subscription, the right QoS, and a cause if it is a duplicate. */
+export function* checkDeliveries(broker: ReferenceBroker): Generator<Violation> {
+  const { trace } = broker;
+  const expected = new Set(broker.copies.flatMap(({ deliveries }) => deliveries));
+  for (const delivery of trace.deliveries) {
+    const { message, group, retain, dup, at, connection } = delivery;
+    if (message === null) continue;
+    const detail = `${nameOf(message)} to ${connection.options.client} at ${Math.floor(at)}`;
+    if (at < broker.routingOf(message).from || (group === null && !retain && !expected.has(delivery)))
+      yield { rule: message.isWill ? "unexpected-will" : "unexpected", detail };
+    if (!dup && at > broker.expiryOf(message).to) yield { rule: "expired-delivery", detail };
+  }
+  for (const { message, session, deliveries, qosMin, qosMax, group } of broker.copies) {
+    if (group !== null) continue;
+    const detail = `${nameOf(message)} to ${session.client}`;
+    if (deliveries.some(({ qos }) => qos < qosMin || qos > qosMax)) yield { rule: "qos", detail };
+    if (deliveries.slice(1).some((again, index) => !mayRepeat(trace, deliveries[index] as Delivery, again)))
+      yield { rule: "duplicate", detail };
+  }
+}
+
+/** Returns true if a session may get the same message again. */
+export function mayRepeat(trace: Trace, first: Delivery, again: Delivery): boolean {
+  const { isWill, resentAt, sentAt } = first.message as Message;
+  if (first.connection === again.connection) return false;
+  const hasCrashed = trace.had(["crash"], sentAt, again.at);
+  // The crash has undone the routing, which only stored QoS 2 deliveries wait for.
+  const isStored = first.qos === 2 && first.connection.options.expirySeconds > 0;
+  if (hasCrashed && !isStored && (isWill || resentAt !== null)) return true;
+  if (first.qos === 0 || isConfirmed(trace, first)) return false;
+  return first.qos === 2 ? again.isRecognized : again.dup || again.group !== null || hasCrashed;
+}
+
+/** Returns true if the broker has certainly handled the client's acknowledgement. */
+export function isConfirmed(trace: Trace, { acknowledgedAt, connection }: Delivery): boolean {
+  return trace.settledAfter(acknowledgedAt) < connection.leftAt;
+}
+
+/** Every QoS 1 and 2 message is acknowledged, unless it needs a store that takes no data. */
+export function* checkResponses(broker: ReferenceBroker): Generator<Violation> {
+  const { trace } = broker;
+  for (const message of trace.messages) {
+    const { from, to } = broker.routingOf(message);
+    if (message.isWill || message.qos === 0 || message.acknowledgedAt < to) continue;
+    const isRefused = message.refusedAt < Infinity;
+    if ((!isRefused && message.connection.leftAt < to) || trace.had(["failing"], from, to)) continue;
+    if (trace.had(["full"], from, to)) {
+      // Responses keep the order of their messages.
+      const isWaiting = !isRefused && !trace.drops.some((drop) => drop.message === message && drop.client === null);
+      if (isWaiting || mayNeedDisk(broker, message)) continue;
+    }
+    yield { rule: isRefused ? "refused" : "unacknowledged", detail: nameOf(message) };
+  }
+}
+
+function mayNeedDisk(broker: ReferenceBroker, message: Message): boolean {
+  if (message.retain === true || message.qos === 2) return true;
+  const { trace } = broker;
+  const { from, to } = broker.routingOf(message);
+  const since = trace.settledBefore(from);
+  // Other shards learn of a change with a delay.
+  if (trace.changes.some(({ sentAt }) => sentAt > since && sentAt < to)) return true;
+  if (trace.connections.some(({ openedAt }) => openedAt > since && openedAt < to)) return true;
+  return broker.copies.some(({ message: copied, session }) => {
+    if (copied !== message || session.connections.every(({ options }) => options.expirySeconds === 0)) return false;
+    const connection = session.connections.find((each) => isResponsive(each, since, to));
+    const recent = session.deliveries.filter(({ at, qos }) => qos > 0 && at > since && at < to);
+    const window = connection === undefined ? 0 : (connection.options.receiveMaximum ?? 128);
+    return recent.length >= window || recent.some(({ qos }) => qos === 2);
+  });
+}

@@ -1,0 +1,80 @@
+// The order of one publisher's messages, and the turns of newest-value topics.
+import { mayReplay } from "./drop-ledger.ts";
+import type { ReferenceBroker } from "./reference-broker.ts";
+import type { Session } from "./reference-sessions.ts";
+import { type Delivery, type Message, nameOf, type Violation } from "./trace.ts";
+
+type Identified = Delivery & { readonly message: Message };
+
+/** No delivery, live or retained, precedes the first live delivery of an earlier message of the same publisher. */
+export function* checkOrder(broker: ReferenceBroker): Generator<Violation> {
+  for (const session of broker.sessions) {
+    const seen: Identified[] = [];
+    for (const late of session.deliveries.filter(isDirect)) {
+      const isFirst = !late.retain && !seen.some(({ message, retain }) => message === late.message && !retain);
+      const early = seen.find(
+        (each) =>
+          isFirst && broker.isPublishedBefore(late.message, each.message) && !mayPass(broker, session, each, late),
+      );
+      seen.push(late);
+      if (early === undefined) continue;
+      const detail = `${session.client} got ${nameOf(early.message)} before ${nameOf(late.message)}`;
+      yield { rule: ruleOf(early, late), detail };
+    }
+  }
+}
+
+function isDirect(delivery: Delivery): delivery is Identified {
+  return delivery.message !== null && delivery.group === null;
+}
+
+function ruleOf(early: Identified, late: Identified): string {
+  if (early.retain) return early.topic === late.topic ? "order-retained" : "order-retained-other-topic";
+  if (early.message.isWill || late.message.isWill) return "order-will";
+  return early.message.connection === late.message.connection ? "order" : "order-reconnect";
+}
+
+function mayPass(broker: ReferenceBroker, session: Session, early: Identified, late: Identified): boolean {
+  const isNewest = broker.isNewestValue(early.topic);
+  if (early.qos === 0 && broker.trace.had(["failing"], late.message.sentAt, early.at)) return true;
+  if (isNewest && early.topic === late.topic) return false;
+  // A topic that changes during a replay is listed with its new value. The live copy follows in its place.
+  if (early.retain && early.topic !== late.topic && mayReplay(broker.trace, session, broker.routingOf(early.message)))
+    return true;
+  // A newest value takes the place of the value that it replaces, and QoS 0 does not enter the queue.
+  if (!isNewest && early.qos > 0) return false;
+  const isQueued = late.qos > 0 || broker.isNewestValue(late.topic) || broker.trace.setup.settings.queue_qos0_messages;
+  return isQueued === true && mayHaveWaited(broker, session, late);
+}
+
+/** Returns true if a broker with one shard might not have sent the message immediately. */
+function mayHaveWaited({ trace }: ReferenceBroker, session: Session, late: Identified): boolean {
+  const { options, acceptedAt, sessionPresent } = late.connection;
+  const since = trace.settledBefore(late.message.sentAt);
+  if (sessionPresent && acceptedAt > since) return true;
+  const open = session.deliveries.filter(
+    ({ qos, at, acknowledgedAt }) => qos > 0 && at <= late.at && acknowledgedAt > since,
+  );
+  if (open.filter((each) => each !== late).length >= (options.receiveMaximum ?? 128)) return true;
+  if (!trace.setup.durable || session.connections.every((each) => each.options.expirySeconds === 0)) return false;
+  const dropped = trace.drops.filter(({ client, at }) => client === session.client && at > since && at < late.at);
+  return open.some(({ qos }) => qos === 2) || dropped.some(({ message }) => (message?.qos ?? 2) === 2);
+}
+
+/** While a newest-value topic waits in a queue, no other newest-value topic gets several turns. */
+export function* checkTurns(broker: ReferenceBroker): Generator<Violation> {
+  const { drops } = broker.trace;
+  for (const { message, session, routing, isCertain, qosMin, group } of broker.copies) {
+    if (!isCertain || group !== null || qosMin === 0 || !broker.isNewestValue(message.topic)) continue;
+    const turns = new Map<string, number>();
+    const drop = drops.find(
+      ({ client, reason, at }) => client === session.client && reason !== "replaced" && at > routing.from,
+    );
+    for (const { topic, at, dup, retain, message: other } of session.deliveries) {
+      if (at > routing.from && (topic === message.topic || at > (drop?.at ?? Infinity))) break;
+      if (dup || retain || (other?.sentAt ?? 0) < routing.to || !broker.isNewestValue(topic)) continue;
+      turns.set(topic, (turns.get(topic) ?? 0) + 1);
+    }
+    if (Math.max(...turns.values()) > 1) yield { rule: "starved", detail: `${nameOf(message)} for ${session.client}` };
+  }
+}

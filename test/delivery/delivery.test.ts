@@ -1,0 +1,29 @@
+// DELIVERY_SEEDS and DELIVERY_FIRST_SEED select the histories. A failure lists the seeds of each broken rule, and
+// shrinks one history. DELIVERY_RULE, a regular expression, shrinks one history for each matching rule instead.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { explainFailure, violationsOf } from "./check-history.ts";
+import { randomHistory } from "./random-history.ts";
+import { runHistory } from "./run-history.ts";
+
+const count = Number(process.env["DELIVERY_SEEDS"] ?? 300);
+const first = Number(process.env["DELIVERY_FIRST_SEED"] ?? 1);
+const wanted = process.env["DELIVERY_RULE"];
+
+test(`random histories keep the delivery promises (seeds ${first} to ${first + count - 1})`, async () => {
+  assert.ok(Number.isInteger(first) && first >= 0 && Number.isInteger(count) && count > 0, "invalid range of seeds");
+  const failures = new Map<string, number[]>();
+  for (let seed = first; seed < first + count; seed++) {
+    const rules = new Set(violationsOf(await runHistory(randomHistory(seed))).map(({ rule }) => rule));
+    for (const rule of rules) failures.set(rule, [...(failures.get(rule) ?? []), seed]);
+  }
+  const report = [...failures].map(
+    ([rule, seeds]) => `${rule} (${seeds.length}): seeds ${seeds.slice(0, 12).join(" ")}`,
+  );
+  const shown = [...failures].filter(([rule], index) =>
+    wanted === undefined ? index === 0 : RegExp(wanted).test(rule),
+  );
+  for (const [rule, [seed = first]] of shown)
+    report.push(`\nseed ${seed}, ${await explainFailure(randomHistory(seed), rule)}`);
+  assert.ok(failures.size === 0, `broken rules:\n${report.join("\n")}`);
+});

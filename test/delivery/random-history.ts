@@ -1,0 +1,191 @@
+// Each seed enables a random subset of the features (swarm testing). With all features in every history, frequent
+// events such as takeovers would keep rare states such as a long backlog from arising.
+import { SeededRandom } from "../../src/base/mod.ts";
+import type { ConfigSettings } from "../../src/config/mod.ts";
+import { type Content, groups, type History, legacyClient, longSeconds, type Step } from "./history.ts";
+
+/** The percentage of histories with each feature. */
+const featurePercent = {
+  qos2: 60,
+  retained: 50,
+  wills: 40,
+  groups: 45,
+  expiry: 35,
+  newest: 30,
+  slow: 60,
+  packetLimit: 25,
+  queueLimit: 35,
+  rateLimit: 12,
+  queuedQos0: 12,
+  restarts: 35,
+  fullStore: 20,
+  failingStore: 10,
+};
+
+type Feature = keyof typeof featurePercent;
+
+const strategies = ["Random", "round_robin", "least_inflight", "sticky", "HashClientId", "HashTopicName"] as const;
+const newestTopics = ["newest/0", "newest/1", "newest/2"];
+
+/** Returns the history of a seed. */
+export function randomHistory(seed: number): History {
+  return new HistoryGenerator(seed).history;
+}
+
+class HistoryGenerator {
+  readonly history: History;
+  readonly #random: SeededRandom;
+  readonly #features = new Set<string>();
+  readonly #steps: Step[] = [];
+  readonly #online = new Set<string>();
+  readonly #filters = new Map<string, string[]>();
+  readonly #clients: readonly string[];
+  readonly #persistent: readonly string[];
+
+  constructor(seed: number) {
+    this.#random = new SeededRandom(seed);
+    for (const [name, percent] of Object.entries(featurePercent)) if (this.#chance(percent)) this.#features.add(name);
+    this.#clients = ["a", "b", "c", legacyClient, "d"].slice(0, this.#pick([3, 4, 5]));
+    this.#persistent = this.#clients.filter(() => this.#chance(65));
+    const setup = { shards: 1 + (seed % 3), durable: seed % 4 > 0, settings: this.#settings(), schedule: seed };
+    for (const client of this.#clients) this.#connect(client);
+    for (const client of this.#clients) if (this.#chance(80)) this.#subscribe(client);
+    this.#steps.push({ do: "settle" });
+    const settlePercent = this.#pick([10, 30, 70]);
+    for (let left = 15 + this.#random.below(25); left > 0; left--) {
+      this.#act(this.#pick(this.#clients));
+      if (this.#chance(settlePercent)) this.#steps.push({ do: "settle" });
+      else if (this.#chance(60)) this.#run();
+    }
+    this.history = { setup, steps: this.#steps };
+  }
+
+  #chance(percent: number): boolean {
+    return this.#random.below(100) < percent;
+  }
+
+  #uses(feature: Feature, percent = 100): boolean {
+    return this.#features.has(feature) && this.#chance(percent);
+  }
+
+  #pick<const Value>(values: readonly Value[]): Value {
+    return values[this.#random.below(values.length)] as Value;
+  }
+
+  #settings(): ConfigSettings {
+    return {
+      ...(this.#uses("groups") && { shared_subscription_mode: this.#pick(strategies) }),
+      ...(this.#uses("newest") && { newest_value_only: ["newest/#"] }),
+      ...(this.#uses("queueLimit") && {
+        max_in_mem_pending_messages: this.#pick([2, 4, 12]),
+        max_in_db_pending_messages: this.#pick([0, 0, 6, 1000]),
+      }),
+      ...(this.#uses("rateLimit") && { max_messages_per_second: 10 }),
+      ...(this.#uses("queuedQos0") && { queue_qos0_messages: true }),
+    };
+  }
+
+  #act(client: string): void {
+    const steps = this.#steps;
+    if (this.#uses("restarts", 6)) this.#restart();
+    else if (this.#uses("fullStore", 10)) steps.push({ do: "store", state: this.#pick(["full", "full", "open"]) });
+    else if (this.#uses("failingStore", 10)) steps.push({ do: "store", state: this.#pick(["failing", "open"]) });
+    else if (this.#chance(6)) steps.push({ do: "wait", seconds: this.#pick([1, 4, 4]) });
+    else if (!this.#online.has(client) || this.#chance(10)) this.#connect(client);
+    else if (this.#chance(14)) this.#leave(client);
+    else if (this.#chance(16)) this.#subscribe(client);
+    else if (this.#chance(8)) this.#unsubscribe(client);
+    else if (this.#uses("slow", 18)) steps.push({ do: this.#pick(["hang", "acknowledge", "resume"]), client });
+    else if (this.#uses("newest", 8)) this.#publishRounds(client);
+    else this.#publishBurst(client);
+  }
+
+  #run(): void {
+    this.#steps.push({ do: "run", passes: this.#pick([1, 1, 2, 3, 5, 8, 20]) });
+  }
+
+  #restart(): void {
+    const resized = this.#chance(20) && { shards: this.#pick([1, 2, 3]) };
+    this.#steps.push({ do: this.#pick(["restart", "crash", "crash"]), ...resized });
+    this.#online.clear();
+  }
+
+  #connect(client: string): void {
+    const isPersistent = this.#persistent.includes(client) !== this.#chance(6);
+    const isModern = client !== legacyClient;
+    const cleanStart = isModern ? this.#chance(isPersistent ? 8 : 80) : !isPersistent;
+    const lifetime = isModern && this.#uses("expiry", 20) ? 2 : longSeconds;
+    const delay = isModern && this.#chance(25) && { delaySeconds: 2 };
+    this.#steps.push({
+      do: "connect",
+      client,
+      shard: this.#random.below(6),
+      expirySeconds: isPersistent ? lifetime : 0,
+      ...(cleanStart && { cleanStart }),
+      ...(isModern && this.#uses("slow", 60) && { receiveMaximum: this.#pick([1, 1, 2, 5, 65_535]) }),
+      ...(isModern && this.#uses("packetLimit", 35) && { smallPackets: true }),
+      ...(this.#uses("slow", 30) && { slow: true }),
+      ...(this.#uses("wills", 60) && { will: { ...this.#content(client), ...delay } }),
+    });
+    this.#online.add(client);
+    if (cleanStart && this.#filters.delete(client)) this.#subscribe(client);
+  }
+
+  #leave(client: string): void {
+    if (this.#uses("groups", 25)) this.#unsubscribe(client);
+    this.#steps.push({ do: this.#pick(["disconnect", "disconnect", "close", "reset"]), client });
+    this.#online.delete(client);
+    if (this.#chance(20) || this.#uses("rateLimit", 50)) this.#connect(client);
+  }
+
+  #qos(): number {
+    return this.#uses("qos2", 30) ? 2 : this.#pick([0, 1, 1]);
+  }
+
+  #subscribe(client: string): void {
+    const isShared = client !== legacyClient && this.#uses("groups", 60);
+    const direct = this.#uses("newest", 40) ? "newest/+" : this.#pick(["#", "t/+", "t/+", "t/0", "+/1"]);
+    const filter = isShared ? (groups[this.#pick([0, 0, 0, 1])] as string) : direct;
+    const noLocal = !isShared && client !== legacyClient && this.#chance(10);
+    const qos = Math.max(this.#qos(), this.#qos());
+    this.#steps.push({ do: "subscribe", client, filter, qos, ...(noLocal && { noLocal }) });
+    this.#filters.set(client, [...(this.#filters.get(client) ?? []), filter]);
+  }
+
+  #unsubscribe(client: string): void {
+    this.#steps.push({ do: "unsubscribe", client, filter: this.#pick(this.#filters.get(client) ?? ["#"]) });
+  }
+
+  #content(client: string): Content {
+    const direct = this.#uses("newest", 50) ? newestTopics : ["t/0", "t/1"];
+    return {
+      topic: this.#pick(this.#uses("groups", 55) ? ["job/0", "job/1"] : direct),
+      qos: this.#qos(),
+      ...(this.#uses("retained", 40) && { retain: true }),
+      ...(client !== legacyClient && this.#uses("expiry", 50) && { expirySeconds: 2 }),
+      ...(this.#uses("packetLimit", 30) && { size: "large" }),
+    };
+  }
+
+  /** Other clients may subscribe or move in the middle of a burst. */
+  #publishBurst(client: string): void {
+    const uniform = this.#chance(40) ? this.#content(client) : null;
+    for (let left = this.#uses("rateLimit", 20) ? 25 : this.#pick([1, 1, 2, 3, 5, 8, 14]); left > 0; left--) {
+      const content = uniform ?? this.#content(client);
+      const deletion = content.retain === true && this.#chance(6) && ({ size: "empty" } as const);
+      this.#steps.push({ do: "publish", client, ...content, ...deletion });
+      if (this.#chance(20)) this.#run();
+      if (this.#chance(3)) this.#subscribe(this.#pick(this.#clients));
+      if (this.#chance(2)) this.#connect(this.#pick(this.#clients));
+    }
+  }
+
+  /** Updates all newest-value topics faster than slow clients acknowledge. */
+  #publishRounds(client: string): void {
+    for (let round = 0; round < 6; round++) {
+      for (const topic of newestTopics) this.#steps.push({ do: "publish", client, topic, qos: 1 });
+      this.#steps.push({ do: "settle" });
+      for (const other of this.#online) this.#steps.push({ do: "acknowledge", client: other });
+    }
+  }
+}

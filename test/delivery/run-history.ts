@@ -1,0 +1,168 @@
+// Runs a history against Akasa. At the end, all clients return and empty their queues, so that no message is "still
+// queued", and a new client on each shard reads the retained messages.
+import { type ConnectStep, type History, longSeconds, type Setup, type Step, type StoreState } from "./history.ts";
+import { MemoryDatabase } from "../../src/store/fuzz/memory-database.ts";
+import { ScriptedClient } from "./scripted-client.ts";
+import { SimulatedBroker } from "../../src/shard/fuzz/simulated-broker.ts";
+import { Trace } from "./trace.ts";
+
+/** Longer than the broker delays any commit or confirmation. */
+const silenceMilliseconds = 124;
+
+/** The broker checks the size of its store, and retries a failed write, once a second. */
+const storeCheckMilliseconds = 1200;
+
+/** Returns the observations. An exception in the broker is one of the trace's violations. */
+export async function runHistory({ setup, steps }: History): Promise<Trace> {
+  const run = new HistoryRun(setup);
+  const onError = (error: unknown): void => {
+    run.trace.violations.push({ rule: "exception", detail: error instanceof Error ? `${error.stack}` : String(error) });
+  };
+  process.setUncaughtExceptionCaptureCallback(onError);
+  await run.perform(steps).catch(onError);
+  process.setUncaughtExceptionCaptureCallback(null);
+  return run.trace;
+}
+
+class HistoryRun {
+  readonly trace: Trace;
+  readonly #clients = new Map<string, ScriptedClient>();
+  #broker: SimulatedBroker;
+
+  constructor(setup: Setup) {
+    this.trace = new Trace(setup, () => this.#broker.now);
+    this.#broker = this.#newBroker(setup, new MemoryDatabase(), 0);
+  }
+
+  async perform(steps: readonly Step[]): Promise<void> {
+    try {
+      await this.#broker.start();
+      for (const step of steps) await this.#step(step);
+      await this.#finish();
+    } finally {
+      this.#broker.kill();
+    }
+  }
+
+  #newBroker(setup: Setup, database: MemoryDatabase, startedAt: number): SimulatedBroker {
+    const { trace } = this;
+    return new SimulatedBroker(setup, {
+      database,
+      startedAt,
+      onError: (detail) => trace.violations.push({ rule: "logged-error", detail }),
+      onDropped: ({ clientId: client, reason, count, message: dropped }) => {
+        const message = dropped === null ? null : trace.messageOf(dropped.payload);
+        const at = trace.record(`dropped ${message === null ? count : `m${message.id}`} for ${client}: ${reason}`);
+        if (dropped === null || message !== null) trace.drops.push({ client, reason, count, message, at });
+      },
+    });
+  }
+
+  async #step(step: Step): Promise<void> {
+    const client = "client" in step ? this.#clients.get(step.client) : undefined;
+    for (const other of this.#clients.values()) if (other !== client) other.flush();
+    if (client?.state === "connecting") await this.#awaitConnack(client);
+    switch (step.do) {
+      case "connect":
+        return this.#connect(step);
+      case "run":
+        for (let pass = 0; pass < step.passes; pass++) await this.#broker.pass();
+        return undefined;
+      case "settle":
+        return this.#settle();
+      case "wait":
+        await this.#settle();
+        await this.#broker.advance(step.seconds * 1000);
+        return this.#settle();
+      case "store":
+        return this.#setStore(step.state);
+      case "restart":
+      case "crash":
+        return this.#restart(step.do, step.shards ?? this.#broker.setup.shards);
+      default:
+        return client?.state === "connected" ? client.perform(step) : undefined;
+    }
+  }
+
+  #connect(step: ConnectStep): void {
+    const previous = this.#clients.get(step.client);
+    // A refused CONNECT would leave the old connection open.
+    if (previous?.state === "connected" && this.#broker.database.state !== "open")
+      previous.perform({ do: "close", client: step.client });
+    previous?.leave("takeover");
+    this.#clients.set(step.client, new ScriptedClient(step, this.#broker.connect(step.shard), this.trace, previous));
+  }
+
+  async #awaitConnack(client: ScriptedClient): Promise<void> {
+    const isDone = (): boolean => client.state !== "connecting";
+    await this.#broker.advance(500, isDone);
+    if (!isDone() && this.#broker.database.state === "failing") await this.#setStore("open");
+    await this.#broker.advance(30_000, isDone);
+    if (!isDone()) throw new Error(`${client.connection.options.client} gets no CONNACK`);
+  }
+
+  async #settle(): Promise<void> {
+    const { trace } = this;
+    const rate = trace.setup.settings.max_messages_per_second;
+    if (rate !== undefined) {
+      const since = trace.settledBefore(Infinity);
+      const recent = trace.messages.filter(({ isWill, sentAt, resentAt }) => !isWill && (resentAt ?? sentAt) > since);
+      await this.#broker.advance((recent.length / rate) * 1000 + 200);
+    }
+    await this.#broker.drain();
+    for (let events = -1; events < trace.log.length;) {
+      events = trace.log.length;
+      if (events > 100_000) throw new Error("the broker never stops sending");
+      await this.#broker.advance(silenceMilliseconds);
+    }
+    if (this.#broker.database.state !== "failing") trace.settled.push(trace.record("settled"));
+  }
+
+  async #setStore(state: StoreState): Promise<void> {
+    const { trace } = this;
+    const { database } = this.#broker;
+    if (!trace.setup.durable || state === database.state) return;
+    const previous = trace.outages.find(({ to }) => to === Infinity);
+    const from = trace.record(`store ${state}`);
+    database.state = state;
+    if (state !== "open") trace.outages.push({ kind: state, from, to: Infinity });
+    if (previous === undefined) return;
+    await this.#broker.advance(storeCheckMilliseconds);
+    previous.to = trace.record(`store no longer ${previous.kind}`);
+  }
+
+  async #restart(kind: "restart" | "crash", shards: number): Promise<void> {
+    const { trace } = this;
+    const old = this.#broker;
+    if (kind === "restart" && old.database.state === "failing") await this.#setStore("open");
+    trace.outages.push({ kind, from: trace.record(kind), to: Infinity });
+    for (const client of this.#clients.values()) client.leave(kind);
+    if (kind === "restart") await old.stop();
+    old.kill();
+    const database = old.database.copy();
+    // Clients still receive the bytes that the old process has written.
+    await new Promise((resolve) => setImmediate(resolve));
+    this.#broker = this.#newBroker({ ...old.setup, shards }, database, old.now + 100);
+    await this.#broker.start();
+    const startedAt = trace.record("started");
+    for (const outage of trace.outages) outage.to = Math.min(outage.to, startedAt);
+  }
+
+  async #finish(): Promise<void> {
+    await this.#step({ do: "store", state: "open" });
+    await this.#settle();
+    for (const [client, { state, connection }] of this.#clients) {
+      if (state !== "offline") await this.#step({ do: "resume", client });
+      else this.#connect({ do: "connect", client, shard: connection.options.shard, expirySeconds: longSeconds });
+    }
+    await this.#step({ do: "wait", seconds: 4 });
+    const readers = this.trace.messages.some(({ retain }) => retain === true) ? this.#broker.setup.shards : 0;
+    for (let shard = 0; shard < readers; shard++) {
+      this.#connect({ do: "connect", client: `reader${shard}`, shard, expirySeconds: 0 });
+      await this.#step({ do: "subscribe", client: `reader${shard}`, filter: "#", qos: 0 });
+    }
+    await this.#step({ do: "settle" });
+    for (const [name, value] of Object.entries(this.#broker.leftovers))
+      if (value !== 0) this.trace.violations.push({ rule: "statistics", detail: `${name} is ${value} at the end` });
+  }
+}

@@ -1,0 +1,137 @@
+// Everything that clients and the `dropped` hook observed in one history. Times are simulated milliseconds, and no two
+// events have the same time. The time of an event that never happened is `Infinity`.
+import type { ConnectStep, Content, Setup, StoreState, SubscribeStep } from "./history.ts";
+
+export interface Period {
+  readonly from: number;
+  to: number;
+}
+
+export interface Connection {
+  readonly options: ConnectStep;
+  readonly openedAt: number;
+  acceptedAt: number;
+  sessionPresent: boolean;
+  /** When the end began. The broker may notice it later. */
+  leftAt: number;
+  end: "disconnect" | "close" | "reset" | "takeover" | "restart" | "crash" | "closed by broker" | null;
+  /** The periods in which the client did not acknowledge immediately. */
+  readonly slow: Period[];
+}
+
+export interface Message extends Content {
+  readonly id: number;
+  readonly connection: Connection;
+  readonly isWill: boolean;
+  /** For a will, the end of its connection. */
+  sentAt: number;
+  /** When a QoS 2 message was last repeated on a later connection; null if never. */
+  resentAt: number | null;
+  acknowledgedAt: number;
+  refusedAt: number;
+}
+
+/** A SUBSCRIBE, or with `options` null an UNSUBSCRIBE. */
+export interface SubscriptionChange {
+  readonly connection: Connection;
+  readonly filter: string;
+  readonly options: SubscribeStep | null;
+  readonly sentAt: number;
+  acknowledgedAt: number;
+  isRefused: boolean;
+}
+
+/** A PUBLISH from the broker. */
+export interface Delivery {
+  readonly connection: Connection;
+  /** Null for an empty payload, which identifies no message. */
+  readonly message: Message | null;
+  readonly topic: string;
+  readonly group: string | null;
+  readonly qos: number;
+  readonly dup: boolean;
+  /** True for a retained message that is sent because of a SUBSCRIBE. */
+  readonly retain: boolean;
+  /** True if the client recognizes a QoS 2 duplicate by its packet identifier. */
+  readonly isRecognized: boolean;
+  readonly at: number;
+  acknowledgedAt: number;
+}
+
+export interface Drop {
+  readonly client: string | null;
+  readonly reason: string;
+  readonly count: number;
+  /** Null if the broker only reported a count. */
+  readonly message: Message | null;
+  readonly at: number;
+}
+
+/** A broken promise. `rule` stays the same while a history is shrunk. */
+export interface Violation {
+  readonly rule: string;
+  readonly detail: string;
+}
+
+export class Trace {
+  readonly setup: Setup;
+  readonly connections: Connection[] = [];
+  readonly messages: Message[] = [];
+  readonly changes: SubscriptionChange[] = [];
+  readonly deliveries: Delivery[] = [];
+  readonly drops: Drop[] = [];
+  readonly outages: (Period & { readonly kind: "restart" | "crash" | StoreState })[] = [];
+  /** The times at which the broker had finished with all earlier input. */
+  readonly settled: number[] = [];
+  /** The violations that need no reference broker to be seen. */
+  readonly violations: Violation[] = [];
+  readonly log: string[] = [];
+  readonly #clock: () => number;
+  #last = 0;
+
+  constructor(setup: Setup, clock: () => number) {
+    this.setup = setup;
+    this.#clock = clock;
+  }
+
+  /** Logs an event, and returns its time. */
+  record(text: string): number {
+    this.#last = Math.max(this.#clock(), this.#last + 2 ** -12);
+    this.log.push(`${Math.floor(this.#last)} ${text}`);
+    return this.#last;
+  }
+
+  /** Returns the message that a payload names, or null. */
+  messageOf(payload: Uint8Array): Message | null {
+    return this.messages[Number.parseInt(Buffer.from(payload).toString(), 10)] ?? null;
+  }
+
+  settledAfter(time: number): number {
+    return this.settled.find((at) => at >= time) ?? Infinity;
+  }
+
+  settledBefore(time: number): number {
+    return this.settled.findLast((at) => at <= time) ?? 0;
+  }
+
+  /** Returns true if an outage of one of these kinds overlaps the period. */
+  had(kinds: readonly Trace["outages"][number]["kind"][], from: number, to: number): boolean {
+    return this.outages.some((outage) => outage.from <= to && outage.to >= from && kinds.includes(outage.kind));
+  }
+}
+
+/** The outages that end the process. */
+export const stops = ["restart", "crash"] as const;
+
+/** The outages in which the store takes no new data. */
+export const storeFaults = ["full", "failing"] as const;
+
+/** Returns true if the client was connected and acknowledged immediately during the whole period. */
+export function isResponsive({ acceptedAt, leftAt, slow }: Connection, from: number, to: number): boolean {
+  return acceptedAt <= from && leftAt > to && !slow.some((period) => period.from <= to && period.to >= from);
+}
+
+/** Names a message in a violation. */
+export function nameOf({ id, isWill, topic, qos, connection }: Message): string {
+  return `${isWill ? "will " : ""}m${id} (${topic}, QoS ${qos}, from ${connection.options.client})`;
+}
