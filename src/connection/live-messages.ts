@@ -15,20 +15,31 @@ interface LiveMessage {
   readonly retain: boolean;
 }
 
+interface BufferedMessage extends LiveMessage {
+  nextOfTopic: BufferedMessage | null;
+}
+
+/** The buffered messages of one topic. */
+interface BufferedTopic {
+  first: BufferedMessage;
+  last: BufferedMessage;
+  /** The number of messages that were published with RETAIN. */
+  retained: number;
+}
+
 /**
  * Buffers live messages while a client receives its retained messages. Tools that list or delete retained messages
  * treat the first message without RETAIN as the end of the replay.
  *
  * Only messages that the session would send immediately or queue in memory are buffered. Messages for a stored
- * session's queue are recorded without delay.
+ * session's queue are recorded without delay, so they flush the buffer.
  */
 export class LiveMessages {
   readonly #reserve: OutputReserve;
   readonly #now: () => number;
   /** Consumed entries are null until the list is compacted. */
-  readonly #waiting: (LiveMessage | null)[] = [];
-  /** The first buffered message with RETAIN for each topic. */
-  #retained: Map<string, Publication> | null = null;
+  readonly #waiting: (BufferedMessage | null)[] = [];
+  #topics: Map<string, BufferedTopic> | null = null;
   #next = 0;
   #acknowledged = 0;
   /** Total bytes of the buffered messages. */
@@ -48,26 +59,37 @@ export class LiveMessages {
     return this.#next === this.#waiting.length;
   }
 
-  /** Buffers a message for `session`. Returns false if the caller must deliver it normally. */
+  /** Buffers a message for `session`, or delivers it in order. Returns false if the caller must deliver it normally. */
   add(session: Session, publication: Publication, subscription: Subscription, retain: boolean): boolean {
     if (this.state !== "holding") return false;
     const acknowledged = publication.qos > 0 && subscription.qos > 0;
-    if (!this.#reserve.lend(this) || (acknowledged && this.#fillsQueueOf(session))) {
-      this.isFull = true;
-      if (!acknowledged) return false;
-      // Flush first, so that this message does not overtake the buffered ones.
-      this.state = "passing";
-      this.release(session, Infinity, () => true);
-      this.state = "holding";
-      return false;
+    const isStored = acknowledged && session.durable !== null;
+    if (isStored || !this.#reserve.lend(this) || (acknowledged && this.#fillsQueueOf(session))) {
+      if (acknowledged) this.flush(session, { publication, subscription, retain });
+      else this.isFull = true;
+      return acknowledged;
     }
     const kept = publication.keep();
-    this.#waiting.push({ publication: kept, subscription, retain });
+    const message = { publication: kept, subscription, retain, nextOfTopic: null };
+    this.#waiting.push(message);
     this.outputBytes += kept.keptBytes;
     if (acknowledged) this.#acknowledged++;
     const { name } = kept.topic;
-    if (kept.retain && this.#retained?.has(name) !== true) (this.#retained ??= new Map()).set(name, kept);
+    let topic = this.#topics?.get(name);
+    if (topic === undefined)
+      (this.#topics ??= new Map()).set(name, (topic = { first: message, last: message, retained: 0 }));
+    else topic.last = topic.last.nextOfTopic = message;
+    if (kept.retain) topic.retained++;
     return true;
+  }
+
+  /** Delivers all buffered messages now, followed by a message that must not overtake them. */
+  flush(session: Session, next: LiveMessage | null = null): void {
+    if (this.state !== "holding") return;
+    this.state = "passing";
+    this.release(session, Infinity, () => true);
+    if (next !== null) session.deliverAdmitted(next.publication, next.subscription, next.retain);
+    this.state = "holding";
   }
 
   /**
@@ -79,24 +101,28 @@ export class LiveMessages {
   }
 
   /**
-   * Returns the first retained message published to the topic during the replay. Sending it instead of the newest one
-   * preserves the order of values.
+   * Returns the topic's oldest buffered message if a change of its retained message is buffered, and otherwise null.
+   * The replay must send no value that is newer than this message.
    */
-  firstRetained(topic: string): Publication | null {
-    return this.#retained?.get(topic) ?? null;
+  oldestOfChanged(name: string): Publication | null {
+    const topic = this.#topics?.get(name);
+    return topic === undefined || topic.retained === 0 ? null : topic.first.publication;
   }
 
   /** Delivers up to `count` messages, as long as the client is `ready`. */
   release(session: Session, count: number, ready: () => boolean): void {
     for (let left = count; left > 0 && !this.isEmpty && ready(); left--) {
-      const { publication, subscription, retain } = this.#waiting[this.#next] as LiveMessage;
+      const { publication, subscription, retain, nextOfTopic } = this.#waiting[this.#next] as BufferedMessage;
       this.#waiting[this.#next] = null;
       this.#next++;
       this.outputBytes -= publication.keptBytes;
       const acknowledged = publication.qos > 0 && subscription.qos > 0;
       if (acknowledged) this.#acknowledged--;
       const { name } = publication.topic;
-      if (this.#retained?.get(name) === publication) this.#retained.delete(name);
+      const topic = this.#topics?.get(name) as BufferedTopic;
+      if (publication.retain) topic.retained--;
+      if (nextOfTopic === null) this.#topics?.delete(name);
+      else topic.first = nextOfTopic;
       // [MQTT-3.3.2-5]
       if (publication.secondsLeft(this.#now()) === 0) session.drop(DropReason.expired, publication);
       else if (!acknowledged && this.state === "over") session.drop(DropReason.slowConsumer, publication);

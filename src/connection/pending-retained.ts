@@ -49,14 +49,14 @@ export class PendingRetained {
     for (; left > 0 && !this.#cursor.done && ready(); left--) {
       const newest = this.#cursor.next(stepsPerMessage);
       if (newest === null) continue;
-      const first = this.#cursor.isNewer && live !== null ? live.firstRetained(newest.topic.name) : null;
+      const first = live?.oldestOfChanged(newest.topic.name) ?? null;
       const message = first ?? newest;
       // [MQTT-3.3.2-5]
       if (message.secondsLeft(now) === 0 || this.#sources?.allows(message) === false) continue;
       if (
         first === null
           ? this.#cursor.isNewer && this.#isLive(message)
-          : first.isEmpty || this.#wouldDuplicateQos2(first)
+          : !first.retain || first.isEmpty || this.#wouldDuplicateQos2(first)
       )
         continue;
       // [MQTT-3.3.1-8 of 3.1.1] RETAIN is 1 for all messages sent because of a new subscription.
@@ -107,6 +107,8 @@ export function addPendingRetained(connection: Connection, pending: PendingRetai
   }
   (connection.pendingRetained ??= []).push(pending);
   const { reserve, turn } = connection.context;
+  // The buffered messages are older than the retained messages of this subscription.
+  if (connection.session !== null) connection.live?.flush(connection.session);
   connection.live ??= new LiveMessages(reserve, () => turn.now);
 }
 

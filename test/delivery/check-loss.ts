@@ -27,7 +27,7 @@ export function* checkLoss(broker: ReferenceBroker, ledger: DropLedger): Generat
 }
 
 /** Returns when the copy is due; `Infinity` if its session ends first; null if it may vanish without being counted. */
-function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, message }: Copy): number | null {
+function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, qosMax, message }: Copy): number | null {
   const { trace } = broker;
   const { connections, end } = session;
   const responsiveAt = trace.settled.find(
@@ -37,7 +37,9 @@ function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, message
   if (qosMin === 0) {
     const queuesQos0 = trace.setup.settings.queue_qos0_messages === true;
     const dueAt =
-      queuesQos0 || mayReplay(trace, session, routing) || broker.isNewestValue(message.topic) ? until : routing.to;
+      qosMax > 0 || queuesQos0 || mayReplay(trace, session, routing) || broker.isNewestValue(message.topic)
+        ? until
+        : routing.to;
     if (connections.some(({ acceptedAt, leftAt }) => acceptedAt < routing.from && leftAt > dueAt)) return dueAt;
     const mayBeInTransit = connections.some(
       ({ leftAt }) => leftAt < until && trace.settledAfter(leftAt) > routing.from,
