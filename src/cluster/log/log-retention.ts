@@ -1,4 +1,4 @@
-import { type Clock, type Logger, pause } from "../../base/mod.ts";
+import { assert, type Clock, type Logger, pause } from "../../base/mod.ts";
 import { backoffMilliseconds } from "../../runtime/mod.ts";
 import type { AlarmOutcome, EtcdSpace, EtcdUsage } from "../etcd/etcd-space.ts";
 import type { ClusterState, Progress } from "../node/membership.ts";
@@ -192,7 +192,7 @@ export class LogRetention {
     const state = await membership.read();
     const nodes = storageNodesIn(state);
     const replicas = nodes.map((node) => reportedBy(node, state));
-    await this.#compact(compactionRevision(replicas, usage));
+    await this.#compact(compactionRevision(replicas, usage), replicas);
     if (nodes.find((node) => state.nodes.has(node)) === index) await this.#shrinkIfDue(usage);
   }
 
@@ -201,8 +201,10 @@ export class LogRetention {
   }
 
   /** Returns true if the revision is newer than the previous one. */
-  async #compact(revision: number): Promise<boolean> {
+  async #compact(revision: number, replicas: readonly ReplicaPosition[]): Promise<boolean> {
     if (revision <= this.#compactedTo) return false;
+    const copies = replicas.filter(({ flushed }) => flushed >= revision).length;
+    assert(2 * copies > replicas.length, "a majority has flushed a record before it is compacted");
     await this.#options.space.compact(revision);
     this.#compactedTo = revision;
     return true;
@@ -243,7 +245,7 @@ export class LogRetention {
         : { flushed: report.flushed ?? 0, isRunning: report.flushed !== null };
     });
     await space.deleteStaleParts();
-    const hasCompacted = await this.#compact(compactionRevision(replicas, usage));
+    const hasCompacted = await this.#compact(compactionRevision(replicas, usage), replicas);
     const { count = 0, nextAt = 0, outcome: previous = "cleared" } = this.#attempts ?? {};
     if (!hasCompacted && clock.now() < nextAt) return;
     // etcd frees the compacted pages in the background, so the first attempt may come too early.

@@ -356,6 +356,9 @@ export class NodeLog {
 
   async #take(entry: ReceivedEntry, previous: number, follower: LogFollower): Promise<void> {
     const { key, value, revision: position, memory } = entry;
+    if (position <= previous && value[0] !== Kind.mark) {
+      throw new Error(`etcd's watch has delivered the revision ${position} after ${previous}`);
+    }
     // Check before the record is applied, so that the replica stays intact and can read the missing records again.
     if (position > previous + 1 && (await this.#gaps.hasRecordBetween(previous, position))) {
       if (this.#stream !== null) this.#options.client.skipMember(this.#stream.member);

@@ -1,4 +1,4 @@
-import type { Clock, Logger, Timer } from "../../base/mod.ts";
+import { assert, type Clock, type Logger, type Timer } from "../../base/mod.ts";
 import type { TurnEvents } from "../../store/mod.ts";
 import type { NodeLog } from "./node-log.ts";
 import { Protocol } from "../lifecycle/protocol.ts";
@@ -76,6 +76,7 @@ export class OwnRecords {
 
   /** Appends the next record. No other record may be in flight. */
   append(segments: readonly TurnEvents[]): void {
+    assert(this.#pending === 0, "a node has one record in flight");
     const { log, run, frames, clock, onFenced } = this.#options;
     const number = ++this.#number;
     this.#pending = number;
@@ -105,6 +106,7 @@ export class OwnRecords {
 
   /** Marks the record in flight as committed. */
   committed(): void {
+    assert(this.#pending > 0, "a record is committed once");
     this.#pending = 0;
     this.#commitTimer?.cancel();
     this.#commitTimer = null;

@@ -1,4 +1,4 @@
-import { coalesced, AkasaError, freeBuffer, type Timer } from "../../base/mod.ts";
+import { AkasaError, assert, coalesced, freeBuffer, type Timer } from "../../base/mod.ts";
 import {
   type EntryVisitor,
   inboxBodyBytes,
@@ -299,6 +299,9 @@ export class ReplicatedWriter implements SharedWriter {
       await this.#options.frames.arrived(node, record);
     }
     const copiedBytes = record?.segments.reduce((sum, { events }) => sum + inboxBodyBytes(events), 0) ?? 0;
+    const previous = (this.#arrived.at(-1) ?? this.#applying.at(-1))?.position ?? this.#position;
+    // One transaction can fence several nodes, so fences can share a position.
+    assert(record === null || position > previous, "records are applied once, in log order");
     this.#arrived.push({ position, record, bytes: bytes.length + copiedBytes, memory });
     this.#applyNext();
     if (this.#arrived.reduce((sum, each) => sum + each.bytes, 0) <= waitingBytesMax) return;
@@ -336,6 +339,7 @@ export class ReplicatedWriter implements SharedWriter {
     for (const { memory } of applied) if (memory !== undefined) freeBuffer(memory);
     this.#position = applied.at(-1)?.position ?? this.#position;
     if (this.#flushes) this.#flushed = this.#position;
+    assert(this.#flushed <= this.#position, "a node allows the compaction only of records that it has applied");
     const reached = this.#waiting.filter(({ position }) => position <= this.#position);
     this.#waiting = this.#waiting.filter(({ position }) => position > this.#position);
     for (const { resolve } of reached) resolve();
