@@ -181,7 +181,7 @@ export class SimulatedEtcd {
     return [...header, ...(succeeds ? numberField(2, 1) : field(3, field(1, field(2, entryBytes(last)))))];
   }
 
-  /** Returns only the latest of the matching records. */
+  /** With a minimum revision, returns the latest entry of each key. Otherwise returns only the latest record. */
   #range(message: Buffer): Pieces | "compacted" {
     let [at, from] = [this.log.length, 0];
     for (const fields = new FieldReader(message); fields.next();) {
@@ -189,9 +189,10 @@ export class SimulatedEtcd {
       if (fields.field === 10) from = fields.value;
     }
     if (at < this.compactedTo) return "compacted";
-    const last = this.log.findLast((entry) => entry.revision <= at && isRecord(entry));
-    const header = field(1, numberField(3, this.log.length));
-    return last === undefined || last.revision < from ? header : [...header, ...field(2, entryBytes(last))];
+    const records = this.log.slice(Math.max(0, from - 1), at).filter(isRecord);
+    const latest = from === 0 ? records.slice(-1) : [...new Map(records.map((entry) => [entry.key, entry])).values()];
+    const entries = latest.toSorted((one, other) => one.revision - other.revision);
+    return [...field(1, numberField(3, this.log.length)), ...entries.flatMap((entry) => field(2, entryBytes(entry)))];
   }
 
   #fence(node: number): number {
