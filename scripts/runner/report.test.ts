@@ -155,3 +155,16 @@ test("a shared process that exits early with code 0 fails the run", async () => 
   assert.equal(passed, false);
   assert.match(report, /not completed: sample\.test\.mjs next\.test\.mjs/);
 });
+
+const earlyExits = {
+  "while it loads": 'process.exit(0); test("a", () => {});',
+  "in a test": 'test("a", () => {}); test("b", () => new Promise(() => setImmediate(process.exit, 0)));',
+};
+
+for (const [when, text] of Object.entries(earlyExits)) {
+  test(`a file that exits with code 0 ${when} fails the run`, async () => {
+    const { passed, report } = await reportOf(text);
+    assert.equal(passed, false);
+    assert.match(report, /exited before its tests had finished/);
+  });
+}

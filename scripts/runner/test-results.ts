@@ -20,6 +20,8 @@ export class TestResults {
   #runningTest: string | undefined;
   #hasReportedFailure = false;
   #success = false;
+  /** The process sends its summary after its last test. Without it, exit code 0 would count as a success. */
+  #hasSummary = false;
 
   constructor(job: TestJob, root: string, report: Report) {
     this.#job = job;
@@ -37,6 +39,9 @@ export class TestResults {
   end(cost: Cost): void {
     if (this.#job.files.length > 1 && this.#files.length > 0) {
       this.#fail(`${this.#label} ended its shared process`, `not completed: ${this.#files.join(" ")}`);
+    }
+    if (!this.#hasSummary && !this.#hasReportedFailure) {
+      this.#fail(this.#label, "the process exited before its tests had finished, or it has no tests");
     }
     if (!this.#success && !this.#hasReportedFailure) this.#fail(this.#label, "node:test reported no success");
     if (this.#files.length > 0 || this.#counts.failed > 0) this.#endFile(cost);
@@ -80,6 +85,7 @@ export class TestResults {
       }
       case "test:summary":
         if (data.file === undefined) this.#success = data.success;
+        else this.#hasSummary = true;
         break;
       default:
         break;
