@@ -75,7 +75,7 @@ async function main(): Promise<void> {
   mkdirSync(options.output, { recursive: true });
   const parts = new Parts(options);
   for (const name of wanted) tell(`${name}: ${await targets[name](parts)}`);
-  writeBillOfMaterials(options.output);
+  writeBillOfMaterials({ output: options.output, hasEtcd: parts.includesEtcd });
   writeChecksums(options.output);
   if (lacksGo && wanted.includes("deb"))
     tell("the Debian package has no etcd, because Go is missing or too old; only a cluster needs etcd");

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { dashboardPackages } from "../build-dashboard.ts";
+import type { BuildOptions } from "./build-options.ts";
 import { etcdModule, etcdReleases } from "./etcd-programs.ts";
 import { packagesInside, readLock } from "./package-places.ts";
 import { run, sourceTime, version } from "./run.ts";
@@ -22,7 +23,7 @@ interface Bill {
  * Writes the software bill of materials (CycloneDX), with versions, licenses and checksums.
  * @throws Error if the dashboard has not been built
  */
-export function writeBillOfMaterials(folder: string): void {
+export function writeBillOfMaterials({ output, hasEtcd }: Pick<BuildOptions, "output" | "hasEtcd">): void {
   // Node.js and the dashboard's libraries are development dependencies, which npm omits if NODE_ENV is "production".
   const args = ["sbom", "--sbom-format=cyclonedx", "--package-lock-only", "--include=dev"];
   const bill = JSON.parse(run("npm", args)) as Bill;
@@ -32,7 +33,7 @@ export function writeBillOfMaterials(folder: string): void {
   for (const component of bill.components) {
     component.properties = component.properties.filter(({ name }) => name !== "cdx:npm:package:development");
   }
-  bill.components.push(...etcdReleases.map(etcdComponent));
+  if (hasEtcd) bill.components.push(...etcdReleases.map(etcdComponent));
   bill.dependencies = bill.dependencies
     .filter(({ ref }) => inside.has(ref))
     .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((needed) => inside.has(needed)) }));
@@ -43,7 +44,7 @@ export function writeBillOfMaterials(folder: string): void {
   const digest = createHash("sha256").update(JSON.stringify(bill)).digest("hex");
   const groups = [digest.slice(0, 8), digest.slice(8, 12), `5${digest.slice(13, 16)}`, `8${digest.slice(17, 20)}`];
   bill.serialNumber = `urn:uuid:${groups.join("-")}-${digest.slice(20, 32)}`;
-  writeFileSync(join(folder, `akasa-${version()}.cdx.json`), `${JSON.stringify(bill, null, 2)}\n`);
+  writeFileSync(join(output, `akasa-${version()}.cdx.json`), `${JSON.stringify(bill, null, 2)}\n`);
 }
 
 function etcdComponent(release: string): Component {

@@ -44,6 +44,11 @@ export class Parts {
     return this.#etcdFolder;
   }
 
+  /** True if an artifact that was built so far contains etcd. */
+  get includesEtcd(): boolean {
+    return this.#etcdFolder !== null;
+  }
+
   /** The Debian package file. */
   get debianPackage(): Promise<string> {
     this.#debianPackage ??= this.applicationFolder.then(async (folder) =>
