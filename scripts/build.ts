@@ -13,7 +13,8 @@ if (process.env["TEST_PROGRAM"] === "build" && existsSync(stamp)) process.exit(0
 const began = new Date();
 rmSync(join(root, "dist"), { recursive: true, force: true });
 const tsc = join(root, "node_modules/typescript/bin/tsc");
-const words = [tsc, "-p", "tsconfig.build.json"];
+// `npm run check` checks the types. With isolatedDeclarations, the output does not depend on that check.
+const words = [tsc, "-p", "tsconfig.build.json", "--noCheck"];
 const { status, error } = spawnSync(process.execPath, words, { cwd: root, stdio: "inherit" });
 if (error !== undefined) throw error;
 process.exitCode = status ?? 1;

@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { architectureOf } from "../../scripts/release/build-options.ts";
 import { compilerFolder } from "../../scripts/release/compiler.ts";
@@ -27,6 +27,9 @@ async function build(output: string): Promise<void> {
     throw new SkipTest(`the git history does not contain commit ${commit}`);
   await succeed("tar", "-xf", archive, "-C", checkout);
   writeFileSync(join(tools, "dpkg-deb"), uncompressed, { mode: 0o755 });
+  // Checking the types of the release again would take most of the compiler's time, and not change its output.
+  const project = join(checkout, "tsconfig.build.json");
+  writeFileSync(project, readFileSync(project, "utf8").replace('"noEmit": false,', '$& "noCheck": true,'));
   const time = await succeed("git", "-C", root, "log", "-1", "--format=%ct", commit);
   const npm = (...words: string[]): Promise<string> =>
     succeed(
