@@ -127,31 +127,22 @@ export class Inbox {
 
   /** Resolves when `ready` holds; asks again after every arrival. */
   async #until(ready: () => boolean, { within, wanted }: { within: number; wanted: string }): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>();
-    const check = (): void => {
-      if (this.#violation !== undefined) {
-        this.#violationTold = true;
-        reject(this.#violation);
-      } else if (ready()) {
-        resolve();
-      }
-    };
-    // The place is noted here: a timer's callback no longer knows which line of the test was waiting.
-    const place = new Error("waiting");
-    Error.captureStackTrace(place, this.#until);
-    const deadline = setTimeout(() => {
-      const message = `expected ${wanted} within ${within} ms; the connection is ${this.#report()}`;
-      const late = new assert.AssertionError({ message });
-      late.stack = `AssertionError: ${message}\n${place.stack?.split("\n").slice(1).join("\n") ?? ""}`;
-      reject(late);
-    }, within);
-    this.#wakeups.add(check);
-    check();
-    try {
-      await promise;
-    } finally {
+    const isOver = (): boolean => this.#violation !== undefined || ready();
+    if (!isOver()) {
+      const { promise, resolve } = Promise.withResolvers<boolean>();
+      const check = (): void => {
+        if (isOver()) resolve(true);
+      };
+      const deadline = setTimeout(resolve, within, false);
+      this.#wakeups.add(check);
+      const isInTime = await promise;
       clearTimeout(deadline);
       this.#wakeups.delete(check);
+      // Thrown after the await, so that the asynchronous stack trace has the line of the test.
+      if (!isInTime) assert.fail(`expected ${wanted} within ${within} ms; the connection is ${this.#report()}`);
     }
+    if (this.#violation === undefined) return;
+    this.#violationTold = true;
+    throw this.#violation;
   }
 }

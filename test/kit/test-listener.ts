@@ -79,7 +79,7 @@ export async function openStream({ host, port, kind = "tcp", secure }: Destinati
 
 async function openTls(
   socket: net.Socket,
-  secure: tls.ConnectionOptions = { ca: filesOfProcess().ca },
+  secure: tls.ConnectionOptions = { secureContext: filesOfProcess().clientContext },
 ): Promise<ClientStream> {
   const stream = tls.connect({ socket, servername: "localhost", ...secure });
   await once(stream, "secureConnect");
@@ -97,7 +97,7 @@ async function openWebSocket(socket: net.Socket, url: string): Promise<ClientStr
 
 interface ProcessFiles {
   readonly authority: TestAuthority;
-  readonly ca: string;
+  readonly clientContext: tls.SecureContext;
   readonly certificate: { readonly cert_file: string; readonly key_file: string };
 }
 
@@ -109,7 +109,8 @@ function filesOfProcess(): ProcessFiles {
   const authority = new TestAuthority();
   process.once("exit", () => rmSync(authority.folder, { recursive: true, force: true }));
   const { certFile, keyFile } = authority.server();
-  made.files = { authority, ca: authority.caPem, certificate: { cert_file: certFile, key_file: keyFile } };
+  const clientContext = tls.createSecureContext({ ca: authority.caPem });
+  made.files = { authority, clientContext, certificate: { cert_file: certFile, key_file: keyFile } };
   return made.files;
 }
 

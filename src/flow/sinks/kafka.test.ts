@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Producer } from "@platformatic/kafka";
+import { pollInterval } from "../../../test/kit/poll-interval.ts";
 import { startHttpServer } from "../../../test/kit/http-server.ts";
 import { Kafka, unsignedToken } from "../../../test/kit/kafka.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-import { type LogFields, nextTurn, silentLogger, systemClock } from "../../base/mod.ts";
+import { type LogFields, silentLogger, systemClock } from "../../base/mod.ts";
 import { type BatchMessage, readBatch } from "../batch.ts";
 import { type DeclareTest, driverContract } from "../contract/driver-contract.ts";
 import { batchOf, openWriter, type SystemKind, type SystemUnderTest } from "../contract/system-under-test.ts";
@@ -244,7 +245,7 @@ function testOauth(test: DeclareTest): void {
     const connection = await login({ oauth_token_file: file });
     await using opened = openWriter("kafka", { connection, target: { topic: "'file'" } });
     const writing = opened.writer.write(batchOf(["one"], 1));
-    while (opened.updates.length === 0) await nextTurn();
+    while (opened.updates.length === 0) await pollInterval();
     const error = "Kafka rejected the OAuth token: invalid or expired";
     assert.deepEqual(opened.updates, [{ state: "paused", error, nextTryMilliseconds: 60_000 }]);
     writeFileSync(file, `\uFEFF${unsignedToken("flow", Date.now() + 600_000)}\r\n`);
@@ -352,7 +353,7 @@ driverContract(
         const connection = { ...secure?.connection, mechanism, password: "CANARY7-secret" };
         await using opened = openWriter("kafka", { connection, target });
         opened.writer.write(batchOf(["1"], 1)).catch(() => {});
-        while (opened.updates.length === 0) await nextTurn();
+        while (opened.updates.length === 0) await pollInterval();
         assert.equal(opened.updates[0]?.state, "paused");
         const reported = JSON.stringify(opened.updates);
         for (const form of [

@@ -1,5 +1,5 @@
 import { connect as connectTcp, type Socket } from "node:net";
-import { connect as connectTls } from "node:tls";
+import { connect as connectTls, createSecureContext, type SecureContext } from "node:tls";
 import { WebSocket } from "ws";
 import type { TestAuthority } from "../../../test/kit/test-certificates.ts";
 import { Denials, silentLogger, systemClock } from "../../base/mod.ts";
@@ -69,9 +69,9 @@ async function connectedTo(port: number): Promise<Socket> {
   return socket;
 }
 
-async function tlsClient(raw: Socket, ca: string, maxVersion: "TLSv1.2" | "TLSv1.3"): Promise<Client> {
+async function tlsClient(raw: Socket, secureContext: SecureContext): Promise<Client> {
   raw.allowHalfOpen = true;
-  const socket = connectTls({ socket: raw, ca, servername: "localhost", maxVersion });
+  const socket = connectTls({ socket: raw, secureContext, servername: "localhost" });
   await new Promise((resolve, reject) => socket.once("secureConnect", resolve).once("error", reject));
   return { peer: socketPeer(socket, raw), close: () => void raw.destroy() };
 }
@@ -86,13 +86,14 @@ function tlsListener(
   transport = nodeTransport,
 ): NetworkListener {
   const options = { tls: tlsSettings(authority), proxy: header === "" ? null : proxy, transport };
-  const ca = authority.caPem;
+  // Shared by all clients, because a context is expensive to create.
+  const context = createSecureContext({ ca: authority.caPem, maxVersion: version });
   return {
     listen: (turn, accept) => openClientListener(listenerOptions(turn, accept, options)),
     async connect({ port }) {
       const raw = await connectedTo(port);
       if (header !== "") raw.write(header);
-      return tlsClient(raw, ca, version);
+      return tlsClient(raw, context);
     },
   };
 }
@@ -100,7 +101,7 @@ function tlsListener(
 function webSocketListener(authority: TestAuthority | null, transport = nodeTransport): NetworkListener {
   const tls = authority === null ? null : tlsSettings(authority);
   const scheme = authority === null ? "ws" : "wss";
-  const ca = authority === null ? {} : { ca: authority.caPem };
+  const ca = authority === null ? {} : { secureContext: createSecureContext({ ca: authority.caPem }) };
   return {
     listen: (turn, accept) =>
       openClientListener(listenerOptions(turn, accept, { tls, webSocket: webSocketSettings, transport })),
