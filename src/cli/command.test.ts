@@ -3,18 +3,14 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import { closeSync, mkdirSync, openSync, readFileSync, utimesSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
+import { akasaMain } from "../../test/kit/akasa-main.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
 import { TestAuthority } from "../../test/kit/test-certificates.ts";
-
-const main = fileURLToPath(new URL("main.ts", import.meta.url));
-// Starting the command dozens of times is most of the work here; the cache more than halves it.
-const cache = { NODE_COMPILE_CACHE: join(tmpdir(), "akasa-compile-cache") };
 
 interface Result {
   readonly code: number | null;
@@ -24,8 +20,8 @@ interface Result {
 
 /** Runs the command as a shell would, with `input` as its standard input. */
 async function akasa(args: readonly string[], input = "", env: Readonly<Record<string, string>> = {}): Promise<Result> {
-  const child = spawn(process.execPath, [main, ...args], {
-    env: { ...process.env, ...cache, ...env },
+  const child = spawn(process.execPath, [akasaMain, ...args], {
+    env: { ...process.env, ...env },
     stdio: ["pipe", "pipe", "pipe"],
   });
   // The command may end before it has read everything.
@@ -59,8 +55,8 @@ describe("akasa", { concurrency: 4 }, () => {
     { skip: process.platform !== "linux" && "only Linux has /dev/full" },
     async () => {
       const full = openSync("/dev/full", "w");
-      const child = spawn(process.execPath, [main, "default-config"], {
-        env: { ...process.env, ...cache },
+      const child = spawn(process.execPath, [akasaMain, "default-config"], {
+        env: { ...process.env },
         stdio: ["ignore", full, "pipe"],
       });
       const [stderr, [code]] = await Promise.all([text(child.stderr as Readable), once(child, "close")]);

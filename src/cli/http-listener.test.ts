@@ -2,16 +2,11 @@ import assert from "node:assert/strict";
 import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { after, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
-
-const main = fileURLToPath(new URL("main.ts", import.meta.url));
-const cache = { NODE_COMPILE_CACHE: join(tmpdir(), "akasa-compile-cache") };
+import { akasaMain } from "../../test/kit/akasa-main.ts";
 
 // A test that fails leaves its process behind; nothing may outlive the run.
 const children: ChildProcessByStdio<null, Readable, Readable>[] = [];
@@ -20,8 +15,8 @@ after(() => {
 });
 
 function akasaStart(env: Readonly<Record<string, string>>): ChildProcessByStdio<null, Readable, Readable> {
-  const child = spawn(process.execPath, [main, "start"], {
-    env: { ...process.env, ...cache, AKASA_LISTENERS_MQTT_ADDR: "127.0.0.1:0", ...env },
+  const child = spawn(process.execPath, [akasaMain, "start"], {
+    env: { ...process.env, AKASA_LISTENERS_MQTT_ADDR: "127.0.0.1:0", ...env },
     stdio: ["ignore", "pipe", "pipe"],
   });
   children.push(child);

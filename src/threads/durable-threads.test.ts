@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import mqtt, { type MqttClient } from "mqtt";
+import { useBuiltThreads } from "../../test/kit/built-threads.ts";
 import { silentLogger, systemClock } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { testFolder } from "../store/contract/journal-kind.ts";
 import { ShardThreads } from "./shard-threads.ts";
 import { ownPorts } from "./thread-listeners.ts";
+
+useBuiltThreads();
 
 /** A broker of threads on a data folder; each listens on a port of its own. */
 class DurableThreads {

@@ -4,6 +4,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import mqtt, { type MqttClient } from "mqtt";
+import { useBuiltThreads } from "../../test/kit/built-threads.ts";
 import { ManualClock, silentLogger, systemClock } from "../base/mod.ts";
 import { createConfig } from "../config/mod.ts";
 import { temporaryFolder } from "../../test/kit/temporary-folder.ts";
@@ -11,6 +12,8 @@ import { openThread, type ThreadChannel } from "./shard-thread-handle.ts";
 import type { FromThread, ToThread } from "./shard-thread-message.ts";
 import { type ClusterPeers, ShardThreads } from "./shard-threads.ts";
 import { sharedPorts } from "./thread-listeners.ts";
+
+useBuiltThreads();
 
 const config = createConfig({ listeners: { mqtt: { addr: "127.0.0.1:0" } }, durability: "memory" });
 

@@ -5,11 +5,14 @@ import { type Clock, LogFeed, type Logger, ManualClock, silentLogger, systemCloc
 import { type Broker, startBroker } from "../../src/broker/mod.ts";
 import { ConfigReload, readConfigOf } from "../../src/daemon/mod.ts";
 import { createConfig } from "../../src/config/mod.ts";
+import { useBuiltThreads } from "./built-threads.ts";
 import { dataFolderFor } from "./data-folder.ts";
 import { type Family, parsePrometheus, series } from "./prometheus-text.ts";
 import type { RawClient, Target } from "./raw-client.ts";
 import { assertShardCount, shardsUnderTest } from "./shards-under-test.ts";
 import type { ConfigOverrides } from "./start-akasa.ts";
+
+useBuiltThreads();
 
 /** A broker with its HTTP listener; both are stopped at the end of the test. */
 export interface TestAdmin extends Target, AsyncDisposable {

@@ -1,9 +1,12 @@
 import { ManualClock } from "../../src/base/mod.ts";
 import type { Config, ConfigSettings } from "../../src/config/mod.ts";
+import { useBuiltThreads } from "./built-threads.ts";
 import { type DataFolder, dataFolderFor } from "./data-folder.ts";
 import { shardsUnderTest } from "./shards-under-test.ts";
 import { chosenListener, listenersOf, type TestListener } from "./test-listener.ts";
 import { transportUnderTest } from "./transport-under-test.ts";
+
+useBuiltThreads();
 
 /** Configuration keys as the YAML file spells them, only those that differ from the defaults. */
 export type ConfigOverrides = ConfigSettings;

@@ -15,6 +15,7 @@ import { join } from "node:path";
 import { before, describe, it, type TestContext } from "node:test";
 import { stripVTControlCharacters } from "node:util";
 import { createBroker, type EmbeddedBroker } from "../../src/mod.ts";
+import { usesBuild } from "../kit/akasa-main.ts";
 import { cachedTool } from "../kit/cached-tool.ts";
 import { packets, prop, RawClient, type RealClient, run, type Target, temporaryFolder } from "../kit/mod.ts";
 
@@ -35,8 +36,9 @@ async function installed(): Promise<string | null> {
   const left = new Set(["node_modules", "docs/site", ".git"].map((name) => join(root, name)));
   cpSync(root, copy, { recursive: true, filter: (source) => !left.has(source) });
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
-  const packed = await run(npm.program, ["pack", copy, "--pack-destination", folder, ...npm.flags], { within })
-    .finished;
+  // With a current build, the prepare script would only compile the same addon again, because its path has changed.
+  const flags = usesBuild ? [...npm.flags, "--ignore-scripts"] : npm.flags;
+  const packed = await run(npm.program, ["pack", copy, "--pack-destination", folder, ...flags], { within }).finished;
   assert.equal(packed.exitCode, 0, packed.errors);
   const tarball = readdirSync(folder).find((name) => name.endsWith(".tgz")) ?? assert.fail("there is no tarball");
   const target = join(folder, "empty");

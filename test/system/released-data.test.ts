@@ -23,7 +23,7 @@ for (const recording of recordings) {
       const folder = temporaryFolder("released-data");
       execFileSync("tar", ["-xzf", archiveOf(recording), "--no-same-owner"], { cwd: folder });
       site = await Site.open(folder, { features, shards: recording.shards, isRecording: false });
-      await site.start(akasaMain);
+      await site.start(akasaMain, [`NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? ""}`]);
     });
 
     after(() => site[Symbol.asyncDispose]());

@@ -5,19 +5,17 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
+import { akasaMain } from "../../../test/kit/akasa-main.ts";
 import { startTestApi } from "../../../test/kit/api-under-test.ts";
 import { startHttpServer } from "../../../test/kit/http-server.ts";
 import { type Finished, RawClient, run, temporaryFolder } from "../../../test/kit/mod.ts";
-
-const main = fileURLToPath(new URL("../main.ts", import.meta.url));
 
 describe("commands that ask a running broker", () => {
   it("list clients, disconnect one, and say in one line what is wrong", async () => {
     await using api = await startTestApi();
     const { url } = api.admin;
     const akasa = (...words: string[]): Promise<Finished> =>
-      run(process.execPath, [main, ...words, "--url", url, "--key", api.keys.operator]).finished;
+      run(process.execPath, [akasaMain, ...words, "--url", url, "--key", api.keys.operator]).finished;
     const client = await RawClient.connected(api.admin, 5, { clientId: "meter\u001b[2J" });
     const list = await akasa("clients", "--search", "meter");
     assert.match(list.output, /^CLIENT +STATE .*\nmeter\\u001b\[2J +connected /);
@@ -39,7 +37,7 @@ describe("commands that ask a running broker", () => {
     await using api = await startTestApi();
     const akasa = async (...words: string[]): Promise<string> => {
       const options = ["--url", api.admin.url, "--key", api.keys.operator];
-      return (await run(process.execPath, [main, "sessions", ...words, ...options]).finished).output;
+      return (await run(process.execPath, [akasaMain, "sessions", ...words, ...options]).finished).output;
     };
     const client = await RawClient.connected(api.admin, 4, { clientId: "meter", cleanStart: false });
     await client.subscribe("t/#", { qos: 1 });
@@ -55,7 +53,7 @@ describe("commands that ask a running broker", () => {
   it("show why a client was refused or disconnected, and end offline sessions only after --yes", async () => {
     await using api = await startTestApi();
     const akasa = async (...words: string[]): Promise<string> =>
-      (await run(process.execPath, [main, ...words, "--url", api.admin.url, "--key", api.keys.operator]).finished)
+      (await run(process.execPath, [akasaMain, ...words, "--url", api.admin.url, "--key", api.keys.operator]).finished)
         .output;
     await (await RawClient.connected(api.admin, 4, { clientId: "meter", cleanStart: false })).disconnect();
     await (await RawClient.open(api.admin, 4)).connect({ clientId: "", cleanStart: false });
@@ -73,7 +71,7 @@ describe("commands that ask a running broker", () => {
     writeFileSync(join(flows_dir, "readings.yaml"), flow);
     await using api = await startTestApi({ flows_dir });
     const akasa = (...words: string[]): Promise<Finished> =>
-      run(process.execPath, [main, ...words, "--url", api.admin.url, "--key", api.keys.operator]).finished;
+      run(process.execPath, [akasaMain, ...words, "--url", api.admin.url, "--key", api.keys.operator]).finished;
     const flows = (...words: string[]): Promise<Finished> => akasa("flows", ...words);
     assert.equal((await akasa("flow", "pause", "readings")).output, "readings paused\n");
     assert.match((await flows()).output, /^FLOW .*\nreadings +archive +paused +0 +0 +0 +0\n$/);
@@ -86,7 +84,7 @@ describe("commands that ask a running broker", () => {
     assert.equal((await flows("dead-letters", "readings", "--retry")).output, "1 dead letters requeued\n");
     assert.match((await flows("pause", "other")).errors, /^akasa: no flow [^\n]+\n$/);
     const connection = (...words: string[]): Promise<Finished> =>
-      run(process.execPath, [main, "connection", ...words, "--url", api.admin.url, "--key", api.keys.operator])
+      run(process.execPath, [akasaMain, "connection", ...words, "--url", api.admin.url, "--key", api.keys.operator])
         .finished;
     assert.match((await connection("list")).output, /^CONNECTION .*\narchive +file\n$/);
     assert.equal((await connection("test", "archive")).output, "archive works\n");
@@ -97,7 +95,7 @@ describe("commands that ask a running broker", () => {
     await using server = await startHttpServer(() => ({
       body: `retry: 2000\n\nevent: clients\ndata: ${JSON.stringify(event)}\n\n`,
     }));
-    const { output } = await run(process.execPath, [main, "watch", "--url", server.url, "--key", "k"]).finished;
+    const { output } = await run(process.execPath, [akasaMain, "watch", "--url", server.url, "--key", "k"]).finished;
     assert.equal(output, 'now clients event="connected" clientId="a\\u2028b" reasonCode=0x98\n');
   });
 
@@ -119,7 +117,7 @@ describe("commands that ask a running broker", () => {
     ];
     const answer = { node: "mqtt-1", obstacle: null, leader: null, nodes, refused: [] };
     await using server = await startHttpServer(() => ({ body: JSON.stringify(answer) }));
-    const { output } = await run(process.execPath, [main, "cluster", "--url", server.url, "--key", "k"]).finished;
+    const { output } = await run(process.execPath, [akasaMain, "cluster", "--url", server.url, "--key", "k"]).finished;
     assert.deepEqual(output.split("\n").slice(8), [
       "etcd: quorum lost; start a majority of the etcd members",
       // Removing a node needs a quorum.
@@ -138,7 +136,7 @@ describe("commands that ask a running broker", () => {
     server.listen(0, "127.0.0.1");
     await once(server, "listening");
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const { exitCode, errors } = await run(process.execPath, [main, "watch", "--url", url, "--key", "k"]).finished;
+    const { exitCode, errors } = await run(process.execPath, [akasaMain, "watch", "--url", url, "--key", "k"]).finished;
     server.close();
     assert.equal(exitCode, 1);
     assert.match(errors, /^akasa: http:\/\/127\.0\.0\.1:\d+: [^\n]+\n$/);

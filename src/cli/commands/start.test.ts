@@ -3,18 +3,14 @@ import { type ChildProcessByStdio, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, statSync, writeFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import type { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { after, before, describe, it } from "node:test";
-import { fileURLToPath } from "node:url";
+import { akasaMain } from "../../../test/kit/akasa-main.ts";
 import { freePort } from "../../../test/kit/free-ports.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
-
-const main = fileURLToPath(new URL("../main.ts", import.meta.url));
-const cache = { NODE_COMPILE_CACHE: join(tmpdir(), "akasa-compile-cache") };
 
 // A test that fails leaves its process behind; nothing may outlive the run.
 const children: ChildProcessByStdio<null, Readable, Readable>[] = [];
@@ -34,10 +30,10 @@ class Akasa {
 
   constructor(args: readonly string[], env: Readonly<Record<string, string>> = {}) {
     const options = {
-      env: { ...process.env, ...cache, ...env },
+      env: { ...process.env, ...env },
       stdio: ["ignore", "pipe", "pipe"] as ["ignore", "pipe", "pipe"],
     };
-    this.#child = spawn(process.execPath, [main, ...args], options);
+    this.#child = spawn(process.execPath, [akasaMain, ...args], options);
     children.push(this.#child);
     this.#lines = createInterface({ input: this.#child.stdout });
     this.#lines.once("close", () => {
@@ -188,11 +184,10 @@ describe("akasa start", { concurrency: 4 }, () => {
       const full = openSync("/dev/full", "w");
       const env = {
         ...process.env,
-        ...cache,
         AKASA_LISTENERS_MQTT_ADDR: `127.0.0.1:${port}`,
         AKASA_DURABILITY: "memory",
       };
-      const broker = spawn(process.execPath, [main, "start"], { env, stdio: ["ignore", full, "pipe"] });
+      const broker = spawn(process.execPath, [akasaMain, "start"], { env, stdio: ["ignore", full, "pipe"] });
       children.push(broker as unknown as (typeof children)[number]);
       const closed = once(broker, "close");
       // There is no line that would tell when it listens.

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { it } from "node:test";
+import { useBuiltThreads } from "../../../test/kit/built-threads.ts";
 import { temporaryFolder } from "../../../test/kit/temporary-folder.ts";
 import { type Logger, ManualClock, silentLogger } from "../../base/mod.ts";
 import { DurableBroker } from "../../shard/fuzz/durable-broker.ts";
@@ -9,6 +10,8 @@ import { MemoryBroker } from "../../shard/fuzz/memory-broker.ts";
 import { testFolder } from "../../store/contract/journal-kind.ts";
 import type { FlowStatus } from "./flow.ts";
 import { Flows } from "./flows.ts";
+
+useBuiltThreads();
 
 it("an unreadable flows folder is reported once, and polled again", async () => {
   const directory = temporaryFolder("flows");
