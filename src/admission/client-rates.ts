@@ -13,7 +13,7 @@ interface Membership {
 /** Measures one client against all rate limits that apply to it. Rates are indexes into `rateNames`. */
 export class ClientMeter {
   readonly clientId: string;
-  /** The connections that use this meter; two during a takeover. */
+  /** The connections that use this meter; several after a takeover. */
   connections = 0;
   readonly #own: RateBuckets;
   #memberships: readonly Membership[] = [];
@@ -115,12 +115,12 @@ export class ClientMeters {
   }
 
   release(meter: ClientMeter, now: number): void {
-    if (--meter.connections > 0) return;
-    this.#connected.delete(meter.clientId);
-    if (meter.isRepaid(now)) return;
-    this.#remember(meter);
+    // The next connection to publish may be on another shard, even if a later connection here shares the meter.
     const packed = meter.pack(now);
     if (packed !== null) this.#onDeparted(meter.clientId, packed);
+    if (--meter.connections > 0) return;
+    this.#connected.delete(meter.clientId);
+    if (!meter.isRepaid(now)) this.#remember(meter);
   }
 
   /** Records the debts of a client that has disconnected from another shard. */

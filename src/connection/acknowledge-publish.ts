@@ -93,7 +93,7 @@ export function acknowledgePublish(
   { qos, packetId }: PublishOrigin,
   reasonCode: ReasonCode,
 ): void {
-  if (qos === 0) return;
+  if (qos === 0 || connection.leftover !== null) return;
   if (qos === 2) session.receive(packetId);
   connection.acknowledge(qos === 1 ? PacketType.puback : PacketType.pubrec, packetId, reasonCode);
 }
@@ -109,7 +109,7 @@ export function refusePublish(
   // [MQTT-3.3.5-2 of 3.1.1] Older versions have no negative acknowledgement: either acknowledge or disconnect.
   const { refusedPublishV3 } = connection.context.settings;
   if (!v5 && refusedPublishV3 === "disconnect") throw new ProtocolError(reasonCode, "MQTT-3.3.5-2", reason);
-  if (qos === 0 || (!v5 && refusedPublishV3 === "ignore")) return;
+  if (qos === 0 || connection.leftover !== null || (!v5 && refusedPublishV3 === "ignore")) return;
   const type = qos === 1 ? "puback" : "pubrec";
   if (!v5 || connection.acksWait) {
     connection.acknowledge(PacketType[type], packetId, v5 ? reasonCode : ReasonCode.success);

@@ -235,7 +235,7 @@ export function applyRates(
   meter.set(own, shared, context.turn.now);
   const { rateLimiter, outRates } = connection;
   if (meter.limits(inbound.messages, inbound.bytes)) connection.rateLimiter ??= new InputLimiter(connection, meter);
-  else if (rateLimiter?.hasBacklog === false) connection.rateLimiter = null;
+  else if (rateLimiter?.isIdle === true) connection.rateLimiter = null;
   if (meter.limits(outbound.messages, outbound.bytes)) {
     connection.outRates ??= new RateLimiter(connection, meter, outbound);
   } else connection.outRates = null;

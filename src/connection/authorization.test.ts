@@ -246,7 +246,7 @@ test("slow decisions delay only one client, and preserve its order", async (t) =
   assert.deepEqual(client.words(), ["suback 1,135", "puback #1 0x87", "first qos1 #1", "puback #2", "pingresp"]);
 });
 
-test("a decision that comes when the client is gone is no more than forgotten", async (t) => {
+test("a message that is allowed after its client has reset the connection is published", async (t) => {
   const { authorizer, broker, connect } = sceneOf(t, {});
   const client = await connect("c");
   authorizer.late = [];
@@ -256,6 +256,7 @@ test("a decision that comes when the client is gone is no more than forgotten", 
   await broker.settled();
   authorizer.release();
   await broker.settled();
-  assert.equal(broker.shard.statistics.messagesPublished, 0);
+  assert.equal(broker.shard.statistics.messagesPublished, 1);
+  assert.equal(broker.shard.context.connections.size, 0);
   assert.equal(deniedActionNames.length, Object.keys(DeniedAction).length);
 });

@@ -131,7 +131,7 @@ export function closeConnection(
   if (connection.isOver) return;
   const reason = typeof cause === "object" ? cause.reason : cause;
   // [MQTT-3.14.0-1] DISCONNECT is sent only after a successful CONNACK, and only in MQTT 5.0.
-  const accepted = connection.phase === "open" && !connection.connackWaits;
+  const accepted = connection.phase === "open" && !connection.connackWaits && connection.leftover?.hasEnded !== true;
   if (accepted && connection.version === 5 && reasonCode !== null) {
     sendDisconnect(connection, reasonCode, cause);
   }
@@ -148,6 +148,15 @@ export function closeConnection(
   }
   connection.leaveSession({ reasonCode: code, reason: why ?? "", byClient: received !== undefined });
   connection.beginClosing();
+}
+
+/** The Reason String of a takeover. */
+export const takenOverReason = "another connection uses the same client identifier";
+
+/** Reports a takeover to a client whose connection stays open for its leftover input. */
+export function sendTakenOver(connection: Connection): void {
+  if (connection.version === 5) sendDisconnect(connection, ReasonCode.sessionTakenOver, takenOverReason);
+  logClosedByBroker(connection, ReasonCode.sessionTakenOver, takenOverReason);
 }
 
 function sendDisconnect(connection: Connection, reasonCode: ReasonCode, cause: string | Redirect | undefined): void {

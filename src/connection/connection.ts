@@ -13,7 +13,15 @@ import {
 } from "../codec/mod.ts";
 import { PacketType, type ProtocolVersion, ReasonCode } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription, Topic } from "../router/mod.ts";
-import { DropReason, Limit, type ClientWriter, PublishFlag, SendResult, type Session } from "../session/mod.ts";
+import {
+  DropReason,
+  dropUnhandled,
+  Limit,
+  type ClientWriter,
+  PublishFlag,
+  SendResult,
+  type Session,
+} from "../session/mod.ts";
 import type { Publication } from "../store/mod.ts";
 import { type Channel, type ChannelOwner, drainReportedAbove } from "../transport/mod.ts";
 import type { ClientLimits } from "./client-limits.ts";
@@ -21,13 +29,15 @@ import type { ConnectionContext, ConnectionEnd } from "./context.ts";
 import type { EnhancedAuthentication } from "./enhanced-authentication.ts";
 import type { ListenerContext } from "./listener-context.ts";
 import { recognizeProtocol } from "./first-bytes.ts";
-import { closeConnection, closeOnError, abortConnect, guarded, lingerMilliseconds } from "./close.ts";
+import { closeConnection, closeOnError, abortConnect, guarded, lingerMilliseconds, takenOverReason } from "./close.ts";
 import { recordEnd } from "./connection-record.ts";
 import { handleFrame } from "./handle-frame.ts";
 import { connectSizeMax, notePendingConnection } from "./connect-memory.ts";
 import { notifyDisconnected } from "./hooked-connect.ts";
 import type { CredentialExpiry } from "./identity.ts";
-import type { InputLimiter } from "./input-limiter.ts";
+import { type InputLimiter, limiterOf } from "./input-limiter.ts";
+import { LeftoverInput } from "./leftover-input.ts";
+import { quietMilliseconds } from "./unread-input.ts";
 import type { RateLimiter } from "./rate-limiter.ts";
 import type { LiveMessages } from "./live-messages.ts";
 import { type PendingAck, PendingAcks } from "./pending-acks.ts";
@@ -43,6 +53,15 @@ import type { Namespace } from "./namespace.ts";
 
 /** A read of at least this many bytes counts as activity for Keep Alive, which allows uploads over slow links. */
 const progressBytes = 512;
+
+/** Input that is read while a PUBLISH waits, so that the close of a client with a short burst is noticed. */
+const readAheadBytes = 32 * 1024;
+
+/** A client that has just published this much may have more messages in its socket. */
+const burst = { messages: 128, bytes: 32 * 1024 } as const;
+
+/** The reasons for which a client's messages wait, apart from rate limits. */
+const messageHolds = Hold.publish | Hold.shards | Hold.turn;
 
 /**
  * One client's network connection. Parts are allocated lazily, and the fields that every message reads come first so
@@ -75,8 +94,10 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** The client's session while this connection serves it. */
   session: Session | null = null;
   partial: PartialFrame | null = null;
-  /** Null without an inbound rate limit. */
+  /** Null without an inbound rate limit, unless a takeover has made packets wait. */
   rateLimiter: InputLimiter | null = null;
+  /** Null unless the connection was taken over while its input waited. {@link session} then holds only the will. */
+  leftover: LeftoverInput | null = null;
   #acks: PendingAcks | null = null;
   /** Memory used by the CONNECT; 0 until a CONNECT is recognized. */
   connectBytes = 0;
@@ -190,19 +211,20 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.context.statistics.bytesReceived += end - start;
     // [MQTT-3.1.2-22] refers to complete packets, which `onFrame` records.
     if (end - start >= progressBytes) this.lastReceived = this.context.turn.now;
+    this.leftover?.onInput(end - start);
     const unstoredBefore = this.context.unstoredBytes;
     try {
       if (this.connectBytes === 0) recognizeProtocol(this, bytes[start] as number);
       if (this.context.hookBudget.isSpent && this.#mayPublish(bytes[start] as number)) this.rest();
       if (this.#buffersInput) {
         if (this.#watchesLogin && bytes[start] === PacketType.disconnect << 4) return closeConnection(this, null);
-        if (this.#watchesLogin) this.channel.pause();
         keep(this, bytes, start, end);
+        this.#endReadAhead();
         if (this.session === null) notePendingConnection(this);
         return;
       }
       parseFrames(this, bytes, start, end);
-      this.#pauseBehindLogin();
+      this.#endReadAhead();
     } catch (error) {
       closeOnError(this, error);
     }
@@ -229,14 +251,37 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     return (this.held & Hold.login) !== 0 && this.partial === null && !this.isOver;
   }
 
-  /** Pauses reading if packets wait behind a pending login, so that the end of the stream cannot overtake them. */
-  #pauseBehindLogin(): void {
-    if ((this.held & Hold.login) !== 0 && this.partial !== null && !this.isOver) this.channel.pause();
+  /** True while the channel is read although packets have to wait. */
+  get #readsAhead(): boolean {
+    if (this.leftover !== null || this.#watchesLogin) return true;
+    return (this.held & ~(Hold.publish | Hold.shards)) === 0 && (this.partial?.length ?? 0) < readAheadBytes;
   }
 
-  /** True while input is buffered instead of parsed. */
+  /** Pauses reading if enough input waits behind a PUBLISH, or any input behind a login. */
+  #endReadAhead(): void {
+    if ((this.held & (Hold.login | Hold.publish | Hold.shards)) === 0) return;
+    if (!this.#readsAhead && !this.isOver) this.channel.pause();
+  }
+
+  /** True while input is buffered instead of parsed. Leftover input is always parsed, into the backlog. */
   get #buffersInput(): boolean {
-    return (this.held & ~(Hold.output | Hold.store)) !== 0;
+    return (this.held & ~(Hold.output | Hold.store)) !== 0 && this.leftover === null;
+  }
+
+  /** True while received messages wait, or the will has to wait for the messages of an earlier connection. */
+  get hasWaitingInput(): boolean {
+    if (this.isOver) return false;
+    if ((this.held & messageHolds) !== 0 || this.#hasBacklog) return true;
+    return this.rateLimiter?.followsLeftover === true && this.session !== null && this.session.will !== null;
+  }
+
+  /** Bytes that have been read but not handled. */
+  get waitingBytes(): number {
+    return (this.partial?.length ?? 0) + (this.rateLimiter?.backlogBytes ?? 0);
+  }
+
+  get isUncounted(): boolean {
+    return this.context.departed.isUncounted(this);
   }
 
   /** True while no further packet may be handled, not even a packet from the rate limiter's backlog. */
@@ -248,7 +293,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   hold(reason: Hold): void {
     if ((this.held & reason) === reason) return;
     this.held |= reason;
-    if (!this.#watchesLogin) this.channel.pause();
+    if (!this.#readsAhead) this.channel.pause();
   }
 
   /** Clears one reason for pausing. Reading resumes when no reason is left. */
@@ -268,7 +313,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
 
   /** Handles buffered input and resumes reading. */
   #resumeInput(): void {
-    if (this.#hasBacklog && !this.isBusy) this.pumpLater();
+    if ((this.#hasBacklog || this.leftover !== null) && !this.isBusy) this.pumpLater();
     if (this.#buffersInput || this.isOver) return;
     // The pause does not count towards the client's Keep Alive.
     this.lastReceived = this.context.turn.now;
@@ -276,7 +321,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     else if (this.held === 0) this.channel.resume();
     try {
       resume(this);
-      this.#pauseBehindLogin();
+      this.#endReadAhead();
     } catch (error) {
       closeOnError(this, error);
     }
@@ -304,11 +349,9 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   onEnded(): void {
-    if (this.phase === "closing") return this.channel.end();
-    // The last packet of a backlog may still be waiting for a hook.
-    const waits = this.#hasBacklog || (this.#deferredClose !== null && this.isBusy);
-    this.#deferredClose = waits ? () => this.onEnded() : null;
-    if (waits) return;
+    if (this.isOver) return this.channel.end();
+    if (this.#defersClose) return this.#deferClose(() => this.onEnded());
+    this.#deferredClose = null;
     // The peer closed its side without DISCONNECT. Its packets have been handled, and its will is published.
     guarded(this, () => closeConnection(this, null));
   }
@@ -318,23 +361,30 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
    * CONNECT, because some devices publish and close without waiting for CONNACK.
    */
   get #defersClose(): boolean {
-    if ((this.held & Hold.turn) !== 0 || this.#hasBacklog) return true;
+    if (this.hasWaitingInput || (this.leftover !== null && !this.isOver)) return true;
     if (this.isOver || this.#watchesLogin || (this.held & (Hold.packet | Hold.connack)) === 0) return false;
     if (this.#deferredClose !== null) return true;
-    if (this.partial === null || (this.phase !== "connecting" && !this.connackWaits)) return false;
+    if (this.partial === null) return false;
     // A postponed CONNECT is still in the buffer.
     return this.connectBytes > 0 || hasSecondPacket(this.partial);
   }
 
+  /** Repeats `close` whenever waiting input has been handled. */
+  #deferClose(close: () => void): void {
+    this.#deferredClose = close;
+    if (this.leftover !== null) this.leftover.endInput();
+    else if (this.session !== null) this.context.departed.addClosed(this);
+  }
+
   onClosed(cause: string | null): void {
-    this.#deferredClose = this.#defersClose ? () => this.onClosed(cause) : null;
-    if (this.#deferredClose !== null) return;
+    if (this.#defersClose) return this.#deferClose(() => this.onClosed(cause));
+    this.#deferredClose = null;
     if (!this.isOver && cause !== null) {
       this.context.debug("connection lost", () => ({ address: this.channel.remoteAddress, cause }));
     }
     guarded(this, () => this.leaveSession({ reasonCode: null, reason: cause ?? "" }));
     this.phase = "closed";
-    this.#endRateLimits();
+    this.#endInput();
     this.partial = null;
     if (this.pendingConnectBytes > 0) notePendingConnection(this);
     this.credentialExpiry?.cancel();
@@ -344,13 +394,20 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   }
 
   /** Returns true if the rate limiter ends the channel, after counting the messages that are still in the socket. */
-  #endRateLimits(): boolean {
-    const { meter, context } = this;
+  #endInput(): boolean {
+    const { meter, context, leftover } = this;
+    context.departed.remove(this);
     if (meter === null) return false;
+    if (leftover !== null) {
+      context.dependencies.loop.wheel.cancel(leftover);
+      if ((this.held & Hold.publish) !== 0) dropUnhandled(context.dependencies, this.clientId, 1);
+    }
     this.meter = null;
     this.outRates?.cancel();
     const isCounting = this.rateLimiter?.discard() === true;
     context.dependencies.admission.meters.release(meter, context.turn.now);
+    // After the release, so that the next connection inherits the debt.
+    context.dependencies.connectionOrder.leave(this);
     return isCounting;
   }
 
@@ -381,24 +438,63 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     closeConnection(this, ReasonCode.keepAliveTimeout, "no packet within 1.5 times the keep alive");
   }
 
-  takenOver(takenOverBy: { readonly cleanStart: boolean } = { cleanStart: false }): void {
-    // Send the pending CONNACK without waiting for the commit: the session now belongs to the new connection.
-    if (this.connackWaits) {
-      // Ignore packets that followed the CONNECT, because they would change the new connection's session.
-      this.hold(Hold.packet);
-      for (let ack = this.#acks?.take(Infinity); ack; ack = this.#acks?.take(Infinity)) this.#write(ack);
+  /** True if the client may have sent messages that have not been handled, including messages in its socket. */
+  get #mayHaveInput(): boolean {
+    if (this.hasWaitingInput || (this.held & (Hold.store | Hold.packet)) !== 0) return true;
+    if (this.#buffersInput && this.partial !== null) return true;
+    const isBurst = this.messagesIn >= burst.messages || this.bytesIn + this.waitingBytes >= burst.bytes;
+    return isBurst && this.context.turn.now - this.lastReceived < quietMilliseconds;
+  }
+
+  beforeTakeover({ cleanStart, isLate }: { readonly cleanStart: boolean; readonly isLate: boolean }): void {
+    const { session, context } = this;
+    if (session === null || !this.#mayHaveInput) return;
+    const { sessions, connectionOrder, loop } = context.dependencies;
+    const isResumed = !cleanStart && session.outlivesConnection;
+    this.#sendPendingConnack();
+    this.#acks = null;
+    loop.wheel.cancel(this);
+    limiterOf(this);
+    const isKept = !isLate && context.departed.add(this);
+    this.leftover = new LeftoverInput(this, { isResumed });
+    this.held &= messageHolds;
+    try {
+      resume(this);
+    } catch {
+      // A malformed packet ends the input. The messages before it are valid.
+      this.leftover.endInput();
     }
+    if (!isKept) return;
+    this.leftover.standIn = sessions.standInFor(session, { isResumed });
+    connectionOrder.holdLater(this);
+  }
+
+  /** Sends a CONNACK without waiting for its commit, because the session now belongs to a new connection. */
+  #sendPendingConnack(): void {
+    if (!this.connackWaits) return;
+    // The packets that followed the CONNECT must not change the new connection's session.
+    this.hold(Hold.packet);
+    for (let ack = this.#acks?.take(Infinity); ack; ack = this.#acks?.take(Infinity)) this.#write(ack);
+  }
+
+  takenOver(takenOverBy: { readonly cleanStart: boolean } = { cleanStart: false }): void {
+    this.#sendPendingConnack();
     if (this.session !== null) {
       const end = { reasonCode: ReasonCode.sessionTakenOver, takenOverBy };
-      this.context.takeovers.begin(this);
+      // A client that has closed its connection does not compete for the identifier.
+      if (this.#deferredClose === null) this.context.takeovers.begin(this);
+      this.context.departed.onSessionLeft(this);
       recordEnd(this, this.session, end);
       notifyDisconnected(this, this.session, end);
       this.consumers?.leave(end);
       this.live?.leave(this.session);
       this.context.offlinePendingRetained.addPendingRetained(this.session, this.pendingRetained);
     }
-    this.session = null;
-    closeConnection(this, ReasonCode.sessionTakenOver, "another connection uses the same client identifier");
+    this.session = this.leftover?.standIn ?? null;
+    if (this.session === null) return closeConnection(this, ReasonCode.sessionTakenOver, takenOverReason);
+    this.consumers = null;
+    this.channel.resume();
+    this.pumpLater();
   }
 
   sendPublish(publication: Publication, options: DeliveryOptions, flags: number, packetId: number): SendResult {
@@ -552,6 +648,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.#continuing = false;
     this.release(Hold.turn);
     if (this.rateLimiter !== null) this.#handleBacklog(this.rateLimiter);
+    if (!this.isOver) this.leftover?.proceed();
     // The buffered input may have been postponed again.
     this.#deferredClose?.();
     if (this.channel.waitingBytes <= drainReportedAbove) this.#releaseOutputHold();
@@ -562,10 +659,16 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   leaveSession(end: ConnectionEnd): void {
     const session = this.session;
     if (session === null) return;
+    this.context.departed.onSessionLeft(this);
     // Clear this first: an error below closes the connection, which must not detach the session again.
     this.session = null;
-    recordEnd(this, session, end);
     if (session.will !== null) this.context.rechecks?.guardWill(this, session.will);
+    if (session === this.leftover?.standIn) {
+      // The takeover has reported the end of the connection.
+      this.context.willChecks.recordSender(this, session);
+      return this.context.dependencies.sessions.wills.publish(session);
+    }
+    recordEnd(this, session, end);
     notifyDisconnected(this, session, end);
     this.consumers?.leave(end);
     // Flush before leaving the session, so that shared subscription messages can be redelivered to other members.
@@ -580,7 +683,7 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
     this.context.pendingConnections.leave(this);
     this.context.beginClosing(this);
     this.phase = "closing";
-    const endsLater = this.#endRateLimits();
+    const endsLater = this.#endInput();
     this.partial = null;
     if (this.pendingConnectBytes > 0) notePendingConnection(this);
     this.credentialExpiry?.cancel();

@@ -17,6 +17,8 @@ import { type Journal, LivePublication, type RetainedStore } from "../store/mod.
 import type { Turn } from "../transport/mod.ts";
 import type { AccessRechecks } from "./access-rechecks.ts";
 import type { Connection } from "./connection.ts";
+import type { ConnectionOrder } from "./connection-order.ts";
+import { DepartedConnections } from "./departed-connections.ts";
 import { WillChecks } from "./will-checks.ts";
 import { EndedConnections } from "./connection-record.ts";
 import { RefusedClients } from "./refused-clients.ts";
@@ -47,6 +49,7 @@ export interface ConnectionDependencies {
   readonly sessions: SessionRegistry;
   /** Null with a single shard. */
   readonly claims: SessionClaims | null;
+  readonly connectionOrder: ConnectionOrder;
   readonly statistics: Statistics;
   readonly authorizer: Authorizer;
   readonly admission: Admission;
@@ -110,6 +113,7 @@ export class ConnectionContext {
   readonly refusedClients: RefusedClients;
   readonly endedConnections: EndedConnections = new EndedConnections();
   readonly takeovers: Takeovers = new Takeovers();
+  readonly departed: DepartedConnections = new DepartedConnections();
   /** Null on a broker that cannot have flows. */
   events: ClientEvents | null = null;
   /** Null on a shard that has no sources of credentials to watch, as in tests. */
@@ -169,6 +173,7 @@ export class ConnectionContext {
 
   /** Marks a connection as closing. Its client may reconnect before the channel has closed. */
   beginClosing(connection: Connection): void {
+    if (this.#closing.has(connection)) return;
     const { limiter } = connection.listener;
     this.#closing.set(connection, limiter.leaveEarly(limitedAddress(connection)));
   }

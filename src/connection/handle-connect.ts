@@ -27,6 +27,7 @@ import { describeConnection } from "./connection-record.ts";
 import { EnhancedAuthentication, type AuthenticationOutcome } from "./enhanced-authentication.ts";
 import { authenticateByHooks, authorizeWill, changedByHooks, notifyConnected } from "./hooked-connect.ts";
 import { setIdentity } from "./identity.ts";
+import { limiterOf } from "./input-limiter.ts";
 import {
   type ConnectParameters,
   negotiate,
@@ -258,11 +259,12 @@ function openSession(
   terms: ConnectParameters & Pick<Claimed, "claimedAt">,
   connack: ConnackPacket,
 ): void {
-  const { sessions, loop, journal } = connection.context.dependencies;
+  const { sessions, loop, journal, connectionOrder } = connection.context.dependencies;
   connection.keepAliveTimeoutMilliseconds = terms.keepAlive * 1500;
   connection.connectedAt = Math.floor(loop.wallTime());
   connection.claimed = null;
   const isStored = terms.expirySeconds > 0 && journal.log !== null;
+  sessions.get(terms.clientId)?.writer?.beforeTakeover?.({ cleanStart: terms.cleanStart, isLate: false });
   const { session, present, promises } = sessions.open({
     clientId: terms.clientId,
     cleanStart: terms.cleanStart,
@@ -282,6 +284,7 @@ function openSession(
   connection.session = session;
   connection.isBridge = packet.bridge;
   connection.clientId = session.clientId;
+  if (connectionOrder.join(connection)) limiterOf(connection);
   if (terms.keepAlive === 0) loop.wheel.cancel(connection);
   else loop.wheel.schedule(connection, connection.context.turn.now + connection.keepAliveTimeoutMilliseconds);
   const accepted = { ...connack, sessionPresent: present || connack.sessionPresent };

@@ -46,7 +46,8 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
   if (type === PacketType.publish) {
     const { claims, router } = connection.context.dependencies;
     if (publishDelay(connection, session) !== null) {
-      handleInSteps(connection, publishLater(connection, session, first, Buffer.from(bytes.subarray(start, end))));
+      const body = Buffer.from(bytes.subarray(start, end));
+      handleInSteps(connection, publishLater(connection, session, first, body), Hold.publish);
       return;
     }
     handlePublish(connection, session, first, bytes, start, end);
@@ -55,6 +56,8 @@ export function handleFrame(connection: Connection, first: number, bytes: Buffer
     if (connection.context.hookBudget.isSpent && connection.phase === "open") connection.rest();
     return;
   }
+  // The other packets concern the session, which now belongs to the new connection.
+  if (connection.leftover !== null && type !== PacketType.disconnect) return;
   checkFlags(first, connection.version);
   handleOther(connection, session, type, bytes, start, end);
 }
@@ -80,9 +83,9 @@ function* publishLater(connection: Connection, session: Session, first: number, 
 /** Stops reading from the publisher while too much data is in transit to another shard. */
 function waitForShards(connection: Connection, claims: SessionClaims): void {
   const drained = claims.drained();
-  if (drained === null || connection.phase !== "open" || (connection.held & Hold.packet) !== 0) return;
+  if (drained === null || connection.phase !== "open" || (connection.held & Hold.publish) !== 0) return;
   connection.context.statistics.reached(Limit.shardWaiting);
-  handleInSteps(connection, awaitResult(drained));
+  handleInSteps(connection, awaitResult(drained), Hold.shards);
 }
 
 /** Postpones the publisher's next packets if costly messages have made the turn long. */

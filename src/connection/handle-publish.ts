@@ -3,7 +3,7 @@ import { decodePublish, type PublishFrame } from "../codec/mod.ts";
 import type { HookRunner } from "../hooks/mod.ts";
 import { localName, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
 import type { Topic, TopicRefusal } from "../router/mod.ts";
-import { DeniedAction, Limit, type Session } from "../session/mod.ts";
+import { DeniedAction, dropUnhandled, Limit, type Session } from "../session/mod.ts";
 import { publishAndAcknowledge, refusePublish } from "./acknowledge-publish.ts";
 import type { ClientLimits } from "./client-limits.ts";
 import type { Connection } from "./connection.ts";
@@ -11,6 +11,7 @@ import { publishThroughHooks } from "./hooked-publish.ts";
 import { ReceivedAliases } from "./received-aliases.ts";
 import { awaitResult, handleInSteps, type PacketSteps } from "./packet-steps.ts";
 import { reportDenied } from "./report-denial.ts";
+import { Hold } from "./state.ts";
 
 const receiveMaximumOfV3 = 0xffff;
 
@@ -38,7 +39,7 @@ export function handlePublish(
   end: number,
 ): void {
   const rest = beginPublish(connection, session, first, bytes, start, end);
-  if (rest !== null) handleInSteps(connection, rest);
+  if (rest !== null) handleInSteps(connection, rest, Hold.publish);
 }
 
 /** Like {@link handlePublish}, but returns the remaining steps if authorization or a hook is asynchronous. */
@@ -58,6 +59,7 @@ export function beginPublish(
   // An alias mapping takes effect even if the message is rejected below.
   const topic = topicOf(connection, frame);
   checkOffered(connection, frame);
+  if (connection.leftover !== null && isSkipped(connection, first)) return null;
   const { qos, packetId } = frame;
   // [MQTT-4.3.3-10] The packet identifier alone identifies a duplicate, regardless of DUP.
   if (qos === 2 && session.hasReceived(packetId)) {
@@ -78,7 +80,23 @@ export function beginPublish(
   else if (decision instanceof Promise) {
     rest = publishIfAllowedLater(connection, session, decision, keep(first, bytes, start, end));
   } else rest = publishIfAllowed(connection, session, topic, decision);
-  return rest;
+  return rest !== null && qos === 2 ? unlessSkipped(connection, first, rest) : rest;
+}
+
+/** Returns true, and counts the message, if a takeover has left it to the client's retransmission. */
+function isSkipped({ leftover, context, clientId }: Connection, first: number): boolean {
+  if (leftover?.skips(first) !== true) return false;
+  dropUnhandled(context.dependencies, clientId, 1);
+  return true;
+}
+
+/** Runs the remaining steps of a PUBLISH, unless a takeover during a wait skips the message. */
+function* unlessSkipped(connection: Connection, first: number, steps: PacketSteps): PacketSteps {
+  for (let step = steps.next(); step.done !== true;) {
+    const result = yield step.value;
+    if (isSkipped(connection, first)) return;
+    step = steps.next(result);
+  }
 }
 
 /**

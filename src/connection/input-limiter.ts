@@ -1,8 +1,8 @@
-// Applies inbound rate limits to a client's packets without delaying its Keep Alive.
+// Holds a client's packets back for its inbound rate limits and its earlier connections, without delaying Keep Alive.
 import { type ClientMeter, Rate, TokenBucket } from "../admission/mod.ts";
 import { decodeDisconnect } from "../codec/mod.ts";
-import { PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
-import { dropUnhandled, Limit } from "../session/mod.ts";
+import { type DisconnectPacket, PacketType, ProtocolError, ReasonCode } from "../protocol/mod.ts";
+import { dropUnhandled, Limit, type Session } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 import { InputBacklog } from "./input-backlog.ts";
 import { inbound, RateLimiter } from "./rate-limiter.ts";
@@ -21,6 +21,16 @@ const freeBodyBytesMax = 256;
 
 /** Maximum interval between PINGRESPs to a client that is not being read. Some clients wait only 10 s for one. */
 const pingrespMillisecondsMax = 5000;
+
+/** Packets from the backlog that are handled before other clients get their turn. */
+const packetsPerTurnMax = 2048;
+
+/** Returns the connection's limiter. A client without rate limits gets a limiter that only provides the backlog. */
+export function limiterOf(connection: Connection): InputLimiter {
+  const { dependencies, turn } = connection.context;
+  connection.meter ??= dependencies.admission.meters.acquire(connection.clientId, turn.now);
+  return (connection.rateLimiter ??= new InputLimiter(connection, connection.meter));
+}
 
 /**
  * A packet is charged first, and handled once the client is within its limits again. Meanwhile the broker keeps
@@ -47,23 +57,54 @@ export class InputLimiter extends RateLimiter {
     return this.#backlog !== null;
   }
 
+  /** The memory that the waiting packets take, in bytes. */
+  get backlogBytes(): number {
+    return this.#backlog?.size ?? 0;
+  }
+
+  /** True if only a rate limit would need this limiter. */
+  get isIdle(): boolean {
+    return this.#backlog === null && this.connection.leftover === null && !this.followsLeftover;
+  }
+
+  /** True while an earlier connection of the client has messages to publish. */
+  get followsLeftover(): boolean {
+    return this.connection.context.dependencies.connectionOrder.waits(this.connection);
+  }
+
   /** Returns true if the packet may be handled now. Otherwise the packet has joined the backlog. */
   admits(first: number, bytes: Buffer, start: number, end: number): boolean {
     const type = first >> 4;
-    if (end - start <= freeBodyBytesMax && this.#overtakes(type)) return true;
-    if (this.#backlog === null && this.#pays(type, end - start)) return true;
     const { connection } = this;
-    const { session, context, version } = connection;
-    (this.#backlog ??= new InputBacklog()).add(first, bytes, start, end);
-    // [MQTT-3.14.4-3] The will is discarded on receipt, even if a takeover ends the connection before the backlog.
-    if (type === PacketType.disconnect && session !== null && isPlainDisconnect(bytes, start, end, version)) {
-      session.will = null;
+    const { leftover } = connection;
+    if (leftover === null) {
+      if (end - start <= freeBodyBytesMax && this.#overtakes(type)) return true;
+      if (this.#backlog === null && this.#pays(type, end - start)) return true;
     }
-    if (this.#backlog.size > context.settings.outputBytesMax) {
+    const { session, context, version } = connection;
+    // [MQTT-3.14.4-3] The will is discarded on receipt, even if the connection ends before the backlog.
+    if (type === PacketType.disconnect && session !== null) {
+      if (discardsWill(decodeDisconnect(bytes, start, end, version), session)) session.will = null;
+      leftover?.onDisconnect();
+    }
+    if (leftover?.keeps(type, packetBytes(end - start)) === false) {
+      if (type === PacketType.publish) dropUnhandled(context.dependencies, connection.clientId, 1);
+      return false;
+    }
+    (this.#backlog ??= new InputBacklog()).add(first, bytes, start, end);
+    if (leftover !== null) connection.pumpLater();
+    else if (this.#backlog.size > context.settings.outputBytesMax) {
       connection.hold(Hold.rate);
       this.#pingrespAt = Math.min(this.#pingrespAt, context.turn.now + this.#halfKeepAlive);
+      this.#schedulePingresp();
     }
     return false;
+  }
+
+  /** A throttled client already has a timer. */
+  #schedulePingresp(): void {
+    if (this.isThrottled || this.#pingrespAt === Infinity) return;
+    this.connection.context.dependencies.loop.wheel.schedule(this, this.#pingrespAt);
   }
 
   /** Half of the client's Keep Alive, in milliseconds; Infinity if it has none. */
@@ -88,6 +129,7 @@ export class InputLimiter extends RateLimiter {
   /** Charges the oldest unhandled packet, unless that has been done. Returns true if the packet may be handled. */
   #pays(type: number, bodyBytes: number): boolean {
     if (type === PacketType.disconnect && bodyBytes <= freeBodyBytesMax) return true;
+    if (type === PacketType.publish && this.followsLeftover) return false;
     if (this.#oldest === "new") {
       const messages = type === PacketType.publish ? 1 : 0;
       const bytes = packetBytes(bodyBytes);
@@ -125,9 +167,11 @@ export class InputLimiter extends RateLimiter {
     if (this.#oldest === "refused") {
       throw new ProtocolError(ReasonCode.messageRateTooHigh, "4.13", "message or byte rate limit exceeded");
     }
-    while (this.#backlog === backlog && !connection.isBusy) {
+    for (let count = 1; this.#backlog === backlog && !connection.isBusy; count++) {
+      if (count === packetsPerTurnMax) connection.rest();
       const { first, bytes, start, end } = backlog;
-      if (!this.#pays(first >> 4, end - start)) break;
+      const isFree = this.#oldest === "new" && connection.leftover?.skips(first) === true;
+      if (!isFree && !this.#pays(first >> 4, end - start)) break;
       backlog.shift();
       if (backlog.size === 0) this.#endBacklog();
       connection.lastReceived = connection.context.turn.now;
@@ -153,9 +197,10 @@ export class InputLimiter extends RateLimiter {
     if (now >= this.#pingrespAt) {
       // The client's PINGREQ may be anywhere in the unread input. Without a response, the client would reconnect.
       this.#pingrespAt = now + Math.min(this.#halfKeepAlive, pingrespMillisecondsMax);
-      sendPingresp(connection);
+      if (connection.leftover === null) sendPingresp(connection);
     }
     super.onWheel();
+    this.#schedulePingresp();
   }
 
   /**
@@ -172,6 +217,7 @@ export class InputLimiter extends RateLimiter {
     if (this.#oldest === "charged") {
       this.charge(backlog.first >> 4 === PacketType.publish ? -1 : 0, -packetBytes(backlog.end - backlog.start));
     }
+    if (connection.channel.ending) return false;
     if (this.#pingrespAt === Infinity && (connection.held & Hold.rate) === 0 && connection.partial === null) {
       return false;
     }
@@ -185,10 +231,10 @@ export class InputLimiter extends RateLimiter {
   }
 }
 
-/** Returns true for a DISCONNECT that discards the will, and that nothing in it can make invalid. */
-function isPlainDisconnect(bytes: Buffer, start: number, end: number, version: Connection["version"]): boolean {
-  const { reasonCode, properties } = decodeDisconnect(bytes, start, end, version);
-  return reasonCode === ReasonCode.normalDisconnection && (properties.sessionExpiryInterval ?? 0) === 0;
+/** Returns true for a normal DISCONNECT that is valid for the session (section 3.14.2.2.2). */
+function discardsWill({ reasonCode, properties }: DisconnectPacket, session: Session): boolean {
+  const isValid = session.expirySeconds > 0 || (properties.sessionExpiryInterval ?? 0) === 0;
+  return isValid && reasonCode === ReasonCode.normalDisconnection;
 }
 
 /** Returns the size of a packet, including its fixed header. */

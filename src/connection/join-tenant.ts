@@ -91,7 +91,8 @@ export function checkTenantQuotas({ context }: Connection, sessionKey: string, r
   const { connectionsMax, sessionsMax } = quotasOf(sessions.settings, tenant.name);
   const session = sessions.get(sessionKey);
   // A client that takes over its own connection adds none.
-  if (session?.online !== true && replaced.kind !== "connection" && !tenant.admits("clients", 1, connectionsMax)) {
+  const isCounted = session?.online === true && session.writer?.isUncounted !== true;
+  if (!isCounted && replaced.kind !== "connection" && !tenant.admits("clients", 1, connectionsMax)) {
     throw new ConnectRefused(ReasonCode.quotaExceeded, "connection limit of the tenant reached");
   }
   if (session === null && replaced.kind === "nothing" && !tenant.admits("sessions", 1, sessionsMax)) {

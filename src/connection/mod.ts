@@ -26,3 +26,4 @@ export { refusalKeyOf, type RefusedClient, shortened } from "./refused-clients.t
 export type { Takeover } from "./takeovers.ts";
 export type { Consumers, PreparedFilter, PreparedStart, StreamSubscriptions } from "./stream-subscriptions.ts";
 export { closeLockedTenants } from "./locked-tenants.ts";
+export { ConnectionOrder, type LeftoverReport } from "./connection-order.ts";

@@ -28,8 +28,8 @@ export function* awaitResult<Value>(result: Promise<Value> | Continuation<Value>
  * Runs a handler for the current packet, pausing input until it completes.
  * @throws errors from before the first wait; later errors close the connection
  */
-export function handleInSteps(connection: Connection, steps: PacketSteps): void {
-  advance(connection, steps, Hold.packet, undefined);
+export function handleInSteps(connection: Connection, steps: PacketSteps, hold: Hold = Hold.packet): void {
+  advance(connection, steps, hold, undefined);
 }
 
 /** Like {@link handleInSteps}, but keeps handling the client's other packets concurrently. */
@@ -48,7 +48,7 @@ function advance(connection: Connection, steps: PacketSteps, hold: Hold, result:
     awaited.then(
       (later) => (mustWait(connection) ? resumeLater : resume)(connection, steps, hold, later),
       (error: unknown) => {
-        if (!connection.isOver) closeOnError(connection, error);
+        if (!isAbandoned(connection, hold)) closeOnError(connection, error);
       },
     );
   }
@@ -67,9 +67,13 @@ function resumeLater(connection: Connection, steps: PacketSteps, hold: Hold, res
   });
 }
 
+/** True if the connection has closed during the wait, or has lost the session that the handler would change. */
+function isAbandoned(connection: Connection, hold: Hold): boolean {
+  return connection.isOver || (connection.leftover !== null && hold !== Hold.publish && hold !== Hold.shards);
+}
+
 function resume(connection: Connection, steps: PacketSteps, hold: Hold, result: unknown): void {
-  // The connection may have closed during the wait.
-  if (connection.isOver) return;
+  if (isAbandoned(connection, hold)) return;
   connection.context.dependencies.journal.begin();
   try {
     if (!advance(connection, steps, hold, result)) return;

@@ -7,7 +7,7 @@ import { sendPendingRetained } from "./pending-retained.ts";
 /** Sends a client's pending output: the session's queue, then retained messages, then buffered live messages. */
 export function pump(connection: Connection): void {
   const { session, live, phase } = connection;
-  if (session === null || phase !== "open" || connection.connackWaits) return;
+  if (session === null || phase !== "open" || connection.connackWaits || connection.leftover !== null) return;
   if (live !== null) live.state = "passing";
   let unfinished = session.pump();
   if (connection.pendingRetained !== null && session.queued === 0 && !connection.subackWaits)

@@ -6,7 +6,8 @@
  *         +-------- refused, error, timeout -------------------------------------+
  *
  * `connecting` includes any AUTH exchange (see `handle-connect.ts`). If the peer aborts, any phase leads directly to
- * `closed`.
+ * `closed`. A connection stays `open` while its input waits, even after a close by the peer or a takeover: see
+ * `leftover-input.ts`.
  */
 export type Phase = "connecting" | "open" | "closing" | "closed";
 
@@ -30,6 +31,10 @@ export const Hold = {
   store: 32,
   /** Authentication is pending. The channel is read until more input arrives, so that a disconnect is noticed. */
   login: 64,
+  /** The current PUBLISH waits for a hook, a permission or a will. Some more input is read, to notice a close. */
+  publish: 128,
+  /** Too much data is in transit to another shard. Input is read as for `publish`. */
+  shards: 256,
 } as const;
 
 /** One of {@link Hold}'s values. */

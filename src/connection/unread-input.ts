@@ -4,10 +4,10 @@ import { dropUnhandled } from "../session/mod.ts";
 import type { Connection } from "./connection.ts";
 
 /** The socket counts as empty after this time without input. */
-const quietMilliseconds = 200;
+export const quietMilliseconds = 200;
 
 /** Reading ends after this time even if the peer keeps sending. */
-const readingMillisecondsMax = 1000;
+export const readingMillisecondsMax = 1000;
 
 /**
  * Counts the messages that a rate limit has kept in the socket of a connection that the broker closes. It skips from

@@ -40,6 +40,13 @@ export interface ClientWriter {
   pumpLater(): void;
   /** Sends PUBREL. */
   sendPubrel(packetId: number): void;
+  /** True if the client has closed the connection, which then no longer counts towards its tenant's quota. */
+  readonly isUncounted?: boolean;
+  /**
+   * Call directly before a takeover, so that the messages that the client has already sent are still published.
+   * `isLate`: the new connection may have published by now, so these messages are counted as dropped instead.
+   */
+  beforeTakeover?(by: { readonly cleanStart: boolean; readonly isLate: boolean }): void;
   /** Closes the connection after a session takeover (MQTT 5.0: with DISCONNECT 0x8E). */
   takenOver(by?: { readonly cleanStart: boolean }): void;
 }

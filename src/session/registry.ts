@@ -12,7 +12,7 @@ import type { LocalRequest, OpenRequest } from "./open-request.ts";
 import { ReadAhead } from "./read-ahead.ts";
 import { Session } from "./session.ts";
 import type { SessionContext } from "./session-context.ts";
-import { recordExpiry, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
+import { recordExpiry, recordLastWill, recordLeave, recordNoWill, recordOpen } from "./session-records.ts";
 import { sessionUser } from "./session-user.ts";
 import { StalledMembers } from "./stalled-members.ts";
 import { handOverStored } from "./stored-handover.ts";
@@ -372,6 +372,24 @@ export class SessionRegistry {
     session.durable?.leave();
     this.#remove(session);
     return session;
+  }
+
+  /**
+   * Returns an unregistered session for a connection that keeps publishing after a takeover. It gets the will that the
+   * takeover would publish, because the will must follow the connection's messages.
+   */
+  standInFor(session: Session, { isResumed }: { readonly isResumed: boolean }): Session {
+    const standIn = new Session(session.clientId, this.#context);
+    const { will, durable } = session;
+    standIn.claimedAt = session.claimedAt;
+    standIn.hasPublished = session.hasPublished;
+    standIn.permissions = session.permissions;
+    standIn.expirySeconds = session.expirySeconds;
+    if (will === null || (isResumed && will.delaySeconds > 0)) return standIn;
+    standIn.will = session.takeWill();
+    if (durable?.hasWill === true) recordLastWill(will, durable.log, 0);
+    recordNoWill(session);
+    return standIn;
   }
 
   /** Records the handoff of a stored session to the shard with this index, with all state that the shard needs. */

@@ -51,7 +51,7 @@ const defaultGraceMilliseconds = 90_000;
  * Records the will of a client without a stored session, so that it is still published if the broker and the client
  * fail together. CONNACK does not wait for this record.
  */
-function recordLastWill(will: ArmedWill, log: EventLog, keepAliveSeconds: number): void {
+export function recordLastWill(will: ArmedWill, log: EventLog, keepAliveSeconds: number): void {
   const graceMilliseconds = keepAliveSeconds === 0 ? defaultGraceMilliseconds : keepAliveSeconds * 1500;
   const key = log.lastWill(will.publication, graceMilliseconds);
   will.forget = () => log.lastWillGone(key);

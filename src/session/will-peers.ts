@@ -18,6 +18,8 @@ export interface WillPeers {
   isOutdated(will: DueWill): boolean;
   /** Call when an announced will is published or discarded. Calls `then` once no message can overtake the will. */
   settle(will: DueWill, then: () => void): void;
+  /** Calls `then` once no message from another shard can overtake the messages that this shard has published. */
+  afterSettling(then: () => void): void;
   /** Call before the first message of a session. */
   beginsPublishing(clientId: string): void;
   /** Asks the other shards to discard the client's announced wills, because its messages cannot wait for them. */

@@ -169,6 +169,12 @@ export class WillPublisher {
     return null;
   }
 
+  /** See `WillPeers.afterSettling`. Does not wait for a store that rejects writes. */
+  afterSettling(then: () => void): void {
+    if (this.#peers === null || this.#isStopping || this.#dependencies.journal.admit("add") !== "admitted") then();
+    else this.#peers.afterSettling(then);
+  }
+
   /** Returns the will of a publication that is being routed; null for any other message. */
   willOf(publication: Publication): DueWill | null {
     return this.#current?.publication === publication ? this.#current : null;

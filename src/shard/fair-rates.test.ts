@@ -82,8 +82,8 @@ for (const shards of [1, 2]) {
       acknowledged += client.take().length;
     }
     assert.equal(acknowledged, 11);
-    // The last connection's messages are published first.
-    await ticks(broker, 25);
+    // The waiting messages of all connections are published first.
+    await ticks(broker, 70);
     const rested = await connect(broker, "c");
     publish(rested, 10);
     await broker.settled();
@@ -135,32 +135,6 @@ test("messages that wait for a rate limit are published after their client has c
   client.peer.end();
   await ticks(broker, 25);
   assert.deepEqual([broker.shard.statistics.messagesPublished, broker.shard.statistics.clients], [30, 0]);
-});
-
-test("a takeover counts the waiting messages as dropped, also those that were not read yet", async () => {
-  await using broker = new MemoryBroker({ max_messages_per_second: 10, max_output_bytes_per_connection: 131_072 });
-  const client = await connect(broker, "c");
-  for (let batch = 0; batch < 3; batch++) {
-    publish(client, 100, "x".repeat(2000), 0);
-    await broker.settled();
-  }
-  await connect(broker, "c");
-  await ticks(broker, 5);
-  assert.deepEqual([broker.shard.statistics.messagesPublished, dropped(broker)], [11, 289]);
-  assert.deepEqual(
-    [client.words(), client.closed],
-    [[`disconnect 0x${ReasonCode.sessionTakenOver.toString(16)}`], true],
-  );
-});
-
-test("a DISCONNECT behind waiting messages discards the will, even if the client reconnects first", async () => {
-  await using broker = new MemoryBroker({ max_messages_per_second: 1 });
-  const will = { topic: "will", payload: Buffer.from("gone"), qos: 0, retain: false, properties: {} } as const;
-  const client = await connect(broker, "c", { will });
-  publish(client, 5, "x", 0);
-  client.disconnect();
-  await connect(broker, "c");
-  assert.deepEqual([broker.shard.statistics.willsPublished, dropped(broker)], [0, 3]);
 });
 
 test("a client that is not read because its backlog is full still gets PINGRESPs", async () => {

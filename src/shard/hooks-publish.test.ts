@@ -231,7 +231,7 @@ describe("an async beforePublish hook", () => {
     assert.deepEqual(payloads(subscriber), ["slow 1"]);
   });
 
-  it("whose connection is taken over meanwhile is abandoned: the message is dropped", async (t) => {
+  it("whose connection is taken over meanwhile is still published", async (t) => {
     const gate = new Gate();
     const { broker, publisher, subscriber } = await sceneOf(t, gate.hooks);
     publisher.publish("slow", "1", { qos: 1 });
@@ -243,7 +243,7 @@ describe("an async beforePublish hook", () => {
     assert.deepEqual(again.words(), ["connack"]);
     gate.waiting[0]?.(undefined);
     await broker.settled();
-    assert.deepEqual(payloads(subscriber), []);
+    assert.deepEqual(payloads(subscriber), ["slow 1"]);
     assert.equal(broker.hooks.statistics.parked, 0);
   });
 

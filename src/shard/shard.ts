@@ -24,6 +24,7 @@ import {
   closeLockedTenants,
   Connection,
   ConnectionContext,
+  ConnectionOrder,
   type ListenerContext,
   renewClientLimits,
 } from "../connection/mod.ts";
@@ -217,8 +218,9 @@ export class Shard {
     const { shardWaitingBytesMax: waitingBytesMax } = settings;
     const ofMesh = { router, dispatcher, retained, sessions, journal, waitingBytesMax, loop, ...reports };
     const mesh = carrier === undefined || createMesh === undefined ? null : createMesh({ ...ofMesh, carrier, clock });
-    const { fullQueues } = dispatcher;
-    const ofLimits = { statistics, sessions, fullQueues, dispatcher, journal, router, admission, loop };
+    const connectionOrder = new ConnectionOrder(loop, (report) => this.sharedLimits?.leftover(report));
+    const ofClients = { admission, connectionOrder, sessions, journal };
+    const ofLimits = { ...ofClients, statistics, fullQueues: dispatcher.fullQueues, dispatcher, router, loop };
     this.sharedLimits = mesh === null ? null : new SharedLimits({ ...ofLimits, limitUpdates: mesh.limitUpdates });
 
     // Connections, and the API for hooks and the embedding application.
@@ -229,12 +231,10 @@ export class Shard {
       loop,
       router,
       retained,
-      journal,
       dispatcher,
       delayed,
-      sessions,
       claims: mesh,
-      admission,
+      ...ofClients,
       authorizer,
       logger,
     });

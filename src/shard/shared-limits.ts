@@ -8,6 +8,7 @@ import {
   unpackRates,
 } from "../admission/mod.ts";
 import type { Loop } from "../base/mod.ts";
+import type { ConnectionOrder, LeftoverReport } from "../connection/mod.ts";
 import type { LimitReceiver, LimitUpdates } from "../mesh/mod.ts";
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { Router } from "../router/mod.ts";
@@ -35,6 +36,7 @@ export interface SharedLimitsDependencies {
   readonly journal: Journal;
   readonly router: Router;
   readonly admission: Admission;
+  readonly connectionOrder: ConnectionOrder;
   readonly loop: Loop;
 }
 
@@ -56,6 +58,8 @@ const Kind = {
   ratesClients: 20,
   clientDebts: 21,
   takenOver: 22,
+  leftoverBegun: 23,
+  leftoverEnded: 24,
 } as const;
 
 /** Gauges for broker-wide limits. Counts are sent at the end of each turn, byte totals on each tick. */
@@ -124,8 +128,20 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     // The client's old connection may have closed in this turn.
     this.#sendCounts();
     if (session === null) return;
-    const replaced = `${session.online ? "connection" : "session"},${willBytesOf(session.will)}`;
+    const isCounted = session.online && session.writer?.isUncounted !== true;
+    const replaced = `${isCounted ? "connection" : "session"},${willBytesOf(session.will)}`;
     this.#dependencies.limitUpdates.broadcast(Kind.takenOver, `${replaced}${separator}${clientId}`, 0);
+  }
+
+  /** Reports leftover input. The end is sent once the next connection's messages cannot overtake that input. */
+  leftover({ event, clientId, number }: LeftoverReport): void {
+    const { limitUpdates, sessions, loop } = this.#dependencies;
+    const send = (kind: number): void => {
+      limitUpdates.broadcast(kind, `${number}${separator}${clientId}`, 0);
+      loop.wake();
+    };
+    if (event === "begun") send(Kind.leftoverBegun);
+    else sessions.wills.afterSettling(() => send(Kind.leftoverEnded));
   }
 
   #sendOffence(kind: number, name: string): void {
@@ -284,6 +300,12 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
           now(),
         );
       }
+      case Kind.leftoverBegun:
+      case Kind.leftoverEnded: {
+        const [number, clientId] = halves(name);
+        const event = kind === Kind.leftoverBegun ? "begun" : "ended";
+        return this.#dependencies.connectionOrder.receive(from, { event, clientId, number: Number(number) });
+      }
       case Kind.ratesSet: {
         const [rates, key] = halves(name);
         return admission.rates.adopt(key, unpackRates(rates));
@@ -312,6 +334,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   }
 
   gone(shard: number): void {
+    this.#dependencies.connectionOrder.gone(shard);
     for (const [key, value] of this.#known.get(shard) ?? []) {
       const end = key.indexOf(separator);
       this.#apply(Number(key.slice(0, end)), key.slice(end + 1), -value);

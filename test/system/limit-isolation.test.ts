@@ -180,13 +180,14 @@ const retaining = async (client: RawClient, index: number): Promise<number> =>
 const subscribing = async (client: RawClient, index: number): Promise<number | undefined> =>
   (await client.subscribe(`${kilobyte}/${index}`)).reasonCodes[0];
 
-/** Sends what takes minutes at the limit. A takeover then ends the connection, and each message is accounted for. */
+/** Sends what takes minutes at the limit. An error then ends the connection, and each message is accounted for. */
 const floods: Offence = async (site) => {
   const client = await site.connect({ clientId: "offender" });
   for (let index = 0; index < 900; index++) client.publish("flood", kilobyte);
   await client.ping();
   return async () => {
-    await site.connect({ clientId: "offender" });
+    client.send(Buffer.from([0x30, 0xff, 0xff, 0xff, 0xff]));
+    await client.expectDisconnect(0x81);
     const handled = (await site.count("messagesPublished")) + (await site.count("rate_limited"));
     assert.equal(handled, 900 + 2 * bystanderMessages);
   };

@@ -78,11 +78,15 @@ export class WillOrder implements WillPeers {
   }
 
   settle(will: DueWill, then: () => void): void {
-    this.#settling.push(() => {
+    this.afterSettling(() => {
       this.#own.delete(will);
       this.#broadcast(Record.willSettled, nameOf(will));
       then();
     });
+  }
+
+  afterSettling(then: () => void): void {
+    this.#settling.push(then);
     this.#dependencies.loop.wake();
   }
 
