@@ -1,6 +1,6 @@
 // Runs a history, compares the trace with the reference broker, and shrinks a history that fails.
 import { checkGroups } from "./check-groups.ts";
-import { checkDeliveries, checkLoss, checkResponses } from "./check-loss.ts";
+import { checkDeliveries, checkLoss, checkQos0Continues, checkResponses } from "./check-loss.ts";
 import { checkOrder, checkTurns } from "./check-order.ts";
 import { checkRetained } from "./check-retained.ts";
 import { DropLedger } from "./drop-ledger.ts";
@@ -25,6 +25,7 @@ export function violationsOf(trace: Trace): Violation[] {
     ...checkDeliveries(broker),
     ...checkLoss(broker, ledger),
     ...checkGroups(broker, ledger),
+    ...checkQos0Continues(broker),
     ...checkOrder(broker),
     ...checkTurns(broker),
     ...checkRetained(broker),

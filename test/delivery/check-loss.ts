@@ -50,6 +50,27 @@ function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, qosMax,
   return trace.had(stops, routing.from, until) ? null : Infinity;
 }
 
+/** QoS 0 messages between undisturbed clients do not wait for a failing store. */
+export function* checkQos0Continues(broker: ReferenceBroker): Generator<Violation> {
+  const { trace } = broker;
+  const { max_messages_per_second: rate, queue_qos0_messages: queuesQos0 } = trace.setup.settings;
+  if (rate !== undefined || queuesQos0 === true) return;
+  for (const {
+    message,
+    session,
+    routing,
+    isCertain,
+    deliveries: [delivery],
+  } of broker.copies) {
+    if (!isCertain || message.qos > 0 || message.isWill || broker.isNewestValue(message.topic)) continue;
+    if (delivery === undefined || delivery.at < routing.from + 3000 || mayReplay(trace, session, routing)) continue;
+    const since = trace.settledBefore(routing.from);
+    if (trace.changes.some(({ connection, sentAt }) => connection === message.connection && sentAt > since)) continue;
+    if (isResponsive(delivery.connection, since, delivery.at) && message.connection.acceptedAt < since)
+      yield { rule: "qos0-stalled", detail: `${nameOf(message)} for ${session.client}` };
+  }
+}
+
 /** Every delivery has a subscription, the right QoS, and a cause if it is a duplicate. */
 export function* checkDeliveries(broker: ReferenceBroker): Generator<Violation> {
   const { trace } = broker;

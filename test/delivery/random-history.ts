@@ -13,6 +13,7 @@ const featurePercent = {
   expiry: 35,
   newest: 30,
   slow: 60,
+  backlogs: 45,
   packetLimit: 25,
   queueLimit: 35,
   rateLimit: 12,
@@ -52,7 +53,7 @@ class HistoryGenerator {
     for (const client of this.#clients) if (this.#chance(80)) this.#subscribe(client);
     this.#steps.push({ do: "settle" });
     const settlePercent = this.#pick([10, 30, 70]);
-    for (let left = 15 + this.#random.below(25); left > 0; left--) {
+    for (let left = 12 + this.#random.below(22); left > 0; left--) {
       this.#act(this.#pick(this.#clients));
       if (this.#chance(settlePercent)) this.#steps.push({ do: "settle" });
       else if (this.#chance(60)) this.#run();
@@ -97,6 +98,7 @@ class HistoryGenerator {
     else if (this.#chance(8)) this.#unsubscribe(client);
     else if (this.#uses("slow", 18)) steps.push({ do: this.#pick(["hang", "acknowledge", "resume"]), client });
     else if (this.#uses("newest", 8)) this.#publishRounds(client);
+    else if (this.#uses("backlogs", 25)) this.#buildBacklog(client);
     else this.#publishBurst(client);
   }
 
@@ -177,6 +179,40 @@ class HistoryGenerator {
       if (this.#chance(20)) this.#run();
       if (this.#chance(3)) this.#subscribe(this.#pick(this.#clients));
       if (this.#chance(2)) this.#connect(this.#pick(this.#clients));
+    }
+  }
+
+  /** Another client falls behind, and its queue then meets a few random events. */
+  #buildBacklog(publisher: string): void {
+    const steps = this.#steps;
+    const modern = this.#clients.filter((each) => each !== legacyClient);
+    const client = this.#pick(modern.filter((each) => each !== publisher));
+    const expiry = publisher !== legacyClient && this.#uses("queueLimit", 50) && { expirySeconds: 2 };
+    const content = { ...this.#content(publisher), ...expiry, qos: Math.max(1, this.#qos()) };
+    const filter = content.topic.startsWith("job/") ? (groups[0] as string) : "#";
+    const publish = (count: number): void => {
+      for (let left = count; left > 0; left--) steps.push({ do: "publish", client: publisher, ...content });
+    };
+    this.#connect(client);
+    steps.push({ do: "subscribe", client, filter, qos: content.qos }, { do: "hang", client });
+    if (this.#chance(40)) this.#leave(client);
+    steps.push({ do: "settle" });
+    publish(this.#pick([5, 14, 22]));
+    steps.push({ do: "settle" });
+    const events = [
+      () => steps.push({ do: "unsubscribe", client, filter }),
+      () => steps.push({ do: "subscribe", client: this.#pick(modern), filter, qos: 1 }),
+      () => this.#leave(client),
+      () => {
+        steps.push({ do: "wait", seconds: 4 });
+        publish(3);
+        if (this.#chance(50)) this.#connect(client);
+      },
+      () => steps.push({ do: "connect", client, shard: this.#random.below(6), expirySeconds: 0, cleanStart: true }),
+    ];
+    for (const event of events.filter(() => this.#chance(55))) {
+      event();
+      if (this.#chance(70)) steps.push({ do: "settle" });
     }
   }
 

@@ -76,7 +76,7 @@ export class SimulatedBroker {
     };
     const network = new LoopbackNetwork(setup.shards, random);
     this.#addLinks(network, database.reads, database.writes);
-    const config = createConfig({ ...setup.settings, shards: setup.shards });
+    const config = createConfig({ topic_cache_entries: 1024, ...setup.settings, shards: setup.shards });
     const transport = { ...nodeTransport, schedule: (run: () => void) => this.#scheduleTurn(run) };
     for (let index = 0; index < setup.shards; index++) {
       const hooks = new HookRunner({ clock, logger });

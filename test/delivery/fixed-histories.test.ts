@@ -1,0 +1,161 @@
+// Histories of past faults. Unlike a seed, they stay the same when the generator changes.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { violationsOf } from "./check-history.ts";
+import { type ConnectStep, type Content, longSeconds, type Setup, type Step } from "./history.ts";
+import { runHistory } from "./run-history.ts";
+import type { Delivery, Trace } from "./trace.ts";
+
+const pool = "$share/pool/job/+";
+const settle: Step = { do: "settle" };
+const wait: Step = { do: "wait", seconds: 4 };
+
+/** The publisher `p` has shard 0, and all other clients have shard 1. */
+function connect(client: string, options: Partial<ConnectStep> = {}): Step {
+  return { do: "connect", client, shard: client === "p" ? 0 : 1, expirySeconds: longSeconds, ...options };
+}
+
+function subscribe(client: string, filter: string): Step {
+  return { do: "subscribe", client, filter, qos: 1 };
+}
+
+function subscriber(client: string, filter: string, options: Partial<ConnectStep> = {}): Step[] {
+  return [connect(client, options), subscribe(client, filter), settle];
+}
+
+function publish(topic: string, content: Partial<Content> = {}): Step {
+  return { do: "publish", client: "p", topic, qos: 1, ...content };
+}
+
+function repeat(count: number, ...steps: Step[]): Step[] {
+  return Array.from({ length: count }, () => steps).flat();
+}
+
+function history(name: string, settings: Setup["settings"], steps: readonly (Step | Step[])[]): void {
+  test(name, async () => {
+    for (const [shards, durable] of [
+      [1, false],
+      [1, true],
+      [2, true],
+    ] as const) {
+      const setup = { shards, durable, settings, schedule: 1 };
+      const trace = await runHistory({ setup, steps: [connect("p"), settle, ...steps.flat()] });
+      const [violation] = violationsOf(trace);
+      assert.ok(violation === undefined, `${JSON.stringify([violation, setup])}\n${trace.log.join("; ")}`);
+    }
+  });
+}
+
+const slow = { slow: true, receiveMaximum: 1 };
+
+history("a group keeps the jobs of a member that unsubscribes and ends its session", {}, [
+  subscriber("a", pool, slow),
+  repeat(20, publish("job/0")),
+  settle,
+  subscriber("b", pool),
+  { do: "unsubscribe", client: "a", filter: pool },
+  { do: "disconnect", client: "a" },
+  settle,
+  connect("a", { cleanStart: true }),
+]);
+
+history("a new member gets the backlog of an offline member", {}, [
+  subscriber("a", pool),
+  { do: "disconnect", client: "a" },
+  settle,
+  repeat(20, publish("job/0")),
+  settle,
+  subscriber("b", pool),
+  wait,
+]);
+
+history("a member that hangs with a large Receive Maximum gets no further jobs", {}, [
+  subscriber("a", pool, { slow: true, receiveMaximum: 65_535 }),
+  subscriber("b", pool),
+  repeat(2, ...repeat(20, publish("job/0")), wait),
+]);
+
+history("a job that is too large for a member goes to another member", {}, [
+  subscriber("a", pool, { smallPackets: true }),
+  subscriber("b", pool),
+  repeat(10, publish("job/0", { size: "large" })),
+]);
+
+history("every newest-value topic reaches a slow subscriber", { newest_value_only: ["newest/#"] }, [
+  subscriber("a", "#", slow),
+  repeat(6, publish("newest/0"), publish("newest/1"), settle, { do: "acknowledge", client: "a" }, settle),
+]);
+
+history("expired messages make room in a full queue", { max_in_mem_pending_messages: 12 }, [
+  subscriber("a", "#"),
+  { do: "disconnect", client: "a" },
+  settle,
+  repeat(12, publish("t/0", { expirySeconds: 2 })),
+  wait,
+  publish("t/1"),
+]);
+
+history("a throttled publisher loses nothing when it reconnects", { max_messages_per_second: 10 }, [
+  subscriber("a", "#"),
+  repeat(3, ...repeat(20, publish("t/0", { qos: 0 })), { do: "disconnect", client: "p" }, connect("p")),
+]);
+
+history("a full store accepts QoS 1 for a connected persistent subscriber", {}, [
+  subscriber("a", "#"),
+  { do: "store", state: "full" },
+  wait,
+  publish("t/0"),
+  settle,
+]);
+
+history("QoS 0 does not overtake QoS 1", {}, [subscriber("a", "#"), publish("t/0"), publish("t/0", { qos: 0 })]);
+
+history("QoS 1 does not overtake QoS 0 while CONNACK waits for a commit", {}, [
+  subscriber("a", "#"),
+  connect("a", { will: { topic: "t/1", qos: 1 } }),
+  publish("t/0", { qos: 0 }),
+  publish("t/0"),
+]);
+
+history("QoS 1 does not overtake QoS 0 during a retained replay", {}, [
+  publish("t/1", { retain: true }),
+  connect("a"),
+  settle,
+  subscribe("a", "#"),
+  publish("t/0", { qos: 0 }),
+  publish("t/0"),
+]);
+
+history("no older live value follows the retained value of a second subscription", {}, [
+  publish("job/0", { retain: true }),
+  publish("job/1", { retain: true }),
+  publish("t/1", { retain: true }),
+  settle,
+  subscriber("a", "#", { ...slow, expirySeconds: 0 }),
+  repeat(3, publish("t/0", { retain: true })),
+  settle,
+  subscribe("a", "t/0"),
+]);
+
+const falsifications: Record<string, (trace: Trace, first: Delivery) => unknown> = {
+  lost: ({ deliveries }) => deliveries.shift(),
+  duplicate: ({ deliveries }, first) => deliveries.push({ ...first }),
+  order: ({ deliveries }) => deliveries.push(...deliveries.splice(0, 1)),
+  unexpected: ({ changes }) => changes.pop(),
+  "dropped-queue_full": ({ deliveries, drops }, { message, at }) => {
+    deliveries.shift();
+    drops.push({ client: "a", reason: "queue_full", count: 1, message, at });
+  },
+};
+
+for (const [rule, falsify] of Object.entries(falsifications)) {
+  test(`the reference broker reports a falsified trace as ${rule}`, async () => {
+    const setup = { shards: 1, durable: false, settings: {}, schedule: 1 };
+    const trace = await runHistory({
+      setup,
+      steps: [connect("p"), ...subscriber("a", "#"), ...repeat(2, publish("t/0"))],
+    });
+    falsify(trace, trace.deliveries[0] as Delivery);
+    assert.deepEqual(new Set(violationsOf(trace).map((violation) => violation.rule)), new Set([rule]));
+  });
+}
