@@ -307,6 +307,8 @@ export class Connection implements ChannelOwner, FrameTarget, ClientWriter, Whee
   /** Called after a deferred CONNACK is sent. Sends queued messages, then handles buffered input. */
   connackSent(): void {
     this.held &= ~Hold.connack;
+    // Queued messages must not overtake the QoS 0 messages that have waited for CONNACK.
+    for (let ack = this.#acks?.take(0); ack; ack = this.#acks?.take(0)) this.#write(ack);
     this.pump();
     this.#resumeInput();
   }
