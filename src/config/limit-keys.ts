@@ -373,7 +373,7 @@ export const limitKeys = {
     minimum: 1,
     maximum: 4294967295,
     default: 10000,
-    description: ["Maximum number of QoS 1 and 2 messages queued for a session. Further ones are dropped and counted."],
+    description: ["Maximum number of QoS 1 and 2 messages queued for a session. Beyond it, when_queue_full applies."],
   },
   max_in_db_pending_messages: {
     type: "integer",
@@ -415,6 +415,39 @@ export const limitKeys = {
     default: 67108864,
     unit: "bytes",
     description: "Total size of the messages queued for a session. Further ones are dropped and counted.",
+  },
+  when_queue_full: {
+    enum: ["drop_newest", "drop_oldest", "refuse"],
+    default: "drop_newest",
+    description: [
+      "The policy of a session whose queue is full. drop_newest: further messages are dropped. drop_oldest: the oldest",
+      "unsent messages make room. refuse: publishers at QoS 1 and 2 get 0x97 Quota exceeded (no acknowledgement before",
+      "5.0), and no subscriber gets the message.",
+    ],
+  },
+  message_expiry: {
+    type: "array",
+    items: {
+      type: "object",
+      description: "The message expiry of some topics.",
+      properties: {
+        filter: { type: "string", description: "A topic filter." },
+        seconds: {
+          type: ["integer", "null"],
+          minimum: 1,
+          maximum: 4294967295,
+          unit: "seconds",
+          description: "The longest Message Expiry Interval. null exempts the topics from later entries.",
+        },
+      },
+      required: ["filter", "seconds"],
+      additionalProperties: false,
+    },
+    default: [],
+    description: [
+      "Lets queued and retained messages expire, also with MQTT 3.1.1. The first entry whose filter matches the topic",
+      "applies. A publisher can set a shorter Message Expiry Interval, but not a longer one.",
+    ],
   },
   queue_qos0_messages: {
     type: "boolean",

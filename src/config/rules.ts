@@ -29,7 +29,7 @@ export function ruleProblems(config: Config, given: unknown, use: ConfigUse): Pr
     ...authenticationProblems(config, given, use),
     ...rangeProblems(config),
     ...durabilityProblems(config),
-    ...newestValueProblems(config),
+    ...queueFilterProblems(config),
     ...tenantProblems(config),
     ...destinationProblems(config),
     ...clusterProblems(config),
@@ -41,13 +41,14 @@ function tenantProblems({ tenants }: Config): Problem[] {
   return invalid.map((name) => ({ path: ["tenants", name], message: `expected a name of ${tenantNameRule}` }));
 }
 
-function newestValueProblems({ newest_value_only: filters }: Config): Problem[] {
+function queueFilterProblems(config: Config): Problem[] {
   const message = "expected a filter of the topics that clients publish to, such as sensors/#";
-  return filters.flatMap((filter, index) =>
-    isTopicFilter(filter) && !/^\$(?:share|stream|queue)\//.test(filter)
-      ? []
-      : [{ path: ["newest_value_only", String(index)], message }],
-  );
+  const check = (filter: string, ...path: string[]): Problem[] =>
+    isTopicFilter(filter) && !/^\$(?:share|stream|queue)\//.test(filter) ? [] : [{ path, message }];
+  return [
+    ...config.newest_value_only.flatMap((filter, index) => check(filter, "newest_value_only", String(index))),
+    ...config.message_expiry.flatMap(({ filter }, index) => check(filter, "message_expiry", String(index), "filter")),
+  ];
 }
 
 function listenerProblems({ listeners }: Config, use: ConfigUse): Problem[] {

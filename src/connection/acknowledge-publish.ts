@@ -45,7 +45,12 @@ export function publishAndAcknowledge(
     return outcome;
   }
   if (outcome === PublishOutcome.queueRefused) {
-    refuseForNow(connection, origin, ReasonCode.quotaExceeded, "a flow's queue or a work queue is full");
+    refuseForNow(
+      connection,
+      origin,
+      ReasonCode.quotaExceeded,
+      "the queue of a subscriber or flow, or a work queue, is full",
+    );
     return outcome;
   }
   // Only in PUBACK, as in mosquitto: some clients send no PUBREL unless PUBREC has the code 0.

@@ -22,6 +22,7 @@ export async function deleteTenantMessages(
   });
   session.takeOn(outbox, []);
   let deleted = extracted?.length ?? 0;
+  if (durable !== null) durable.redeliveries++;
   try {
     const last = durable?.lastSequence ?? 0;
     for (let after = durable?.loadedTo ?? last; durable !== null && durable.messages > 0 && after < last;) {
@@ -36,6 +37,7 @@ export async function deleteTenantMessages(
     }
     return deleted;
   } finally {
+    if (durable !== null) durable.redeliveries--;
     session.shares.reset();
     session.noteRoom();
   }

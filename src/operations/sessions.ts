@@ -1,6 +1,7 @@
 import { disconnectClient } from "../connection/mod.ts";
-import { ReasonCode, filterText, parseFilter, qualified } from "../protocol/mod.ts";
+import { type Qos, ReasonCode, filterText, parseFilter, qualified } from "../protocol/mod.ts";
 import { LocalSession, OutState, releaseSession, type Session } from "../session/mod.ts";
+import type { Publication } from "../store/mod.ts";
 import type { ClientArgs } from "./clients.ts";
 import type { OperationShard } from "./operation.ts";
 import { type MessageReport, messageReport, payloadBytesMax } from "./retained.ts";
@@ -28,20 +29,32 @@ export interface QueueArgs extends ClientArgs {
 }
 
 /** Peeks at a client's queue. Returns null if the session is not on this shard. */
-export function showQueue({ context }: OperationShard, args: QueueArgs): QueueReport | null {
+export async function showQueue({ context }: OperationShard, args: QueueArgs): Promise<QueueReport | null> {
   const { limit = 100, payloads = false } = args;
   const session = context.dependencies.sessions.get(sessionKeyOf(args));
   if (session === null) return null;
   const items: QueuedReport[] = [];
   let bytes = 0;
-  const { outbox } = session;
-  outbox?.forEach((position) => {
-    const publication = outbox.publication(position);
+  const add = (publication: Publication | null, qos: Qos, state: QueuedReport["state"]): void => {
     if (publication === null || items.length >= limit || bytes >= payloadBytesMax) return;
     if (payloads) bytes += publication.payload.length;
-    const state = outbox.state(position) === OutState.queued ? "waiting" : "sent";
-    items.push({ ...messageReport(publication, context.turn.now, payloads), qos: outbox.qos(position), state });
+    items.push({ ...messageReport(publication, context.turn.now, payloads), qos, state });
+  };
+  const { outbox, durable } = session;
+  outbox?.forEach((position) => {
+    add(
+      outbox.publication(position),
+      outbox.qos(position),
+      outbox.state(position) === OutState.queued ? "waiting" : "sent",
+    );
   });
+  // A read would wait for as long as the store is failing.
+  const isReadable = context.dependencies.journal.admit("replace") === "admitted";
+  if (durable !== null && durable.messages > 0 && items.length < limit && isReadable) {
+    const stored = await durable.readMessages(durable.loadedTo, limit - items.length, payloadBytesMax);
+    for (const { publication, qos, sequence } of stored)
+      add(publication, qos, sequence > durable.sentTo ? "waiting" : "sent");
+  }
   return { items, queuedMessages: session.queued, queuedBytes: session.queuedBytes };
 }
 

@@ -84,6 +84,8 @@ export class Topic {
   prefix: TopicPrefix | null = null;
   /** True if the topic's durability level stores its messages; null if not determined yet. */
   durable: boolean | null = null;
+  /** The interval that `message_expiry` sets; null if it sets none, and undefined if not determined yet. */
+  expirySeconds: number | null | undefined = undefined;
   /** The age of {@link RouteStamps} when the stamp was last compared. While that stays, no comparison is needed. */
   checkedAt = -1;
   /** The only subscription in the cached route, which then need not be read; null if there are others. */

@@ -18,9 +18,10 @@ import type { RemoteShards, GroupProgress } from "./remote-shards.ts";
 import type { ExtractedMessage } from "./outbox.ts";
 import { dropMessage } from "./drop-message.ts";
 import { FullQueues } from "./full-queues.ts";
-import { LocalSession } from "./local-session.ts";
+import { type ExpiryRule, limitExpiry } from "./message-expiry.ts";
 import type { MessageTap } from "./message-tap.ts";
 import type { Receiver } from "./receiver.ts";
+import { Session } from "./session.ts";
 import { hasQueueRoom } from "./session-context.ts";
 import type { SessionSettings } from "./settings.ts";
 import { GroupDelivery } from "./group-delivery.ts";
@@ -82,6 +83,7 @@ export class Dispatcher {
   /** Determines which topics are durable. */
   readonly levels: DurabilityLevels;
   readonly #now: () => number;
+  readonly #expiryRules: readonly ExpiryRule[] | null;
   readonly storeAdmission: StoreAdmission;
   readonly fullQueues: FullQueues = new FullQueues();
   /** Null unless a trace is active. */
@@ -102,6 +104,7 @@ export class Dispatcher {
     this.storeAdmission = new StoreAdmission(dependencies);
     this.levels = dependencies.levels;
     this.#now = dependencies.now;
+    this.#expiryRules = dependencies.settings.expiryRules ?? null;
     this.#dependencies = dependencies;
     const { sharedStrategy: strategy, queuesQos0 = false } = dependencies.settings;
     this.#choice = { strategy, random: dependencies.random, queuesQos0 };
@@ -135,6 +138,7 @@ export class Dispatcher {
     this.#statistics.messagesPublished++;
     this.#statistics.payloadBytesPublished += publication.payloadEnd - publication.payloadStart;
     publication.durable = this.levels.isDurable(topic);
+    if (this.#expiryRules !== null) limitExpiry(this.#expiryRules, publication, topic, this.#now());
     const mode = publication.retain && this.storeAdmission.freesFullStore(publication) ? "take" : whenFull;
     const { appender } = this;
     if (appender !== null && appender.wants(topic)) return this.#routeAndAppend(publication, topic, mode, appender);
@@ -294,8 +298,9 @@ export class Dispatcher {
     }
   }
 
-  /** Returns false if no in-process client's queue is full, which saves the route lookup. */
+  /** Returns false if no queue can refuse the message, which saves the route lookup. */
   #mayBeFull(publication: Publication): boolean {
+    if (this.#dependencies.settings.whenQueueFull === "refuse") return true;
     return this.fullQueues.any || this.#isMemoryFull(publication) || this.#mayExceedFlowQuota(publication);
   }
 
@@ -312,19 +317,26 @@ export class Dispatcher {
     if (this.fullQueues.isFullElsewhere(topic.name)) return true;
     const { direct } = this.#router.route(topic);
     for (let index = 0; index < direct.length; index++) {
-      const { subscriber } = direct[index] as Subscription;
-      if (subscriber instanceof LocalSession && subscriber.refuses(publication)) return true;
+      const subscription = direct[index] as Subscription;
+      const { subscriber } = subscription;
+      if (subscriber instanceof Session && subscriber.refuses(publication, subscription)) return true;
     }
     return false;
   }
 
-  /** Returns true if a message was refused because of a quota or a work queue of its own tenant. */
+  /** Returns true if a message was refused because of a quota, a session or a work queue of its own tenant. */
   isTenantLimit(outcome: PublishOutcome, publication: Publication, topic: Topic): boolean {
     const tenant = this.#statistics.tenants.of(topic.name);
     if (tenant === null) return false;
     if (outcome === PublishOutcome.retainRefused) return !this.#hasRetainedRoom(tenant, publication);
     if (outcome !== PublishOutcome.queueRefused) return false;
     if (isAtFlowQuota(this.#dependencies.settings, tenant)) return true;
+    if (this.fullQueues.sessions.isFullElsewhere(topic.name)) return true;
+    for (const entry of this.#router.route(topic).direct) {
+      const { subscriber } = entry;
+      if (subscriber instanceof Session && subscriber.tenant === tenant && subscriber.refuses(publication, entry))
+        return true;
+    }
     return this.appender?.wants(topic) === true && this.appender.refusalOf(publication, topic) === outcome;
   }
 

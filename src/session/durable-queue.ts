@@ -1,9 +1,9 @@
 import type { Qos } from "../protocol/mod.ts";
 import type { DeliveryOptions, Subscription } from "../router/mod.ts";
 import type { EventLog, Journal, KeptMessage, Publication, StoredMessage, StoredPage } from "../store/mod.ts";
+import type { BacklogEntry } from "./backlog.ts";
 import type { Outbox } from "./outbox.ts";
 import type { StoredPart } from "./session-state.ts";
-import type { StoredName } from "./stored-slots.ts";
 import type { Reader, ReadAhead } from "./read-ahead.ts";
 
 /** Maximum number of messages per read from the store. */
@@ -11,6 +11,15 @@ const pageMessages = 256;
 
 /** Sequence numbers per reservation. At 50,000 messages per second, the first half lasts ten seconds. */
 const reservedSequences = 0x10_0000;
+
+/** Replacements within about this many bytes of the queue's head are kept in memory during a read. */
+const substitutedBytesMax = 256 * 1024;
+
+/** A message on its way to the outbox. It has a handle if it may be uncommitted. */
+export type LoadedMessage = StoredMessage & { readonly handle?: number };
+
+/** What became of a message since it was read. An `outdated` message must be read again. */
+type Change = LoadedMessage | "removed" | "outdated";
 
 /** An entry of a stored queue without its message. */
 export type RecordedEntry = Pick<StoredMessage, "sequence" | "storedBytes" | "shared" | "body">;
@@ -56,7 +65,7 @@ export class DurableQueue {
   hasWill = false;
   /** Incremented whenever the client disconnects or the session leaves this shard. */
   absences = 0;
-  /** The number of running redeliveries to other members of shared groups, which delete from the queue. */
+  /** The number of running tasks that read the queue and call {@link handedOver}. Sweeps wait for these tasks. */
   redeliveries = 0;
   readonly log: EventLog;
   readonly #journal: Journal;
@@ -64,8 +73,10 @@ export class DurableQueue {
   #reader: QueueReader | null = null;
   /** True while deletions from the store-only part of the queue may be uncommitted. */
   #unsettled = false;
-  /** Sequences of replaced messages that the current read may still return; null if there are none. */
-  #replaced: Set<number> | null = null;
+  /** By sequence, the changes that the current read may miss; null if there are none. */
+  #changes: Map<number, Change> | null = null;
+  /** Incremented when the store-only part changes other than through the session's backlog. */
+  revision = 0;
 
   constructor(session: number, journal: Journal, log: EventLog, expirySeconds: number) {
     this.session = session;
@@ -95,11 +106,6 @@ export class DurableQueue {
     const { expirySeconds, hasWill } = this;
     const sums = { lastSequence, loadedTo, sentTo, unsureCount, unsureTo, messages, bytes };
     return { session, ...sums, expirySeconds, hasWill, isUnsettled: this.#unsettled };
-  }
-
-  /** A count that grows whenever a message leaves the store-only part of the queue. */
-  get departures(): number {
-    return this.lastSequence - this.messages;
   }
 
   /** The sequence number after which a restarted process may continue. */
@@ -223,6 +229,7 @@ export class DurableQueue {
   /** Evicts stored messages from the end of the outbox until `kept` remain. */
   evict(outbox: Outbox, kept: number): void {
     this.stopReading();
+    this.revision++;
     const { count, bytes } = outbox.evict(kept);
     if (count === 0) return;
     this.messages += count;
@@ -238,7 +245,7 @@ export class DurableQueue {
 
   /** Reads the page after {@link loadedTo}. Only for the queue's reader, which runs one read at a time. */
   readPage(bytesMax: number): Promise<StoredPage> {
-    this.#replaced = null;
+    this.#changes = null;
     // Estimate how many messages fit from their average size.
     const messagesMax = Math.min(pageMessages, Math.ceil((bytesMax * this.messages) / Math.max(1, this.bytes)));
     const request = { session: this.session, after: this.loadedTo, messagesMax, bytesMax };
@@ -262,23 +269,13 @@ export class DurableQueue {
   }
 
   /** Reads a page of stored messages after a sequence number, once everything recorded so far is committed. */
-  async readMessages(after: number): Promise<readonly StoredMessage[]> {
+  async readMessages(
+    after: number,
+    messagesMax: number = 4 * pageMessages,
+    bytesMax: number = 1024 * 1024,
+  ): Promise<readonly StoredMessage[]> {
     await this.#journal.settled();
-    return this.#journal.readQueue({
-      session: this.session,
-      after,
-      messagesMax: 4 * pageMessages,
-      bytesMax: 1024 * 1024,
-    });
-  }
-
-  /** Reads the messages that are only in the store, without loading them into the outbox. */
-  async *pages(): AsyncGenerator<readonly StoredMessage[]> {
-    for (let after: number | undefined = this.loadedTo; after !== undefined;) {
-      const messages: readonly StoredMessage[] = await this.readMessages(after);
-      yield messages;
-      after = messages.at(-1)?.sequence;
-    }
+    return this.#journal.readQueue({ session: this.session, after, messagesMax, bytesMax });
   }
 
   /** Returns true if the number of messages in memory, including those in flight, is low enough to read more. */
@@ -296,11 +293,13 @@ export class DurableQueue {
     this.stopReading();
     // A client that returns during a read has to wait for the end of that read.
     if (!this.loading) this.#reader = null;
+    this.#changes = null;
     return ++this.absences;
   }
 
   /** Deletes a store-only message that was redelivered to another session or is a duplicate. */
   handedOver(message: RecordedEntry): void {
+    this.revision++;
     this.messages--;
     this.bytes -= message.storedBytes;
     this.#unsettled = true;
@@ -308,24 +307,60 @@ export class DurableQueue {
     this.log.finished(this.session, message.sequence, message.body);
   }
 
-  /**
-   * Deletes a store-only message that a newer message replaces. A read in progress continues, because frequent
-   * replacements would otherwise keep every read from completing.
-   */
-  replaced({ sequence, handle, body, storedBytes }: StoredName & { readonly storedBytes: number }): void {
+  /** Deletes an unsent message. A read in progress continues, or frequent changes would keep it from completing. */
+  remove({ sequence, handle, body, storedBytes }: BacklogEntry): void {
+    this.#erase(sequence, handle, body);
+    if (sequence <= this.loadedTo) return;
     this.messages--;
     this.bytes -= storedBytes;
     this.#unsettled = true;
-    if (!this.log.takeBack(handle)) this.log.finished(this.session, sequence, body);
     if (this.messages === 0) this.stopReading();
-    else if (this.#reader?.isAhead === true) (this.#replaced ??= new Set()).add(sequence);
+    else if (this.#reader?.isAhead === true) this.#noteChange(sequence, "removed");
   }
 
-  /** Returns true, and moves on, if a message that was read has been replaced since. */
-  skips({ sequence }: StoredMessage): boolean {
-    if (this.#replaced?.delete(sequence) !== true) return false;
-    this.loadedTo = sequence;
-    return true;
+  /** Like {@link record}, but under the sequence number of an unsent message, which the same commit deletes. */
+  rewrite(old: BacklogEntry, outbox: Pick<Outbox, "name">, publication: Publication, options: DeliveryOptions): void {
+    const { sequence } = old;
+    const { entry } = this.log;
+    const { name } = outbox;
+    const isStoreOnly = sequence > this.loadedTo;
+    this.#erase(sequence, old.handle, old.body);
+    name.sequence = sequence;
+    name.handle = 0;
+    name.body = 0;
+    entry.awaited = publication.durable || entry.qos === 2;
+    if (entry.awaited || isStoreOnly) this.#record(outbox, publication, options, null);
+    if (!isStoreOnly) return;
+    this.bytes += entry.storedBytes - old.storedBytes;
+    this.#unsettled = true;
+    if (this.#reader?.isAhead !== true) return;
+    const { qos, retain, retainAsPublished, identifiers, shared, storedBytes } = entry;
+    const fields = { ...name, qos, retain, retainAsPublished, identifiers, shared, storedBytes, isLost: false };
+    // The next message is always kept, so each read makes progress however often the messages change.
+    const isKept = (sequence - this.loadedTo - 1) * entry.storedBytes <= substitutedBytesMax;
+    this.#noteChange(sequence, isKept ? { ...fields, publication: publication.keep() } : "outdated");
+  }
+
+  #erase(sequence: number, handle: number, body: number): void {
+    if (handle !== 0 && !this.log.takeBack(handle)) this.log.finished(this.session, sequence, body);
+  }
+
+  #noteChange(sequence: number, change: Change): void {
+    const changes = (this.#changes ??= new Map<number, Change>()).set(sequence, change);
+    // A client that hangs keeps its page for as long as it is connected.
+    if (this.loading || changes.size <= 4 * pageMessages) return;
+    this.stopReading();
+    this.#changes = null;
+  }
+
+  /** Returns the current form of the next message that was read. */
+  current(message: StoredMessage): Change {
+    const { sequence } = message;
+    const change = this.#changes?.get(sequence) ?? message;
+    if (change === "removed") this.loadedTo = sequence;
+    if (change === "outdated") this.loadedTo = sequence - 1;
+    this.#changes?.delete(sequence);
+    return change;
   }
 
   /** Accounts for a message moved to the outbox. Returns true if it may have been sent before and must be resent. */

@@ -1,4 +1,5 @@
 import { filterCovers, type TopicFilter, type TopicName } from "../protocol/mod.ts";
+import { FullSessions } from "./full-sessions.ts";
 
 /** A full queue reported by another shard. */
 interface RemoteQueue {
@@ -9,6 +10,8 @@ interface RemoteQueue {
 
 /** Tracks the full queues of in-process clients on all shards. Messages routed to a full queue are rejected. */
 export class FullQueues {
+  /** The full queues of network clients, which {@link any} and {@link changes} do not cover. */
+  readonly sessions: FullSessions = new FullSessions();
   /** True if any queue is full. */
   any = false;
   /** Incremented whenever a queue on this shard becomes full or has space again. */
@@ -44,7 +47,7 @@ export class FullQueues {
     for (let index = 0; index < this.#filters.length; index++) {
       if (filterCovers(this.#filters[index] as TopicFilter, topic)) return true;
     }
-    return false;
+    return this.sessions.isFullElsewhere(topic);
   }
 
   #refresh(): void {

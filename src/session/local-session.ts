@@ -117,6 +117,7 @@ export class LocalSession extends Session {
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
     this.#noteFull(isFull);
+    if (isFull) this.queue.indexSoon();
   }
 
   /**
@@ -207,8 +208,9 @@ export class LocalSession extends Session {
   }
 
   /** Returns true if the message must be rejected because this queue would drop it. */
-  refuses(publication: Publication): boolean {
+  override refuses(publication: Publication): boolean {
     if (!this.refusesWhenFull) return false;
+    if (this.#isFull) this.queue.reclaim();
     if (this.#exceedsQuota(publication)) return true;
     const isOverShare = this.#isFull && !this.#hasShare(this.shares.tenantOf(publication), 0);
     const isFull = isOverShare || (this.durable === null && !super.hasMemoryFor(publication.keptBytes));
@@ -242,6 +244,7 @@ export class LocalSession extends Session {
     const isAccepted = this.refusesWhenFull && publication.qos > 0 && !isEvent;
     if (isAccepted) return this.#deliver(publication, subscription, noLimits, retain);
     if (this.#exceedsQuota(publication)) return this.drop(DropReason.queueBytesFull, publication);
+    if (!this.#hasCapacityAfter(0) || !this.hasRoomFor(publication.keptBytes)) this.queue.reclaim();
     // Unacknowledged messages count towards the limit here too.
     const hasCapacity = this.#hasCapacityAfter(0) && this.hasRoomFor(publication.keptBytes);
     if (hasCapacity || this.filtersOut(publication)) {
@@ -276,6 +279,11 @@ export class LocalSession extends Session {
   override removing(outbox: Outbox, position: number): void {
     if (this.shares.isCounting) this.shares.removing(outbox.publication(position), outbox.sequence(position));
     super.removing(outbox, position);
+  }
+
+  override discarded(publication: Publication | null, sequence: number): void {
+    if (this.shares.isCounting) this.shares.discarded(publication, sequence);
+    this.noteRoom();
   }
 
   override clear(): void {

@@ -79,8 +79,8 @@ export class Outbox {
   #stored: StoredSlots | null = null;
   /** How the store identifies the next message that is added; set by the caller if the session is stored. */
   readonly name: StoredName = { sequence: 0, handle: 0, body: 0 };
-  /** Incremented whenever the positions of the messages change. */
-  generation = 0;
+  /** The ordinals of a session that is not stored; null until one is needed. See {@link ordinal}. */
+  #ordinals: { values: number[]; last: number } | null = null;
 
   /** @param named true if the session is stored, so that {@link name} applies */
   constructor(named = false) {
@@ -115,6 +115,8 @@ export class Outbox {
   /** Adds a message that is sent immediately, and returns its packet identifier. The queue has to be empty. */
   begin(publication: KeptMessage | null, options: DeliveryOptions, qos: Qos, retain: boolean): number {
     assert(this.#waiting === 0, "a message must not overtake queued messages");
+    // Reading `next` passes the slots of removed messages.
+    if (this.#idEnd !== this.#tail) assert(this.next < 0, "only removed messages may lack an identifier");
     const slot = this.#push(publication, options, qos, retain);
     this.#sentEnd = this.#tail;
     return this.#assign(slot, qos);
@@ -153,9 +155,11 @@ export class Outbox {
   /** Position of the next message to send, or -1. Its state is `queued` if it has never been sent. */
   get next(): number {
     while (this.#sentEnd < this.#tail && this.state(this.#sentEnd) === OutState.done) this.#sentEnd++;
-    if (this.#sentEnd > this.#idEnd) this.#idEnd = this.#sentEnd;
+    const hasGap = this.#sentEnd > this.#idEnd;
+    if (hasGap) this.#idEnd = this.#sentEnd;
     // Removed messages at the head have no packet identifier from which others could be derived.
     while (this.#head < this.#sentEnd && this.state(this.#head) === OutState.done) this.#head++;
+    if (hasGap && this.#head !== this.#idEnd && this.#byId === null) this.#makeTable();
     return this.#sentEnd < this.#tail ? this.#sentEnd : -1;
   }
 
@@ -192,6 +196,41 @@ export class Outbox {
     return this.#tail - 1;
   }
 
+  /** A number that grows along the outbox and, unlike a position, never changes: the sequence of a stored session. */
+  ordinal(position: number): number {
+    return (this.#stored?.sequences ?? this.#numbered().values)[position & this.#mask] as number;
+  }
+
+  /** The highest {@link ordinal} so far. Only for a session that is not stored. */
+  get lastOrdinal(): number {
+    return this.#numbered().last;
+  }
+
+  #numbered(): { values: number[]; last: number } {
+    return (this.#ordinals ??= {
+      values: this.#words.map((_, slot) => ((slot - this.#head) & this.#mask) + 1),
+      last: this.#tail - this.#head,
+    });
+  }
+
+  /** Returns the first position without a packet identifier whose ordinal is at least `ordinal`. */
+  seek(ordinal: number): number {
+    let low = this.#idEnd;
+    for (let high = this.#tail; low < high;) {
+      const middle = low + ((high - low) >>> 1);
+      if (this.ordinal(middle) < ordinal) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  /** Returns the position of the unsent message with this ordinal. */
+  positionOf(ordinal: number): number {
+    const position = this.seek(ordinal);
+    assert(position < this.#tail && this.ordinal(position) === ordinal, "the message must be in the outbox");
+    return position;
+  }
+
   /** Puts another message in the place of a message that has never been sent. */
   replace(
     position: number,
@@ -205,15 +244,18 @@ export class Outbox {
     this.#publications[slot] = publication;
     this.#options[slot] = options;
     this.#words[slot] = wordOf(0, OutState.queued, as.qos, as.retain);
+    this.#stored?.set(slot, this.name);
   }
 
-  /** Removes a message of a stored session that has never been sent. The other messages keep their positions. */
+  /** Removes a message that has never been sent. The other messages keep their positions. */
   remove(position: number): void {
     const slot = position & this.#mask;
-    assert(this.#stored !== null && this.state(slot) === OutState.queued, "only unsent stored messages can be removed");
+    assert(this.state(slot) === OutState.queued, "only unsent messages can be removed");
     this.#queuedBytes -= this.#bytesAt(slot);
     this.#waiting--;
     this.#free(slot);
+    // A queue that has expired must not keep its large ring.
+    if (this.#waiting === 0 && this.next < 0) this.#advance();
   }
 
   /** Position of the message with this packet identifier, or -1. */
@@ -404,11 +446,8 @@ export class Outbox {
     this.#publications[slot] = publication;
     this.#options[slot] = options;
     this.#words[slot] = wordOf(0, OutState.done, qos, retain);
-    if (this.#stored !== null) {
-      this.#stored.sequences[slot] = this.name.sequence;
-      this.#stored.handles[slot] = this.name.handle;
-      this.#stored.bodies[slot] = this.name.body;
-    }
+    if (this.#stored !== null) this.#stored.set(slot, this.name);
+    else if (this.#ordinals !== null) this.#ordinals.values[slot] = ++this.#ordinals.last;
     return slot;
   }
 
@@ -501,12 +540,14 @@ export class Outbox {
       if (position < this.#sentEnd) sent++;
       if (position < this.#idEnd) withId++;
     }
+    if (this.#ordinals !== null) {
+      this.#ordinals.values = words.map((_, index) => this.ordinal(positions[index] ?? 0));
+    }
     this.#words = words;
     this.#publications = publications;
     this.#options = options;
     this.#stored = stored;
     this.#mask = slots - 1;
-    this.generation++;
     this.#head = 0;
     this.#sentEnd = sent;
     this.#idEnd = withId;

@@ -16,6 +16,8 @@ export interface QueueShare {
 interface UnreadRange {
   after: number;
   readonly last: number;
+  /** The messages that were removed during the current read. */
+  readonly discarded: Set<number>;
 }
 
 /** The tenants' shares of one queue. They are added to a gauge of each tenant. */
@@ -66,7 +68,7 @@ export class QueueShares {
     const { outbox, durable } = this.#queue;
     outbox?.forEach((position) => this.#change(outbox.publication(position), 1));
     if (durable === null || durable.messages === 0) return;
-    this.#unread = { after: durable.loadedTo, last: durable.lastSequence };
+    this.#unread = { after: durable.loadedTo, last: durable.lastSequence, discarded: new Set() };
     void this.#countStored(durable, this.#unread);
   }
 
@@ -93,6 +95,13 @@ export class QueueShares {
     if (this.#queue.load === 1) this.#zero();
   }
 
+  /** Call after a message was removed from anywhere in the queue, while {@link isCounting}. */
+  discarded(publication: Publication | null, sequence: number): void {
+    const unread = this.#unread;
+    if (unread !== null && sequence > unread.after && sequence <= unread.last) unread.discarded.add(sequence);
+    else this.#change(publication, -1);
+  }
+
   /** Removes the shares from the tenants' gauges. The next use counts the queue again. */
   reset(): void {
     this.#zero();
@@ -107,10 +116,12 @@ export class QueueShares {
 
   async #countStored(durable: DurableQueue, unread: UnreadRange): Promise<void> {
     while (this.#unread === unread) {
+      unread.discarded.clear();
       // The flow reports an unreadable queue when it reads the messages itself.
       const page = await durable.readMessages(unread.after).catch(() => []);
       if (this.#unread !== unread) return;
       for (const { sequence, publication } of page) {
+        if (unread.discarded.has(sequence)) continue;
         if (sequence > unread.after && sequence <= unread.last) this.#change(publication, 1);
       }
       unread.after = Math.max(unread.after, page.at(-1)?.sequence ?? unread.last);

@@ -20,10 +20,11 @@ import { neverExpires, type SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
 import { restoreSession } from "./move-session.ts";
 import type { SessionState } from "./session-state.ts";
+import { SweepScheduler } from "./sweep-scheduler.ts";
 import { WillPublisher } from "./will-publisher.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
 
-/** The minimum pause between two searches for expired messages. A search reads all queues of offline clients. */
+/** The pause between two searches of a full store for queues whose expiry times are unknown. */
 const expiryPauseMilliseconds = 2000;
 
 /** Dependencies of {@link SessionRegistry}. */
@@ -78,9 +79,7 @@ export class SessionRegistry {
   /** Clients whose stored session has ended, each with the handle of that event until it is committed. */
   readonly #ending = new Map<string, number>();
   readonly #stalledMembers: StalledMembers;
-  /** The last of the long reads, which run one after the other. */
-  #longRead = Promise.resolve();
-  /** When a full store is next searched for expired messages; infinity during a search. */
+  /** When a full store is next searched for expired messages. */
   #expirySearchAt = 0;
 
   constructor(dependencies: RegistryDependencies) {
@@ -106,13 +105,9 @@ export class SessionRegistry {
         if (!hasAffinity(dependencies.settings.sharedStrategy))
           this.#stalledMembers.watch(session, dependencies.loop.now());
       },
-      readInTurn: (session, read) => {
-        this.#longRead = this.#longRead
-          .then(() => (this.#stopping ? undefined : read()))
-          .catch((error: unknown) => {
-            if (!this.#stopping) dependencies.onUnreadable(session, error);
-          });
-      },
+      sweeps: new SweepScheduler(dependencies.loop),
+      fullSessions: dependencies.dispatcher.fullQueues.sessions,
+      storeOnly: { name: { sequence: 0, handle: 0, body: 0 } },
     };
     this.awaited = new AwaitedClients({
       wheel: dependencies.loop.wheel,
@@ -125,6 +120,11 @@ export class SessionRegistry {
   /** The settings shared by all sessions. */
   get settings(): SessionSettings {
     return this.#dependencies.settings;
+  }
+
+  /** True while sweeps of queues wait for the store. */
+  get isSweeping(): boolean {
+    return this.#context.sweeps.isReading;
   }
 
   /** Number of sessions of network clients, online or offline. */
@@ -158,6 +158,7 @@ export class SessionRegistry {
   stop(): void {
     this.#stopping = true;
     this.wills.stop();
+    this.#context.sweeps.stop();
     this.#stalledMembers.stop();
   }
 
@@ -284,7 +285,7 @@ export class SessionRegistry {
    * @param offlineSince monotonic milliseconds
    */
   resume(session: Session, offlineSince: number): void {
-    session.accountQueuedBytes();
+    if (session.queued > 0) session.queue.restored();
     // End it immediately, so that no shared group chooses it. A will must wait for the other shards' subscriptions.
     if (session.expirySeconds === 0 && session.will === null) this.end(session);
     else this.#startTimers(session, offlineSince);
@@ -295,23 +296,13 @@ export class SessionRegistry {
     this.wills.onStoreChanged();
     this.#context.readAhead.onTick(now);
     this.#stalledMembers.onTick(now);
-    if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) void this.#removeExpired(now);
+    if (isDeleteOnly(this.#dependencies.journal.state) && now >= this.#expirySearchAt) this.#indexQueues(now);
+    this.#context.sweeps.onTick();
   }
 
-  async #removeExpired(startedAt: number): Promise<void> {
-    const { loop, onUnreadable } = this.#dependencies;
-    this.#expirySearchAt = Infinity;
-    for (const session of this.clients()) {
-      const { durable } = session;
-      if (session.online || durable === null || durable.messages === 0) continue;
-      const isCurrent = (): boolean => !this.#stopping && this.get(session.clientId) === session;
-      try {
-        await (await import("./remove-expired.ts")).removeExpired(session, durable, this.#context, isCurrent);
-      } catch (error) {
-        if (!this.#stopping) onUnreadable(session, error);
-      }
-    }
-    this.#expirySearchAt = loop.now() + Math.max(expiryPauseMilliseconds, 4 * (loop.now() - startedAt));
+  #indexQueues(now: number): void {
+    this.#expirySearchAt = now + expiryPauseMilliseconds;
+    for (const session of this.clients()) if (session.queued > 0) session.queue.indexSoon();
   }
 
   /** Resumes the sessions that were waiting for a commit. */

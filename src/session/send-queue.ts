@@ -1,20 +1,24 @@
 // The outgoing messages of one session, from their arrival to the client's acknowledgement.
 import { isFailure, ReasonCode } from "../protocol/mod.ts";
 import type { DeliveryOptions, SharedGroup, Subscription } from "../router/mod.ts";
-import { durableHandle, type Publication, type StoredMessage } from "../store/mod.ts";
+import { durableHandle, type Publication } from "../store/mod.ts";
+import { type Backlog, MemoryBacklog } from "./backlog.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
-import { deliveryQos } from "./delivery-qos.ts";
 import { dropDamaged } from "./drop-message.ts";
-import type { DurableQueue } from "./durable-queue.ts";
+import type { DurableQueue, LoadedMessage } from "./durable-queue.ts";
 import { notifyAcknowledged } from "./hooked-delivery.ts";
-import { NewestValues, newestValueKey } from "./newest-values.ts";
+import { newestValueKey } from "./newest-values.ts";
 import { type ExtractedMessage, Outbox, OutState } from "./outbox.ts";
 import { QueueAccount } from "./queue-account.ts";
+import { admit, dropReasonOf, exceededLimit } from "./queue-admission.ts";
+import { QueuePolicies } from "./queue-policies.ts";
 import type { SessionContext } from "./session-context.ts";
 import type { Session } from "./session.ts";
-import { DropReason, Limit } from "./statistics.ts";
+import { DropReason } from "./statistics.ts";
+import { StoredBacklog } from "./stored-backlog.ts";
 import { deliveryOptionsOf } from "./stored-delivery-options.ts";
-import { freeSentBytes, pumpedMax, windowOf } from "./window-sizes.ts";
+import { quotasOf } from "./tenants.ts";
+import { freeSentBytes, pumpedMax } from "./window-sizes.ts";
 
 /** Sends a session's messages in order, within the client's Receive Maximum, and handles their acknowledgements. */
 export class SendQueue {
@@ -23,17 +27,47 @@ export class SendQueue {
   #outbox: Outbox | null = null;
   /** Null until a message is queued. */
   #account: QueueAccount | null = null;
-  /** Null until a message of a `newest_value_only` topic is queued. */
-  #newest: NewestValues | null = null;
+  #backlog: Backlog | null = null;
+  #policies: QueuePolicies | null = null;
+  /** True if the queue has messages from before a restart or a handoff, whose topics and expiry times are unknown. */
+  #isInherited: boolean;
 
   constructor(session: Session, context: SessionContext) {
     this.#session = session;
     this.#context = context;
+    this.#isInherited = (session.durable?.messages ?? 0) > 0;
   }
 
   /** The messages that are in memory; null until first needed. */
   get outbox(): Outbox | null {
     return this.#outbox;
+  }
+
+  /** Returns the outbox, which the first call creates. */
+  openOutbox(): Outbox {
+    return (this.#outbox ??= new Outbox(this.#session.durable !== null));
+  }
+
+  /** The queue's part of the limits that sessions share. */
+  get usage(): QueueAccount {
+    return (this.#account ??= new QueueAccount(this.#session, this.#context));
+  }
+
+  get backlog(): Backlog {
+    const session = this.#session;
+    const { durable } = session;
+    return (this.#backlog ??=
+      durable === null ? new MemoryBacklog(session) : new StoredBacklog(session, durable, this.#context));
+  }
+
+  get policies(): QueuePolicies {
+    const { backlog } = this;
+    return (this.#policies ??= new QueuePolicies(
+      this.#session,
+      backlog,
+      this.#context,
+      this.#isInherited ? backlog.last : 0,
+    ));
   }
 
   /** Sends a QoS 1 or 2 message immediately if the client can take it, and queues the message otherwise. */
@@ -44,18 +78,16 @@ export class SendQueue {
     // The session has ended, and its subscriptions are still being removed from the router.
     if (writer === null && !session.outlivesConnection) return;
     const { durable } = session;
-    const outbox = (this.#outbox ??= new Outbox(durable !== null));
     // QoS 2 messages wait for their commit, so that a crash cannot reuse a packet identifier that the client holds.
     const held = durable !== null && qos === 2;
-    // [MQTT-4.6.0-5] A message must not overtake queued messages.
-    const waits = session.queued > 0 || held || this.isWindowFull();
-    if (writer === null || waits || outbox.inflight >= writer.sendQuota || writer.congested) {
-      if (durable === null && writer?.holdLive(publication, subscription, retain) === true) return;
+    if (held || !this.#canSendNow()) {
+      if (writer?.holdLive(publication, subscription, retain) === true) return;
       this.enqueue(publication, subscription, retain);
       if (writer?.congested) writer.pumpLater();
       else if (held && writer !== null) this.#context.pumpWhenCommitted(session);
       return;
     }
+    const outbox = this.openOutbox();
     // Keep the message only if it may be resent, redelivered to a shared group or passed to a hook.
     const kept = this.#mustKeep(subscription) ? session.keepSent(publication) : null;
     if (durable !== null) {
@@ -69,65 +101,99 @@ export class SendQueue {
     this.#transmit(publication, subscription, (qos << 1) | flags, outbox.begin(kept, subscription, qos, retain));
   }
 
+  #canSendNow(): boolean {
+    const { writer, queued } = this.#session;
+    // [MQTT-4.6.0-5] A message must not overtake queued messages.
+    if (writer === null || queued > 0 || this.isWindowFull()) return false;
+    return (this.#outbox?.inflight ?? 0) < writer.sendQuota && !writer.congested;
+  }
+
   /** See {@link QueueAccount.isWindowFull}. An in-process client, which raises the QoS, has its own window. */
   isWindowFull(): boolean {
     const outbox = this.#outbox;
     if (outbox === null || outbox.sentBytes <= freeSentBytes || this.#session.qosMin > 0) return false;
-    return (this.#account ??= new QueueAccount(this.#session, this.#context)).isWindowFull(outbox.sentBytes);
+    return this.usage.isWindowFull(outbox.sentBytes);
   }
 
-  /** Queues a message, or drops it at a limit. */
+  /** Queues a message if the admission policy lets it in, and drops the message otherwise. */
   enqueue(publication: Publication, subscription: Subscription, retain: boolean): void {
     const session = this.#session;
-    const { durable } = session;
-    const outbox = (this.#outbox ??= new Outbox(durable !== null));
     const bytes = publication.queuedBytes(subscription.identifiers);
     const key = this.newestKey(publication, subscription);
-    const newest = key === null ? null : (this.#newest ??= new NewestValues(session, outbox, this.#context));
-    const replaced = key === null ? null : (newest?.get(key) ?? null);
-    const more = bytes - (replaced?.storedBytes ?? 0);
-    let limit = replaced === null && session.room === 0 ? DropReason.queueFull : more > 0 ? this.limitFor(more) : null;
-    if (limit !== null && key !== null && newest?.admitsExcess(key, more) === true) limit = null;
-    if (limit === DropReason.queueBytesFull && session.tenant !== null && session.hasRoomFor(more))
-      session.tenant.quotaRejections++;
-    if (limit !== null) return session.drop(limit, publication);
-    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
-    if (durable === null && key !== null && replaced !== null) {
-      newest?.overwrite(key, session.keep(publication), subscription, { qos, retain });
-      return this.account();
-    }
-    const room = durable === null || session.hasMemoryFor(bytes);
-    if (!room) this.#context.statistics.reached(Limit.queuedBytes);
-    const inMemory = durable === null || (room && durable.messages === 0 && outbox.queued < windowOf(session));
-    if (durable !== null) {
-      // The message is not durable, so it may be dropped.
-      if (!inMemory && !publication.durable && durable.isBacklogFull)
-        return session.drop(DropReason.storeRefused, publication);
-      durable.describe(qos, retain, false);
-      durable.record(outbox, publication, subscription, !inMemory);
-      if (inMemory) durable.loadedTo = durable.lastSequence;
-      else durable.waits(bytes);
-    }
-    if (inMemory) outbox.enqueue(session.keep(publication), subscription, qos, retain);
-    if (key !== null) newest?.added(key, inMemory ? null : bytes);
+    const admission = admit(session, this.#context, bytes, key);
+    if (admission === "provisional") return this.#putProvisionally(publication, subscription, retain, key);
+    const isPromised = admission === "overdraft" && publication.qos > 0 && subscription.qos > 0;
+    if (admission === "fits" || isPromised) return this.put(publication, subscription, retain, key);
+    const limit = admission === "overdraft" ? (exceededLimit(session, 1, bytes) ?? "bytes") : admission;
+    if (limit === "quota" && session.tenant !== null) session.tenant.quotaRejections++;
+    return session.drop(dropReasonOf[limit], publication);
+  }
+
+  #putProvisionally(publication: Publication, subscription: Subscription, retain: boolean, key: string | null): void {
+    const session = this.#session;
+    const { queued, queuedBytes } = session;
+    const { last } = this.backlog;
+    this.put(publication, subscription, retain, key);
+    // A queue that refuses publishers never drops a message that it has accepted.
+    if (this.#context.settings.whenQueueFull === "refuse") return;
+    this.policies.trim(last, session.queued - queued, session.queuedBytes - queuedBytes);
+  }
+
+  /** Queues a message regardless of all limits. @param key the result of {@link newestKey} */
+  put(publication: Publication, subscription: Subscription, retain: boolean, key: string | null = null): void {
+    const session = this.#session;
+    const isAdded =
+      key === null && publication.messageExpiryInterval < 0
+        ? this.backlog.add(publication, subscription, retain)
+        : this.policies.put(publication, subscription, retain, key);
+    if (!isAdded) return session.drop(DropReason.storeRefused, publication);
     if (subscription.group !== null && session.writer !== null) this.#context.onMemberBehind?.(session);
     return this.account();
   }
 
-  /** An in-process client, which raises the QoS, must get every message. */
-  newestKey(publication: Publication, options: DeliveryOptions): string | null {
-    return this.#session.qosMin > 0 ? null : newestValueKey(this.#context.settings, publication, options);
+  /** Returns true if `when_queue_full` is `refuse`, and the queue has no room for a QoS 1 or 2 message. */
+  refuses(publication: Publication, subscription: Subscription): boolean {
+    const session = this.#session;
+    if (this.#context.settings.whenQueueFull !== "refuse" || this.#canSendNow()) return false;
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    const admission = admit(session, this.#context, bytes, this.newestKey(publication, subscription));
+    return admission !== "fits" && admission !== "provisional";
   }
 
-  /** Returns the reason why the queue cannot grow by this many bytes, or null. */
-  limitFor(moreBytes: number): DropReason | null {
+  /** See {@link QueuePolicies.reclaim}. */
+  reclaim(): boolean {
+    return (this.#policies !== null || this.#isInherited) && this.policies.reclaim();
+  }
+
+  /** Has inherited messages read in the background, so that they are removed when they expire. */
+  indexSoon(): void {
+    if (this.#isInherited) this.policies.indexSoon();
+  }
+
+  /** Call after a restart or a handoff. Reads the queue only if its expired messages could affect other clients. */
+  restored(): void {
     const session = this.#session;
-    const account = (this.#account ??= new QueueAccount(session, this.#context));
-    if (!session.hasRoomFor(moreBytes) || !account.fitsQuota(moreBytes)) return DropReason.queueBytesFull;
-    // A stored session keeps the message on disk instead.
-    if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
-    // The publishers of an in-process client are refused instead, so its queue needs no share.
-    return session.qosMin === 0 && account.fitsMemoryShare(moreBytes) ? null : DropReason.allQueuesFull;
+    const { tenant } = session;
+    this.account();
+    if (this.#refusesAll) this.reclaim();
+    const hasQuota = tenant !== null && quotasOf(this.#context.settings, tenant.name).queuedBytesMax < Infinity;
+    if (hasQuota || session.durable === null) this.indexSoon();
+  }
+
+  get #refusesAll(): boolean {
+    const session = this.#session;
+    if (this.#context.settings.whenQueueFull !== "refuse" || session.qosMin > 0) return false;
+    return session.queued > 0 && exceededLimit(session, 1, 1) !== null;
+  }
+
+  /** Call before the first unsent message, at `position`, is sent or dropped. */
+  dequeued(position: number): void {
+    this.#policies?.dequeued(this.openOutbox().ordinal(position));
+  }
+
+  /** An in-process client, which raises the QoS, must get every message. */
+  newestKey(publication: Publication, options: Pick<DeliveryOptions, "group" | "identifiers">): string | null {
+    return this.#session.qosMin > 0 ? null : newestValueKey(this.#context.settings, publication, options);
   }
 
   /**
@@ -185,6 +251,7 @@ export class SendQueue {
       if (outbox.state(position) !== OutState.queued) {
         if (!this.#resend(writer, outbox, position)) break;
       } else if (this.#isHeld(outbox, position)) {
+        this.#policies?.pin(outbox.sequence(position));
         this.#context.pumpWhenCommitted(this.#session);
         break;
       } else if (!this.#sendFirst(writer, outbox, position)) {
@@ -217,8 +284,10 @@ export class SendQueue {
         const writer = session.writer;
         if (durable !== session.durable || writer === null) return;
         let lost = 0;
-        for (const message of messages ?? []) {
-          if (durable.skips(message)) continue;
+        for (const read of messages ?? []) {
+          const message = durable.current(read);
+          if (message === "outdated") break;
+          if (message === "removed") continue;
           if (message.isLost) lost++;
           this.#take(durable, message);
         }
@@ -233,22 +302,21 @@ export class SendQueue {
   }
 
   /** Puts a message that was read from the store at the end of the outbox. */
-  #take(durable: DurableQueue, message: StoredMessage): void {
-    const outbox = (this.#outbox ??= new Outbox(true));
+  #take(durable: DurableQueue, message: LoadedMessage): void {
+    const outbox = this.openOutbox();
     const { publication, qos, retain } = message;
     outbox.name.sequence = message.sequence;
-    outbox.name.handle = durableHandle;
+    outbox.name.handle = message.handle ?? durableHandle;
     outbox.name.body = message.body;
     const wasSent = durable.taken(message);
+    if (wasSent) this.#policies?.forget(message.sequence);
     // At most once: a QoS 0 message that may have been sent before a crash is not sent again.
     const isSpent = wasSent && qos === 0 && publication !== null;
     if (isSpent) this.#session.drop(DropReason.slowConsumer, publication);
     if (message.isLost || isSpent) return durable.log.finished(durable.session, message.sequence, message.body);
     const options = deliveryOptionsOf(this.#session, message);
     if (wasSent || publication === null) return outbox.resume(publication, options, qos, retain);
-    outbox.enqueue(publication, options, qos, retain);
-    const key = this.#newest === null ? null : this.newestKey(publication, options);
-    return key === null ? undefined : this.#newest?.added(key, null);
+    return outbox.enqueue(publication, options, qos, retain);
   }
 
   /** Returns whether a queued message may be sent, or null while the receive gate waits for a decision. */
@@ -268,8 +336,7 @@ export class SendQueue {
     // Since the message was queued, the rules may have changed or the client may have reconnected as another user.
     const maySend = !expired && this.#maySend(writer, publication);
     if (maySend === null) return false;
-    const key = this.#newest === null ? null : this.newestKey(publication, subscription);
-    if (key !== null) this.#newest?.leaves(key, position);
+    this.dequeued(position);
     let flags = (outbox.qos(position) << 1) | (outbox.retain(position) ? PublishFlag.retain : 0);
     if (!maySend || outbox.qos(position) === 0) {
       session.removing(outbox, position);
@@ -399,31 +466,29 @@ export class SendQueue {
   evict(kept: number): void {
     if (this.#session.durable === null || this.#outbox === null) return;
     this.#outbox.rewind();
-    this.discardNewest();
     this.#session.durable.evict(this.#outbox, kept);
     if (this.#outbox.queued === 0) this.#outbox = null;
     this.account();
   }
 
-  /** Discards the index of newest values. The next message that needs the index rebuilds it. */
-  discardNewest(): void {
-    this.#newest?.discard();
-    this.#newest = null;
-  }
-
   /** Updates the totals of the shard and the tenant with this session's usage. Call after changing the queue. */
   account(): void {
     const session = this.#session;
-    const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#newest?.bytes ?? 0);
+    const memoryBytes = (this.#outbox?.memoryBytes ?? 0) + (this.#policies?.memoryBytes ?? 0);
     if (memoryBytes > 0 || session.queuedBytes > 0) this.#account ??= new QueueAccount(session, this.#context);
     this.#account?.update(memoryBytes);
     if (session.qosMin === 0) this.#account?.updateSent(this.#outbox?.sentBytes ?? 0);
+    if (this.#isInherited && session.queued === 0) this.#isInherited = false;
+    if (this.#context.settings.whenQueueFull !== "refuse") return;
+    this.#context.fullSessions.note(session, this.#refusesAll ? "full" : "open");
   }
 
   /** Replaces the messages in memory, after a handoff or at the end of the session. */
   adopt(outbox: Outbox | null): void {
     this.#outbox = outbox;
-    this.discardNewest();
-    this.account();
+    this.#policies?.close();
+    this.#policies = null;
+    this.#isInherited = this.#session.queued > 0;
+    this.restored();
   }
 }

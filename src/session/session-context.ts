@@ -1,9 +1,12 @@
 import type { HookRunner } from "../hooks/mod.ts";
 import { messageMemoryBytes } from "../store/mod.ts";
+import type { FullSessions } from "./full-sessions.ts";
 import type { ReadAhead } from "./read-ahead.ts";
 import type { Session } from "./session.ts";
 import type { SessionSettings } from "./settings.ts";
 import type { Statistics } from "./statistics.ts";
+import type { StoredName } from "./stored-slots.ts";
+import type { SweepScheduler } from "./sweep-scheduler.ts";
 
 /** State and callbacks shared by all sessions of a shard. */
 export interface SessionContext {
@@ -23,8 +26,10 @@ export interface SessionContext {
   readonly noteFull: (isFull: boolean) => void;
   /** Called when a message of a shared subscription is queued for a connected member. */
   readonly onMemberBehind?: (session: Session) => void;
-  /** Runs a long read of a session's stored queue, after the long reads of other sessions. */
-  readonly readInTurn: (session: Session, read: () => Promise<void>) => void;
+  readonly sweeps: SweepScheduler;
+  readonly fullSessions: FullSessions;
+  /** Receives the store's keys for a message that enters no outbox. */
+  readonly storeOnly: { readonly name: StoredName };
   /** Runs when a session's timer is due. */
   readonly onTimer: (session: Session) => void;
 }

@@ -1,7 +1,7 @@
 import type { Permissions, ReceiveGate } from "../auth/mod.ts";
 import type { TimerWheel } from "../base/mod.ts";
 import { type Qos, ReasonCode, type TopicName } from "../protocol/mod.ts";
-import { Readiness, type SharedGroup, type Subscription } from "../router/mod.ts";
+import { Readiness, type SharedGroup, type Subscription, withoutNoLocal } from "../router/mod.ts";
 import type { KeptMessage, Publication } from "../store/mod.ts";
 import { deliveryQos } from "./delivery-qos.ts";
 import type { DurableQueue } from "./durable-queue.ts";
@@ -9,6 +9,7 @@ import { dropMessage } from "./drop-message.ts";
 import { admitted } from "./hooked-delivery.ts";
 import type { ExtractedMessage, Outbox } from "./outbox.ts";
 import { type ClientWriter, PublishFlag, SendResult } from "./client-writer.ts";
+import { exceededLimit } from "./queue-admission.ts";
 import type { Receiver } from "./receiver.ts";
 import { ReceivedIds } from "./received-ids.ts";
 import type { QueueLimits } from "./settings.ts";
@@ -18,7 +19,7 @@ import { hasQueueRoom, queueMemoryFilled, type SessionContext } from "./session-
 import { SessionTimer } from "./session-timer.ts";
 import { SubscriptionSet } from "./subscription-set.ts";
 import { type ArmedWill, bytesOf } from "./will.ts";
-import { offlineMessagesMax } from "./window-sizes.ts";
+import { windowOf } from "./window-sizes.ts";
 import type { Tenant } from "./tenants.ts";
 
 /**
@@ -166,7 +167,7 @@ export class Session implements Receiver {
     }
     const { readiness } = this;
     if (writer !== null && readiness === Readiness.ready && this.queued === 0) return readiness;
-    const isFull = this.room === 0 || this.queue.limitFor(publication.queuedBytes(identifiers)) !== null;
+    const isFull = exceededLimit(this, 1, publication.queuedBytes(identifiers)) !== null;
     return isFull ? Readiness.full : readiness;
   }
 
@@ -362,7 +363,7 @@ export class Session implements Receiver {
   }
 
   /** See {@link SendQueue.evict}. */
-  evict(kept: number = offlineMessagesMax): void {
+  evict(kept: number = windowOf(this, "stored")): void {
     this.#queue?.evict(kept);
     if (this.outbox === null && this.queued === 0) this.#dropQueue();
   }
@@ -439,6 +440,18 @@ export class Session implements Receiver {
   /** Records that the message at `position` is about to leave the outbox permanently. */
   removing(outbox: Outbox, position: number): void {
     this.durable?.finished(outbox, position);
+  }
+
+  /** Called after a policy has removed an unsent message. `publication` is null if the message was not read. */
+  discarded(_publication: Publication | null, _sequence: number): void {}
+
+  /** Returns true if the publisher of a QoS 1 or 2 message must be refused, because this session's queue is full. */
+  refuses(publication: Publication, subscription: Subscription): boolean {
+    if (this.#context.settings.whenQueueFull !== "refuse" || (!this.online && !this.outlivesConnection)) return false;
+    const isOwn = subscription.noLocal && publication.publisherId === this.clientId;
+    const wanted = isOwn ? withoutNoLocal(subscription) : subscription;
+    if (wanted === null || wanted.qos === 0) return false;
+    return this.queue.refuses(publication, wanted) && this.mayReceive(publication.accessTopic);
   }
 
   /** Updates the statistics with the result of sending a PUBLISH. */

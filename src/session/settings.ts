@@ -1,5 +1,6 @@
 import type { TopicFilter } from "../protocol/mod.ts";
 import type { SharedStrategy } from "../router/mod.ts";
+import type { ExpiryRule } from "./message-expiry.ts";
 import type { TenantSettings } from "./tenants.ts";
 
 /** Limits on one session's queue. */
@@ -24,6 +25,10 @@ export interface SessionSettings extends QueueLimits {
   readonly queuesQos0?: boolean;
   /** The topics of which a queue keeps only the latest message. Absent if there are none. */
   readonly newestValueFilters?: readonly TopicFilter[];
+  /** The policy of a full queue. Absent if the queue drops the new message. */
+  readonly whenQueueFull?: "drop_oldest" | "refuse";
+  /** Absent if the broker sets no message expiry. */
+  readonly expiryRules?: readonly ExpiryRule[];
   /** Memory limit for messages that all sessions together read ahead from the store. */
   readonly readAheadBytesMax: number;
 }

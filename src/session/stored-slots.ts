@@ -13,6 +13,12 @@ export class StoredSlots {
     this.bodies = new Array<number>(slots).fill(0);
   }
 
+  set(slot: number, { sequence, handle, body }: StoredName): void {
+    this.sequences[slot] = sequence;
+    this.handles[slot] = handle;
+    this.bodies[slot] = body;
+  }
+
   /** Copies one slot from another instance. */
   copy(to: number, from: StoredSlots, at: number): void {
     this.sequences[to] = from.sequences[at] as number;

@@ -3,8 +3,8 @@ import type { QueueLimits } from "./settings.ts";
 /** Maximum number of messages per pump call, so that one client does not block the others. */
 export const pumpedMax: number = 256;
 
-/** Stored messages kept in memory for an offline client. The rest are loaded when it reconnects. */
-export const offlineMessagesMax: number = 8;
+/** Messages in memory for an offline client: the head of a paused flow, or messages that need not be stored. */
+const offlineMessagesMax: number = 8;
 
 /** Bytes of unacknowledged messages that a session may always keep, whatever the limits and the other sessions. */
 export const freeSentBytes: number = 1024 * 1024;
@@ -12,13 +12,11 @@ export const freeSentBytes: number = 1024 * 1024;
 /** Stored messages kept in memory for a slow online client. */
 const onlineMessagesMax: number = 1024;
 
-/** Returns how many queued messages a stored session may keep in memory. */
-export function windowOf({
-  online,
-  queueLimits,
-}: {
-  readonly online: boolean;
-  readonly queueLimits: QueueLimits;
-}): number {
-  return online ? Math.min(onlineMessagesMax, queueLimits.queuedMessagesMax) : offlineMessagesMax;
+/** Returns how many queued messages a stored session may have for a message of this kind to stay in memory. */
+export function windowOf(
+  session: { readonly online: boolean; readonly qosMin: number; readonly queueLimits: QueueLimits },
+  kind: "stored" | "transient",
+): number {
+  if (session.online) return Math.min(onlineMessagesMax, session.queueLimits.queuedMessagesMax);
+  return kind === "transient" || session.qosMin > 0 ? offlineMessagesMax : 0;
 }

@@ -64,6 +64,7 @@ describe("max_queued_bytes", () => {
     using folder = testFolder();
     await using broker = await DurableBroker.start(folder.path, 0, { max_queued_bytes: 4096 });
     await away(broker, ["a", "b"]);
+    await broker.persistent("a", 1000, { properties: { sessionExpiryInterval: 1000, receiveMaximum: 1 } });
     await publish(broker, 30, 500);
     const { statistics } = broker.shard;
     assert.ok(statistics.queuedBytes <= 4096, `${statistics.queuedBytes} bytes in memory`);
@@ -128,7 +129,8 @@ describe("max_read_ahead_bytes", () => {
     const received = clients.map((): number[] => []);
     while (received.some(({ length }) => length < 200)) {
       await broker.settled();
-      most = Math.max(most, statistics.queuedBytes);
+      const sent = clientIds.reduce((sum, id) => sum + (broker.shard.sessions.get(id)?.outbox?.sentBytes ?? 0), 0);
+      most = Math.max(most, statistics.queuedBytes + sent);
       for (const [index, client] of clients.entries()) received[index]?.push(...acknowledged(client));
     }
     for (const numbers of received) assert.deepEqual(numbers, upTo(200));

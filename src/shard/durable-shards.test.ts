@@ -302,6 +302,7 @@ it("a QoS 2 message still waits for its commit after a cancelled handoff", async
   using folder = testFolder();
   await using cluster = await DurableCluster.start({ folder: folder.path, shards: 2, seed });
   await away(cluster, 0, "c", "t");
+  await cluster.persistent(0, "c");
   const from = await publisher(cluster, 0);
   const { sessions, journal } = cluster.shards[0] ?? assert.fail();
   const answers = cluster.answers[0] ?? assert.fail();

@@ -155,7 +155,7 @@ describe("newest_value_only", () => {
       const received = await drain(broker, await connect(broker, "c", kept), "c");
       assert.deepEqual(
         received.map((text) => text.trim()),
-        ["x1", "a2"],
+        ["a2", "x1"],
       );
       assert.deepEqual([dropped(broker, DropReason.replaced), dropped(broker, reason)], [1, 1]);
     });

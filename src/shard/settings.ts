@@ -47,6 +47,9 @@ export function settingsOf(
   localShards: Config["shards"] = config.shards,
 ): BrokerSettings {
   const { dataBytes, shards } = memoryBudget({ ...config, shards: localShards });
+  const expiryRules = config.message_expiry.flatMap(({ filter, seconds }) =>
+    isTopicFilter(filter) ? [{ filter, seconds }] : [],
+  );
   const newestValueFilters = config.newest_value_only.filter((filter) => isTopicFilter(filter));
   const cacheBytes = Math.min(memoryForObjects(), dataBytes / shards);
   return {
@@ -92,6 +95,8 @@ export function settingsOf(
       sharedStrategy: config.shared_subscription_mode,
       queuesQos0: config.queue_qos0_messages,
       ...(newestValueFilters.length === 0 ? {} : { newestValueFilters }),
+      ...(expiryRules.length === 0 ? {} : { expiryRules }),
+      ...(config.when_queue_full === "drop_newest" ? {} : { whenQueueFull: config.when_queue_full }),
       readAheadBytesMax: config.max_read_ahead_bytes,
       tenants: tenantSettingsOf(config),
     },

@@ -16,6 +16,7 @@ import {
   type Dispatcher,
   type FullQueues,
   isAtFlowQuota,
+  isReservedClientId,
   type Session,
   type SessionRegistry,
   type Statistics,
@@ -190,9 +191,15 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
     // A new queue is reported together with its subscriptions, so that its messages have their user names.
     const hasNewQueue = sessions.local.size > this.#sentQueues.size;
     if (hasNewQueue || fullQueues.changes !== this.#queueChanges) this.#sendQueues();
+    fullQueues.sessions.report(this.#sendFullSession);
   }
 
+  readonly #sendFullSession = (clientId: string, filters: readonly TopicFilter[]): void => {
+    this.#dependencies.limitUpdates.broadcast(Kind.fullQueue, [clientId, ...filters].join(separator), 0);
+  };
+
   onTick(): void {
+    this.#dependencies.fullQueues.sessions.onTick();
     this.endTurn();
     this.#sendQueues();
     for (const gauge of bytes) this.#sendGauge(gauge);
@@ -254,6 +261,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
   joined(): void {
     this.#sentGauges.clear();
     this.#sentQueues.clear();
+    this.#dependencies.fullQueues.sessions.reportAll();
     for (const { reported } of this.#dependencies.statistics.tenants.all.values()) {
       for (const gauge of tenantGauges) reported[gauge] = -1;
     }
@@ -318,6 +326,9 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
         return admission.bannedOnOtherShards("flapping", banOf(name, value), now());
       case Kind.fullQueue: {
         const [clientId = "", ...filters] = name.split(separator);
+        if (!isReservedClientId(clientId)) {
+          return this.#dependencies.fullQueues.sessions.noteRemote(from, clientId, filters as TopicFilter[]);
+        }
         // Every flow queue is reported at least once. This cluster node may lack the flows directory.
         this.#dependencies.dispatcher.recordsUserNames = true;
         return this.#dependencies.fullQueues.noteRemote(from, clientId, filters as TopicFilter[]);
@@ -340,6 +351,7 @@ export class SharedLimits implements LimitReceiver, AdmissionReporter {
       this.#apply(Number(key.slice(0, end)), key.slice(end + 1), -value);
     }
     this.#known.delete(shard);
+    this.#dependencies.fullQueues.sessions.forget(shard);
     // With a store, the replacement shard restores the same queues and reports them itself.
     if (this.#dependencies.journal.log === null) this.#dependencies.fullQueues.forget(shard);
   }

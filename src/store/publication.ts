@@ -186,6 +186,12 @@ export class Publication implements PublishBody {
     return Math.max(0, this.messageExpiryInterval - Math.floor((now - this.receivedAt) / 1000));
   }
 
+  /** Changes the Message Expiry Interval of a message that has not been routed yet. */
+  setExpiry(seconds: number): void {
+    this.messageExpiryInterval = seconds;
+    this.serial++;
+  }
+
   /** The payload; a view, not a copy. */
   get payload(): Buffer {
     return this.bytes.subarray(this.payloadStart, this.payloadEnd);
@@ -357,6 +363,12 @@ export class LivePublication extends Publication {
     this.payloadStart = payloadStart;
     this.payloadEnd = bytes.length;
     this.messageExpiryInterval = messageExpiryInterval;
+  }
+
+  override setExpiry(seconds: number): void {
+    // The copies and the received packet have the old interval.
+    this.redirect(this.topic, this.qos, this.retain);
+    this.messageExpiryInterval = seconds;
   }
 
   /** Like {@link replaceBody}, for a message without properties whose payload is a range of `bytes`. */

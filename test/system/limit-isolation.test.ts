@@ -477,6 +477,11 @@ const limits: readonly (readonly [ConfigOverrides, string | null, Offence, ...st
   [{ ...stored, max_read_ahead_bytes: 65_536 }, null, overflows("queue_full", "offline")],
   [{ max_shard_waiting_bytes: 1_048_576 }, null, overflows("shard_stuck", "reading", { count: 30, bytes: 200_000 })],
   [{ max_output_bytes_per_connection: 131_072, max_output_bytes_hard: 131_072 }, null, ignoresResponses],
+  [
+    { when_queue_full: "drop_oldest", max_in_mem_pending_messages: 20 },
+    "queue_full",
+    overflows("queue_full", "offline"),
+  ],
   [{ newest_value_only: ["flood"] }, "replaced", overflows("replaced", "offline")],
   [
     { queue_qos0_messages: true, max_in_mem_pending_messages: 20 },

@@ -1,0 +1,97 @@
+// Decides whether a session's queue takes a message. This is the only place that applies `when_queue_full`.
+import type { SessionContext } from "./session-context.ts";
+import type { Session } from "./session.ts";
+import { DropReason } from "./statistics.ts";
+import { quotasOf } from "./tenants.ts";
+
+/** A limit of a queue: its own count or size, its tenant's quota, or the memory for all queues. */
+export type QueueLimit = "messages" | "bytes" | "quota" | "memory";
+
+/**
+ * The result of {@link admit}.
+ * * `fits`: the message is within all limits.
+ * * `provisional`: the message is queued beyond a limit, and a sweep then restores the limit.
+ * * `overdraft`: the publisher must be refused. If it is too late for that, the message is queued beyond the limit.
+ * * A {@link QueueLimit}: the message is dropped because of that limit.
+ */
+export type QueueAdmission = "fits" | "provisional" | "overdraft" | QueueLimit;
+
+/** The reason under which a message is counted that a limit drops. */
+export const dropReasonOf: Readonly<Record<QueueLimit, DropReason>> = {
+  messages: DropReason.queueFull,
+  bytes: DropReason.queueBytesFull,
+  quota: DropReason.queueBytesFull,
+  memory: DropReason.allQueuesFull,
+};
+
+/** What may arrive before a sweep has read the store, or before other shards know of a full queue. */
+const burst = { messages: 65_536, bytes: 64 * 1024 * 1024 } as const;
+const noBurst = { messages: 0, bytes: 0 } as const;
+
+/** Returns the limit that a queue would exceed after this change of its size, or null. */
+export function exceededLimit(session: Session, moreMessages: number, moreBytes: number): QueueLimit | null {
+  if (session.queued + moreMessages > session.queuedMessagesMax) return "messages";
+  return exceededByteLimit(session, moreBytes);
+}
+
+function exceededByteLimit(session: Session, moreBytes: number): QueueLimit | null {
+  if (!session.hasRoomFor(moreBytes)) return "bytes";
+  const { usage } = session.queue;
+  if (!usage.fitsQuota(moreBytes)) return "quota";
+  // A stored session keeps the message on disk instead.
+  if (session.durable !== null || session.hasMemoryFor(moreBytes)) return null;
+  // The publishers of an in-process client are refused instead, so its queue needs no share.
+  return session.qosMin === 0 && usage.fitsMemoryShare(moreBytes) ? null : "memory";
+}
+
+/**
+ * Decides on a message of `bytes`. Expired messages are removed before any limit applies.
+ * @param key the result of `newestValueKey`
+ */
+export function admit(session: Session, context: SessionContext, bytes: number, key: string | null): QueueAdmission {
+  const first = limitFor(session, bytes, key);
+  if (first === null) return "fits";
+  const mayShrink = session.queue.reclaim();
+  let limit = limitFor(session, bytes, key);
+  if (limit === "quota" || limit === "memory") {
+    context.sweeps.sweepDue();
+    limit = limitFor(session, bytes, key);
+  }
+  if (limit === null) return "fits";
+  // An in-process client has its own `when_full`.
+  if (session.qosMin > 0) return limit;
+  const { whenQueueFull } = context.settings;
+  const couldFit = bytes <= session.queueLimits.queuedBytesMax;
+  const isUndecided = mayShrink || (limit === "quota" && context.sweeps.isSearching(session.tenant));
+  if (couldFit && isUndecided && isBelowCeiling(session, context, bytes, noBurst)) return "provisional";
+  if (whenQueueFull === undefined || !isBelowCeiling(session, context, bytes, burst)) return limit;
+  if (whenQueueFull === "refuse") return "overdraft";
+  // At a shared limit, a queue can only make room with its own messages.
+  const isShared = limit === "quota" || limit === "memory";
+  return couldFit && (!isShared || session.queuedBytes >= bytes) ? "provisional" : limit;
+}
+
+function limitFor(session: Session, bytes: number, key: string | null): QueueLimit | null {
+  const replacedBytes = key === null ? 0 : session.queue.policies.replacedBytes(key);
+  if (replacedBytes === 0) return exceededLimit(session, 1, bytes);
+  return bytes > replacedBytes ? exceededByteLimit(session, bytes - replacedBytes) : null;
+}
+
+/** No queue grows beyond twice a limit, plus `extra`. */
+function isBelowCeiling(
+  session: Session,
+  { settings, statistics }: SessionContext,
+  bytes: number,
+  extra: typeof burst | typeof noBurst,
+): boolean {
+  const { tenant } = session;
+  const more = bytes - extra.bytes;
+  if (session.queued >= 2 * session.queuedMessagesMax + extra.messages) return false;
+  if (session.queuedBytes + more > 2 * session.queueLimits.queuedBytesMax) return false;
+  const memoryBytes = statistics.queuedBytes + statistics.otherShards.queuedBytes;
+  if (session.durable === null && memoryBytes + more > 2 * settings.queuedBytesOfAllMax) return false;
+  if (tenant === null) return true;
+  return (
+    tenant.queuedBytes + tenant.otherShards.queuedBytes + more <= 2 * quotasOf(settings, tenant.name).queuedBytesMax
+  );
+}

@@ -1,0 +1,147 @@
+import type { Subscription } from "../router/mod.ts";
+import { durableHandle, type Publication } from "../store/mod.ts";
+import {
+  type BacklogEntry,
+  type BacklogMessage,
+  type BacklogPage,
+  type BacklogRange,
+  type DeferredRead,
+  MemoryBacklog,
+} from "./backlog.ts";
+import { deliveryQos } from "./delivery-qos.ts";
+import type { DurableQueue } from "./durable-queue.ts";
+import type { SessionContext } from "./session-context.ts";
+import type { Session } from "./session.ts";
+import { Limit } from "./statistics.ts";
+import { windowOf } from "./window-sizes.ts";
+
+const pageBytes = 256 * 1024;
+
+/** The backlog of a stored session. The messages up to `DurableQueue.loadedTo` are also in the outbox. */
+export class StoredBacklog extends MemoryBacklog {
+  readonly #durable: DurableQueue;
+  readonly #context: SessionContext;
+  /** During a read: the entries that were replaced, or removed (null), since the read began. */
+  #changed: Map<number, BacklogEntry | null> | null = null;
+  /** The last message that may have been sent before a crash; null until the first read. */
+  #unsureEnd: number | null = null;
+
+  constructor(session: Session, durable: DurableQueue, context: SessionContext) {
+    super(session);
+    this.#durable = durable;
+    this.#context = context;
+  }
+
+  override get last(): number {
+    return this.#durable.lastSequence;
+  }
+
+  override add(publication: Publication, subscription: Subscription, retain: boolean): boolean {
+    const { session } = this;
+    const durable = this.#durable;
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
+    const hasMemory = session.hasMemoryFor(bytes);
+    if (!hasMemory) this.#context.statistics.reached(Limit.queuedBytes);
+    const window = windowOf(session, publication.durable || qos === 2 ? "stored" : "transient");
+    const inMemory = hasMemory && durable.messages === 0 && session.queued < window;
+    // The message is not durable, so it may be dropped.
+    if (!inMemory && !publication.durable && durable.isBacklogFull) return false;
+    durable.describe(qos, retain, false);
+    durable.record(
+      inMemory ? session.queue.openOutbox() : this.#context.storeOnly,
+      publication,
+      subscription,
+      !inMemory,
+    );
+    if (!inMemory) {
+      durable.waits(bytes);
+      return true;
+    }
+    durable.loadedTo = durable.lastSequence;
+    return super.add(publication, subscription, retain);
+  }
+
+  override replace(
+    entry: BacklogEntry,
+    publication: Publication,
+    subscription: Subscription,
+    retain: boolean,
+  ): boolean {
+    const { session } = this;
+    const durable = this.#durable;
+    const { sequence } = entry;
+    const bytes = publication.queuedBytes(subscription.identifiers);
+    const inMemory = sequence <= durable.loadedTo;
+    if (inMemory && bytes > entry.storedBytes && !session.hasMemoryFor(bytes - entry.storedBytes)) return false;
+    if (!inMemory && !publication.durable && durable.isBacklogFull) return false;
+    const qos = deliveryQos(publication.qos, subscription.qos, session.qosMin);
+    durable.describe(qos, retain, false);
+    durable.rewrite(entry, this.#holderOf(sequence), publication, subscription);
+    if (inMemory) return super.replace(entry, publication, subscription, retain);
+    this.#changed?.set(sequence, this.written(sequence, bytes));
+    return true;
+  }
+
+  override written(sequence: number, storedBytes: number): BacklogEntry {
+    const { handle, body } = this.#holderOf(sequence).name;
+    return { sequence, handle, body, storedBytes };
+  }
+
+  #holderOf(sequence: number): SessionContext["storeOnly"] {
+    return sequence <= this.#durable.loadedTo ? this.session.queue.openOutbox() : this.#context.storeOnly;
+  }
+
+  override remove(entry: BacklogEntry): void {
+    this.#durable.remove(entry);
+    if (entry.sequence <= this.#durable.loadedTo) super.remove(entry);
+    else this.#changed?.set(entry.sequence, null);
+  }
+
+  override peek(entry: BacklogEntry): Publication | null {
+    return entry.sequence <= this.#durable.loadedTo ? super.peek(entry) : null;
+  }
+
+  override read(range: BacklogRange): BacklogPage | DeferredRead {
+    const { messages, loadedTo, sentTo } = this.#durable;
+    if (messages === 0) return super.read(range);
+    const last = Math.min(range.last, Math.max(loadedTo, sentTo));
+    return range.after < last ? super.read({ ...range, last }) : (take) => this.#readStore(range, take);
+  }
+
+  async #readStore({ after, last, count }: BacklogRange, take: (page: BacklogPage | null) => void): Promise<void> {
+    const durable = this.#durable;
+    if (durable.redeliveries > 0) return take(null);
+    const unsureEnd = (this.#unsureEnd ??= await this.#findUnsureEnd());
+    if (after < unsureEnd) return take({ messages: [], end: Math.min(last, unsureEnd) });
+    const { revision } = durable;
+    const changed = (this.#changed = new Map<number, BacklogEntry | null>());
+    const stored = await durable.readMessages(after, Math.min(count, last - after), pageBytes);
+    this.#changed = null;
+    // Deleting a message twice would free a body that other queues use, so a page that may be stale is read again.
+    if (durable.redeliveries > 0) return take(null);
+    if (durable.revision !== revision || durable.loadedTo > after) return take({ messages: [], end: after });
+    const messages: BacklogMessage[] = [];
+    for (const { sequence, publication, body, storedBytes, identifiers, shared } of stored) {
+      const change = changed.get(sequence);
+      if (change === null || publication === null || sequence > last || sequence <= durable.sentTo) continue;
+      const isShared = shared !== "";
+      const message = { sequence, handle: durableHandle, body, storedBytes, publication, identifiers, isShared };
+      messages.push(change === undefined ? message : { ...message, ...change, publication: null });
+    }
+    return take({ messages, end: Math.min(last, stored.at(-1)?.sequence ?? last) });
+  }
+
+  /** The store records only how many messages at the head of the queue were in flight at most. */
+  async #findUnsureEnd(): Promise<number> {
+    const durable = this.#durable;
+    if (durable.unsureCount === 0) return 0;
+    let end = durable.loadedTo;
+    for (let left = durable.unsureCount; left > 0 && end < durable.unsureTo;) {
+      const messages = await durable.readMessages(end, left, pageBytes);
+      left -= messages.length;
+      end = messages.at(-1)?.sequence ?? durable.unsureTo;
+    }
+    return Math.min(end, durable.unsureTo);
+  }
+}
