@@ -82,7 +82,7 @@ function* publishLater(connection: Connection, session: Session, first: number, 
 
 /** Stops reading from the publisher while too much data is in transit to another shard. */
 function waitForShards(connection: Connection, claims: SessionClaims): void {
-  const drained = claims.drained();
+  const drained = claims.drained(connection.clientId);
   if (drained === null || connection.phase !== "open" || (connection.held & Hold.publish) !== 0) return;
   connection.context.statistics.reached(Limit.shardWaiting);
   handleInSteps(connection, awaitResult(drained), Hold.shards);

@@ -6,6 +6,7 @@ import {
   PacketType,
   parseFilter,
   ProtocolError,
+  qualified,
   ReasonCode,
   type SubackPacket,
   type SubscribeEntry,
@@ -71,6 +72,7 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
   const isAllowed = (index: number): boolean => decided[index] === undefined && (decisions[index] ?? allowed).allowed;
   const preparing = connection.context.streams?.prepare(connection, packet, isAllowed) ?? null;
   const prepared = preparing === null ? null : yield* awaitResult(preparing);
+  yield* awaitRetainedChanges(connection, entries);
   const identifier = packet.properties.subscriptionIdentifiers?.[0] ?? 0;
   const reasonCodes: ReasonCode[] = [];
   const userProperties: [string, string][] = [];
@@ -110,6 +112,20 @@ function* subscribeToAll(connection: Connection, session: Session, received: Sub
     connection.consumers?.start();
     if (connection.pendingRetained !== null) connection.pump();
   });
+}
+
+/** A change that another shard has acknowledged must be the retained value, not a live message after an older value. */
+function* awaitRetainedChanges({ context, namespace }: Connection, entries: readonly SubscribeEntry[]): PacketSteps {
+  const { claims, retained } = context.dependencies;
+  if (claims === null || retained.undelivered.isEmpty) return;
+  const mayMatch = ({ filter, retainHandling }: SubscribeEntry): boolean => {
+    const target = retainHandling === 2 ? null : parseFilter(filter);
+    if (target?.shareName !== null) return false;
+    return retained.undelivered.mayMatch(
+      namespace === null ? target.filter : qualified(namespace.tenant, target.filter),
+    );
+  };
+  if (entries.length > filtersPerStep || entries.some(mayMatch)) yield claims.delivered();
 }
 
 /** Returns the access rules' decision for each filter. */

@@ -111,7 +111,7 @@ export function subscribe(
   const wantsRetained = entry.retainHandling === 0 || (entry.retainHandling === 1 && isNew);
   if (wantsRetained && !shared && !isConsumer && mayMatch(dependencies.retained, target.filter)) {
     const { context } = connection;
-    const cursor = dependencies.retained.match(target.filter);
+    const cursor = dependencies.retained.replay(target.filter);
     const sources = context.retainedSourceCheck();
     addPendingRetained(connection, new PendingRetained(subscription, cursor, context.statistics, sources));
   }

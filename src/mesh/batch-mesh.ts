@@ -7,7 +7,6 @@ import {
   type Router,
   type CrossShardGroup,
   type Subscriber,
-  type Topic,
 } from "../router/mod.ts";
 import type { Clock, Loop, Timer } from "../base/mod.ts";
 import type { Dispatcher, GroupProgress, SessionClaims, SessionRegistry, Statistics } from "../session/mod.ts";
@@ -19,7 +18,6 @@ import {
   type ForwardedMessage,
 } from "../store/mod.ts";
 import { Announcements } from "./routing/announcements.ts";
-import { Barriers } from "./routing/barriers.ts";
 import { BatchReader } from "./link/batch-reader.ts";
 import { Calls } from "./calls.ts";
 import { ClaimClock } from "./handoff/claim-clock.ts";
@@ -33,17 +31,19 @@ import { WillOrder } from "./handoff/will-order.ts";
 import type { Carrier } from "./link/carrier.ts";
 import { BackPressure } from "./link/back-pressure.ts";
 import { BatchSender } from "./link/batch-sender.ts";
-import { FanOut } from "./link/fan-out.ts";
 import type { Link } from "./link/link.ts";
 import type { Mesh } from "./mesh.ts";
 import { MeshClock } from "./mesh-clock.ts";
-import { MessageReader, writeMessage } from "./routing/message-record.ts";
+import { MessageReader } from "./routing/message-record.ts";
 import { MessageSource } from "./routing/message-source.ts";
 import { LimitUpdates } from "./limit-updates.ts";
 import { Record } from "./link/record.ts";
 import { RetainedReplication } from "./retained/retained-replication.ts";
-import { DurableForwarding, type DurableForwardingDependencies } from "./routing/durable-forwarding.ts";
-import { readGroupProgress, writeGroupProgress } from "./routing/group-progress-record.ts";
+import { DurableForwarding } from "./routing/durable-forwarding.ts";
+import { Forwarder } from "./routing/forwarder.ts";
+import { MeshReceiver } from "./routing/mesh-receiver.ts";
+import { Receipts } from "./routing/receipts.ts";
+import { ReorderBuffers } from "./routing/reorder-buffers.ts";
 
 /** Dependencies of a {@link BatchMesh}. */
 export interface MeshDependencies {
@@ -74,7 +74,6 @@ const newMilliseconds = 5000;
 export class BatchMesh implements Mesh {
   readonly #carrier: Carrier;
   readonly #sender: BatchSender;
-  readonly #fanOut = new FanOut();
   readonly #dependencies: MeshDependencies;
   readonly #clock: MeshClock;
   readonly #claimClock: ClaimClock;
@@ -94,7 +93,10 @@ export class BatchMesh implements Mesh {
   readonly limitUpdates: LimitUpdates;
   readonly #announcements: Announcements;
   readonly #backPressure: BackPressure;
-  readonly #barriers: Barriers;
+  readonly #forwarder: Forwarder;
+  readonly #receiver: MeshReceiver;
+  readonly #receipts: Receipts;
+  readonly #buffers: ReorderBuffers;
   /** Shards that were stuck and have missed changes of retained messages. */
   readonly #lagging = new Set<number>();
   /** All announced filters, for shards that join later. */
@@ -110,10 +112,6 @@ export class BatchMesh implements Mesh {
   /** Resolves when every slot has had a ready shard; null afterwards. */
   #allReady: PromiseWithResolvers<void> | null = Promise.withResolvers<void>();
   readonly #changedGroups = new Set<CrossShardGroup>();
-  /** Clients with events that later events from another shard could overtake, each with its latest event's number. */
-  readonly #recentEvents = new Map<string, number>();
-  #lastEvent = 0;
-  #isForgettingEvents = false;
   /** Starts a turn that sends the coalesced batches; null if no batch is being held back. */
   #coalescing: Timer | null = null;
 
@@ -133,17 +131,17 @@ export class BatchMesh implements Mesh {
     this.limitUpdates = new LimitUpdates(this.#links);
     this.calls = new Calls({ links: this.#links, after });
     const onControl = (entry: ForwardedMessage): void => this.#claims.take(entry);
-    this.#barriers = new Barriers({ carrier, after });
-    const onBarrier: DurableForwardingDependencies["onBarrier"] = (...barrier) => this.#barriers.passed(...barrier);
+    const buffers = new ReorderBuffers({ ...dependencies, links: this.#links, logger: dependencies.hooks.logger });
+    this.#buffers = buffers;
     const forwardingDependencies = {
       router,
       dispatcher,
       interest: this.#interest,
       source: this.#source,
-      newestValueFilters: dependencies.sessions.settings.newestValueFilters,
+      shard: carrier.shard,
+      buffers,
       onControl,
       pendingShards: () => this.pendingShards(),
-      onBarrier,
       onReceiptRequest: (shard: number, timestamp: number) =>
         this.#links.get(shard)?.begin(Record.echo).number(timestamp),
     };
@@ -160,23 +158,26 @@ export class BatchMesh implements Mesh {
       loop,
       sendIfLarge: (link) => this.#sendIfLarge(link),
     });
-    // Messages sent before the sender knew of a persistent subscriber came over the mesh, and must not be overtaken.
-    if (journal !== null) journal.onForwardedPage = () => carrier.takeArrived();
+    if (journal !== null) {
+      // Nothing that passes through the store may overtake an earlier batch.
+      journal.onSubmit = () => this.#sendAll();
+      journal.onForwardedPage = () => carrier.takeArrived();
+    }
     const { waitingBytesMax, statistics, hooks } = dependencies;
     this.#backPressure = new BackPressure({ carrier, links: this.#links, waitingBytesMax, statistics, hooks, now });
     const { forwarding } = this;
     const peers = new Peers({ shard: carrier.shard, links: this.#links, restored: this.#restored, forwarding });
-    const ofClaims = { links: this.#links, peers, journal: dependencies.journal, forwarding };
+    const ofLinks = { links: this.#links, journal: dependencies.journal, forwarding, shard: carrier.shard, loop };
+    this.#receipts = new Receipts({ ...ofLinks, restored: this.#restored, clock: this.#clock });
+    const ofClaims = { ...ofLinks, peers, receipts: this.#receipts, buffers };
     this.#confirmations = new RouteConfirmations(ofClaims);
     this.#pauses = new PauseGuard({ loop, roundTrip: () => this.#announcements.roundTrip() });
     this.#wills = new WillOrder({
       ...ofClaims,
-      shard: carrier.shard,
       sessions: dependencies.sessions,
       announcements: this.#announcements,
       retained: this.#retained,
       pauses: this.#pauses,
-      loop,
     });
     if (journal !== null) journal.onConflict = (...conflict) => this.#claims.conflict(...conflict);
     const backPressure = this.#backPressure;
@@ -194,13 +195,30 @@ export class BatchMesh implements Mesh {
       router,
       source: this.#source,
       clock: this.#claimClock,
-      shard: carrier.shard,
       messages: this.#messages,
       statistics,
       hooks,
-      loop,
       announceGroups,
-      eventsOrdered: (clientId) => (this.#recentEvents.has(clientId) ? this.#orderEvents() : null),
+    });
+    this.#forwarder = new Forwarder({
+      ...ofClaims,
+      retained: this.#retained,
+      backPressure,
+      router,
+      sendIfLarge: (link) => this.#sendIfLarge(link),
+      onLagging: (shard) => this.#lagging.add(shard),
+    });
+    this.#receiver = new MeshReceiver({
+      ...ofClaims,
+      messages: this.#messages,
+      source: this.#source,
+      retained,
+      replication: this.#retained,
+      wills: this.#wills,
+      unswitched: this.#unswitched,
+      interest: this.#interest,
+      router,
+      dispatcher,
     });
     router.remote = this.#interest;
     dispatcher.extend(this);
@@ -247,8 +265,12 @@ export class BatchMesh implements Mesh {
     return this.#announcements.propagated();
   }
 
-  drained(): Promise<void> | null {
-    return this.#backPressure.drained();
+  drained(clientId: string): Promise<void> | null {
+    return this.#forwarder.drained(clientId) ?? this.#backPressure.drained();
+  }
+
+  delivered(): Promise<void> {
+    return new Promise((resolve) => this.#buffers.afterWaiting(resolve));
   }
 
   pendingShards(): Promise<void> | null {
@@ -285,6 +307,7 @@ export class BatchMesh implements Mesh {
   ready(left: readonly ForwardedMessage[]): void {
     this.#ready = true;
     for (const shard of this.#restored) this.forwarding?.met(shard);
+    this.#buffers.start();
     this.forwarding?.begin(left);
     for (const link of this.#links.values()) link.begin(Record.ready);
     for (const shard of this.#restored) this.#claims.ready(shard);
@@ -316,131 +339,41 @@ export class BatchMesh implements Mesh {
     this.#dependencies.loop.wake();
   };
 
-  forward(publication: Publication, { shards, persistent, passing }: RemoteRoute): void {
-    if (this.forwarding === null || persistent.length === 0 || !this.forwarding.takesNew(publication)) {
-      this.#forward(publication, shards);
-      return;
-    }
-    this.forwarding.forward(publication, persistent);
-    this.#forward(publication, passing);
+  forward(publication: Publication, route: RemoteRoute): void {
+    this.#forwarder.forward(publication, route);
   }
 
-  forwardEvent(event: Publication, { direct, remote }: Route): boolean {
-    const { forwarding } = this;
-    const isStored = forwarding?.takesNew(event) === true;
-    if (isStored || remote !== null) this.#recentEvents.set(event.publisherId, ++this.#lastEvent);
-    if (!isStored) {
-      this.#forward(event, remote?.shards ?? []);
-      return false;
-    }
-    // This shard's own events pass through the store too. They would otherwise overtake earlier events of other shards.
-    forwarding.forward(event, [...(remote?.persistent ?? []), ...(direct.length > 0 ? [this.shard] : [])]);
-    this.#forward(event, remote?.passing ?? []);
-    return true;
-  }
-
-  /** Resolves when no event from another shard can overtake the events sent so far, or when that cannot be ensured. */
-  async #orderEvents(): Promise<void> {
-    if (this.forwarding === null) {
-      await this.#announcements.roundTrip();
-    } else if (this.#dependencies.journal.admit("add") === "admitted") {
-      await this.#dependencies.journal.attempted();
-    }
-  }
-
-  async #forgetEvents(): Promise<void> {
-    const last = this.#lastEvent;
-    this.#isForgettingEvents = true;
-    await this.#orderEvents();
-    for (const [clientId, number] of this.#recentEvents) if (number <= last) this.#recentEvents.delete(clientId);
-    this.#isForgettingEvents = false;
-  }
-
-  /** Sends the message over the mesh. */
-  #forward(publication: Publication, shards: readonly number[]): void {
-    const now = this.#dependencies.loop.now();
-    const fanOut = this.#fanOut;
-    fanOut.reset();
-    for (let index = 0; index < shards.length; index++) {
-      const link = this.#links.get(shards[index] as number);
-      if (link === undefined || this.#backPressure.refuses(link, publication)) continue;
-      const own = link.message(publication, now);
-      if (shards.length === 1) {
-        own.byte(Record.forward);
-        writeMessage(own, publication, now, "compact");
-      } else if (!fanOut.repeat(link)) {
-        const writer = fanOut.begin(link);
-        writer.byte(Record.forward);
-        writeMessage(writer, publication, now);
-        fanOut.end(link);
-      }
-    }
-    for (let index = 0; index < shards.length; index++) {
-      const link = this.#links.get(shards[index] as number);
-      if (link !== undefined) this.#sendIfLarge(link);
-    }
+  forwardEvent(event: Publication, route: Route): boolean {
+    return this.#forwarder.forwardEvent(event, route);
   }
 
   handOn(publication: Publication, shard: number, group: CrossShardGroup, progress: GroupProgress): void {
-    const { forwarding } = this;
-    const isTaken = progress.isNew === true ? forwarding?.takesNew(publication) : forwarding?.takes(publication);
-    if (forwarding !== null && isTaken === true && publication.qos > 0) {
-      forwarding.handOn(publication, shard, group, progress);
-      return;
-    }
-    const link = this.#links.get(shard);
-    if (link === undefined || this.#backPressure.refuses(link, publication)) return;
-    const writer = link.begin(Record.handOn);
-    writer.word(group.idAt(shard));
-    writeGroupProgress(writer, progress);
-    writeMessage(writer, publication, this.#dependencies.loop.now());
-    this.#sendIfLarge(link);
+    this.#forwarder.handOn(publication, shard, group, progress);
   }
 
   retained(publication: Publication, previous: Publication | null): void {
-    const will = this.#dependencies.sessions.wills.willOf(publication);
+    const { sessions, retained } = this.#dependencies;
+    const will = sessions.wills.willOf(publication);
     const timestamp = this.#retained.changed(publication, previous, will);
     if (will === null && publication.durable) this.#wills.fence(publication.publisherId);
-    const persistent = this.#persistentOnOtherShards(publication);
-    this.forwarding?.forward(publication, persistent);
-    this.#fanOut.reset();
-    for (const link of this.#links.values()) {
-      if (this.#backPressure.refuses(link, publication)) {
-        this.#lagging.add(link.shard);
-        continue;
-      }
-      link.begin(null);
-      if (this.#fanOut.repeat(link)) continue;
-      const writer = this.#fanOut.begin(link);
-      writer.byte(Record.retained);
-      writer.short(persistent.length);
-      for (const shard of persistent) writer.short(shard);
-      writeMessage(writer, publication, this.#dependencies.loop.now());
-      this.#retained.writeOrder(writer, publication, timestamp);
-      this.#fanOut.end(link);
-    }
-    for (const link of this.#links.values()) this.#sendIfLarge(link);
-  }
-
-  /** Shards with persistent subscribers, which get the message through the store. */
-  #persistentOnOtherShards(publication: Publication): readonly number[] {
-    if (this.forwarding === null || !this.forwarding.takesNew(publication)) return [];
-    const { router } = this.#dependencies;
-    return router.route(router.topics.findName(publication.topic.name)).remote?.persistent ?? [];
+    retained.undelivered.overtakenBy(publication);
+    this.#forwarder.retained(publication, timestamp);
   }
 
   endTurn(): void {
     this.#wills.endTurn();
     this.#announceGroups();
-    const { journal, loop } = this.#dependencies;
-    // Events that are about to be committed must not overtake the batch.
-    const mayWait = journal.log === null || (journal.log.bytes === 0 && this.forwarding?.hasLiveBatch !== true);
+    const { loop } = this.#dependencies;
     for (const link of this.#links.values()) {
       if (!link.begun) continue;
-      if (mayWait && link.waits(loop.now())) this.#sendLater();
+      if (link.waits(loop.now())) this.#sendLater();
       else this.#sender.send(link);
     }
     this.#backPressure.update();
+  }
+
+  #sendAll(): void {
+    for (const link of this.#links.values()) if (link.begun) this.#sender.send(link);
   }
 
   /** Schedules a turn in one millisecond, even if the shard is otherwise idle. */
@@ -469,8 +402,8 @@ export class BatchMesh implements Mesh {
   }
 
   get isIdle(): boolean {
-    if (this.#carrier.isDistributed || this.#lagging.size > 0 || this.#recentEvents.size > 0) return false;
-    return this.#backPressure.isIdle && this.#retained.isIdle;
+    if (this.#carrier.isDistributed || this.#lagging.size > 0) return false;
+    return this.#backPressure.isIdle && this.#retained.isIdle && this.#receipts.isIdle && this.#buffers.isIdle;
   }
 
   onTick(): void {
@@ -481,7 +414,8 @@ export class BatchMesh implements Mesh {
       this.#sendClock();
     }
     this.#retained.onTick();
-    if (this.#recentEvents.size > 0 && !this.#isForgettingEvents) void this.#forgetEvents();
+    this.#receipts.onTick();
+    this.#buffers.onTick();
   }
 
   #sendClock(): void {
@@ -495,6 +429,7 @@ export class BatchMesh implements Mesh {
 
   #joined(shard: number): void {
     const link = this.#sender.open(shard);
+    this.#buffers.joined(shard);
     this.#links.set(shard, link);
     // Always send a batch, so that the other shard's clock catches up with this one's.
     link.begin(null);
@@ -526,7 +461,7 @@ export class BatchMesh implements Mesh {
     this.#claims.gone(shard);
     this.calls.gone(shard);
     this.limitUpdates.receiver?.gone(shard);
-    this.#barriers.gone(shard);
+    this.#receipts.gone(shard);
     this.#announcements.gone(shard);
     this.#backPressure.update();
     // The outcome of interrupted handoffs is recorded at the end of the turn.
@@ -551,22 +486,22 @@ export class BatchMesh implements Mesh {
       if (forwarding.shardIndexOf(missing) !== forwarding.shardIndexOf(shard)) continue;
       this.#missing.delete(missing);
       this.#interest.forget(missing);
-      this.#keepOrder(shard);
     }
+    forwarding.resume(shard);
     this.#confirmations.ready(shard);
     if (this.#ready) this.#claims.ready(shard);
     this.#checkAllReady();
   }
 
-  /**
-   * Sends a barrier, so that messages which now go over the mesh cannot overtake earlier ones sent through the store.
-   */
-  #keepOrder(shard: number): void {
-    const link = this.#links.get(shard);
-    const number = link === undefined ? 0 : (this.forwarding?.barrier(shard) ?? 0);
-    if (link === undefined || number === 0) return;
-    link.begin(Record.barrier).word(number);
-    this.#sender.send(link);
+  /** Handles a request for an echo, which is a receipt if it follows an inbox entry. */
+  #asked(link: Link, timestamp: number, after: number): void {
+    const run = (): void => this.#echo(link, timestamp);
+    if (this.#buffers.of(link.shard)?.mustWait(after, null) !== true) run();
+    else this.#buffers.add(link.shard, { after, publisherId: null, bytes: 0, run });
+  }
+
+  #echoed(link: Link, timestamp: number): void {
+    if (!this.#receipts.echoed(timestamp)) this.#announcements.echoed(link.shard, timestamp);
   }
 
   #echo(link: Link, timestamp: number): void {
@@ -585,17 +520,23 @@ export class BatchMesh implements Mesh {
     this.#clock.saw(link.heardUpTo);
     let hasOnlyMessages = true;
     while (!reader.done) {
-      const record = reader.byte() as Record;
+      let record = reader.byte() as Record;
+      let after = 0;
+      if (record === Record.after) {
+        reader.skip(2);
+        after = reader.number();
+        record = reader.byte() as Record;
+      }
       hasOnlyMessages &&= record === Record.forward;
-      this.#record(record, link, reader);
+      this.#record(record, link, reader, after);
     }
     // Messages are copied if they are kept, so the buffer can be reused. Other records may keep views into the batch.
     if (hasOnlyMessages) this.#sender.spare.giveBack(batch.buffer);
     this.#dependencies.loop.wake();
   }
 
-  /** Handles the next record of a batch. */
-  #record(record: Record, link: Link, reader: BatchReader): void {
+  /** Handles the next record of a batch. @param after see {@link Record.after}; 0 if there was none */
+  #record(record: Record, link: Link, reader: BatchReader, after: number): void {
     switch (record) {
       case Record.announce:
         return this.#interest.announced(link.shard, reader.text() as TopicFilter);
@@ -606,30 +547,29 @@ export class BatchMesh implements Mesh {
         link.readyAt = this.#ready ? this.#dependencies.loop.now() : -Infinity;
         return this.#isReady(link.shard);
       case Record.withdraw:
-        if (this.#interest.withdrawn(link.shard, reader.text() as TopicFilter)) this.#keepOrder(link.shard);
-        return undefined;
+        return this.#interest.withdrawn(link.shard, reader.text() as TopicFilter);
       case Record.group:
         return this.#placed(link.shard, reader);
       case Record.forward:
-        return this.#forwarded(link.shard, reader);
+        return this.#receiver.forwarded(link.shard, reader, after);
       case Record.handOn:
-        return this.#handedOn(reader);
+        return this.#receiver.handedOn(link.shard, reader, after);
       case Record.retained:
-        return this.#retainedOnOtherShards(link.shard, reader);
+        return this.#receiver.retained(link.shard, reader, after);
       case Record.held:
         return this.#held(reader);
       case Record.retainedVersion:
         return this.#retained.saw(reader.number());
       case Record.ask:
-        return this.#echo(link, reader.number());
+        return this.#asked(link, reader.number(), after);
       case Record.echo:
-        return this.#announcements.echoed(link.shard, reader.number());
+        return this.#echoed(link, reader.number());
       case Record.question:
         return this.calls.asked(link, reader);
       case Record.limitUpdates:
         return this.limitUpdates.receive(link, reader);
       case Record.barrier:
-        return this.#barriers.reached(link.shard, reader.word());
+        return void reader.word();
       case Record.clock:
         return this.#claimClock.saw(reader.number());
       case Record.reply:
@@ -653,56 +593,9 @@ export class BatchMesh implements Mesh {
     this.#interest.placed(shard, { filter, shareName }, { group, online, offline, since });
   }
 
-  #retainedOnOtherShards(from: number, reader: BatchReader): void {
-    const { forwarding } = this;
-    let comesByStore = false;
-    // A listed shard may be this shard's predecessor in its slot.
-    for (let left = reader.short(); left > 0; left--) {
-      const shard = reader.short();
-      comesByStore ||= forwarding !== null && forwarding.shardIndexOf(shard) === forwarding.shardIndexOf(this.shard);
-    }
-    const topic = this.#messages.read(reader, this.#dependencies.loop.now());
-    this.#retained.receive(this.#messages.publication, reader);
-    if (!comesByStore) this.#deliver(from, topic);
-  }
-
   #held(reader: BatchReader): void {
     const version = reader.number();
     this.#messages.read(reader, this.#dependencies.loop.now());
     this.#retained.held(this.#messages.publication, version);
-  }
-
-  #forwarded(from: number, reader: BatchReader): void {
-    this.#deliver(from, this.#messages.read(reader, this.#dependencies.loop.now()));
-  }
-
-  /** Delivers the message that was read last to this shard's subscribers. */
-  #deliver(from: number, topic: Topic): void {
-    if (this.#wills.isOutdatedMessage(from, this.#messages.publication)) return;
-    this.#source.shard = from;
-    this.#setDurability(topic);
-    const excluded = this.#unswitched.clientsOf(from);
-    if (excluded === undefined) this.#dependencies.dispatcher.deliverForwarded(this.#messages.publication, topic);
-    else this.#deliverExcept(topic, excluded);
-    this.#source.shard = this.shard;
-  }
-
-  /** A method of its own, because its closure would make every delivery allocate. */
-  #deliverExcept(topic: Topic, excluded: ReadonlyMap<string, number>): void {
-    const { publication } = this.#messages;
-    this.#dependencies.dispatcher.deliverTo(publication, topic, ({ clientId }) => !excluded.has(clientId));
-  }
-
-  /** Mesh messages carry no durability guarantee, so they are not recorded while the store's backlog is full. */
-  #setDurability(topic: Topic): void {
-    const { dispatcher, journal } = this.#dependencies;
-    this.#messages.publication.durable = dispatcher.levels.isDurable(topic) && journal.admit("buffer") === "admitted";
-  }
-
-  #handedOn(reader: BatchReader): void {
-    const group = this.#interest.group(reader.word());
-    const progress = readGroupProgress(reader);
-    this.#setDurability(this.#messages.read(reader, this.#dependencies.loop.now()));
-    this.#dependencies.dispatcher.deliverHandedOn(this.#messages.publication, group, progress);
   }
 }

@@ -73,16 +73,14 @@ export class RemoteInterest {
     this.#bump(filter);
   }
 
-  /** Removes another shard's interest in the filter. Returns true if it had persistent subscribers. */
-  withdrawn(shard: number, filter: TopicFilter): boolean {
-    if (!this.#wantsOf(shard).delete(filter)) return false;
+  /** Removes another shard's interest in the filter. */
+  withdrawn(shard: number, filter: TopicFilter): void {
+    if (!this.#wantsOf(shard).delete(filter)) return;
     const node = this.#trie.obtain(filter);
-    const wasPersistent = node.persistent.includes(shard);
     node.shards = node.shards.filter((each) => each !== shard);
     node.persistent = node.persistent.filter((each) => each !== shard);
     this.#trie.release(node);
     this.#bump(filter);
-    return wasPersistent;
   }
 
   /** Another shard has announced its members of a shared group; without any, it leaves the group. */

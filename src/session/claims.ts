@@ -40,9 +40,11 @@ export interface SessionClaims {
   propagated(): Promise<void> | null;
   /**
    * Resolves when every other shard's backlog is below its limit, or has made no progress for one second. Returns null
-   * if no backlog is over the limit. Publishers wait for this (backpressure).
+   * if no backlog is over the limit. A client waits for this after each PUBLISH (backpressure).
    */
-  drained(): Promise<void> | null;
+  drained(clientId: string): Promise<void> | null;
+  /** Resolves when this shard has delivered the messages that it has received from other shards so far. */
+  delivered(): Promise<void>;
   /**
    * Resolves when this shard has caught up with the other shards' subscriptions after its process was paused. Returns
    * null if it was not paused. Publishers wait for this before their messages are routed.

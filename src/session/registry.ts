@@ -520,6 +520,7 @@ export class SessionRegistry {
     session.stalledAt = 0;
     session.accountQueuedBytes();
     this.#countClient(session, -1);
+    this.wills.disconnected(session);
     if (session.expirySeconds === 0) {
       this.#notifyDiscarded(session.clientId, then === "end" ? "cleanStart" : "disconnected");
       this.end(session);

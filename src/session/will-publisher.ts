@@ -175,6 +175,11 @@ export class WillPublisher {
     else this.#peers.afterSettling(then);
   }
 
+  /** Call when a network client's connection has ended. */
+  disconnected({ clientId, hasPublished }: Session): void {
+    if (hasPublished) this.#peers?.endsPublishing(clientId);
+  }
+
   /** Returns the will of a publication that is being routed; null for any other message. */
   willOf(publication: Publication): DueWill | null {
     return this.#current?.publication === publication ? this.#current : null;

@@ -149,7 +149,7 @@ export class BrokerActions extends ClientMethods implements HookBroker {
     const subscriptions = targets.map((target) => router.subscribe(subscriber, target, entry, 0));
     for (const routed of subscriptions) {
       if (entry.retainHandling === 2 || routed.group !== null) continue;
-      const cursor = retained.match(routed.node.filter);
+      const cursor = retained.replay(routed.node.filter);
       atTurnEnd(() => {
         for (let step = 0; step < retainedPerStep && !cursor.done; step++) {
           const publication = cursor.next(1);

@@ -11,6 +11,7 @@ import {
 } from "../protocol/mod.ts";
 import { MessageSlab } from "./message-slab.ts";
 import { messageMemoryBytes, Publication } from "./publication.ts";
+import { UndeliveredChanges } from "./undelivered-changes.ts";
 
 /** Why a retained message was refused. */
 export type RetainedRefusal = "too_many_messages" | "too_many_bytes";
@@ -35,6 +36,8 @@ export interface RetainedStore {
   readonly tenants: ReadonlyMap<string, Readonly<RetainedUsage>>;
   /** The tenants that are not active. Every change replaces the map. */
   readonly lockedTenants: ReadonlyMap<string, TenantLock>;
+  /** Always empty with one shard. */
+  readonly undelivered: UndeliveredChanges;
   /**
    * Replaces the topic's message with a lasting copy. Returns null, or the reason for a rejection, in which case the
    * old message stays.
@@ -58,6 +61,8 @@ export interface RetainedStore {
    * message that exists during the whole iteration is returned exactly once.
    */
   match(filter: TopicFilter): RetainedCursor;
+  /** Like {@link match}, for a new subscription: never returns a value that is still to be delivered live. */
+  replay(filter: TopicFilter): RetainedCursor;
   /**
    * Returns up to `limit` matching messages after a topic (null: from the start). Paging is stateless and returns each
    * unchanged message once. A short page is not necessarily the last.
@@ -262,6 +267,14 @@ const sweptPerStep = 1024;
 export class MemoryRetainedStore implements RetainedStore {
   readonly tenants: Map<string, RetainedUsage> = new Map();
   lockedTenants: ReadonlyMap<string, TenantLock> = new Map();
+  readonly undelivered: UndeliveredChanges = new UndeliveredChanges({
+    current: (topic) => ({ message: this.get(topic), number: this.#levelOf(topic)?.number ?? 0 }),
+    renumber: (topic) => {
+      const level = this.#levelOf(topic);
+      if (level !== null) level.number = this.#lastNumber + 1;
+      return ++this.#lastNumber;
+    },
+  });
   readonly #root = makeLevel("");
   readonly #limits: RetainedLimits;
   readonly #onExpired: (message: Publication) => void;
@@ -392,12 +405,16 @@ export class MemoryRetainedStore implements RetainedStore {
   }
 
   #find(topic: TopicName): HeldMessage | null {
+    return this.#levelOf(topic)?.message ?? null;
+  }
+
+  #levelOf(topic: TopicName): Level | null {
     let level: Level | null = this.#root;
     for (const part of topic.split("/")) {
       level = childOf(level, part);
       if (level === null) return null;
     }
-    return level.message;
+    return level;
   }
 
   delete(topic: TopicName): boolean {
@@ -422,6 +439,12 @@ export class MemoryRetainedStore implements RetainedStore {
 
   match(filter: TopicFilter): RetainedCursor {
     return new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
+  }
+
+  replay(filter: TopicFilter): RetainedCursor {
+    const cursor = new LevelCursor(this.#root, filter.split("/"), this.#lastNumber, this.#slab);
+    cursor.undelivered = this.undelivered;
+    return cursor;
   }
 
   page(filter: TopicFilter | null, after: TopicName | null, limit: number): RetainedPage {
@@ -485,6 +508,8 @@ class LevelCursor implements RetainedCursor {
   readonly #lastNumber: number;
   readonly #slab: MessageSlab;
   isNewer = false;
+  /** If set, {@link next} returns the last delivered value of these topics. */
+  undelivered: UndeliveredChanges | null = null;
 
   /** @param parts the levels of the filter; null matches all topics, including those that begin with `$` */
   constructor(root: Level, parts: readonly string[] | null, lastNumber: number, slab: MessageSlab) {
@@ -500,8 +525,13 @@ class LevelCursor implements RetainedCursor {
   }
 
   next(steps: number): Publication | null {
-    const message = this.nextHeld(steps);
-    return message === null ? null : unpacked(message, this.#slab);
+    const held = this.nextHeld(steps);
+    if (held === null) return null;
+    const message = unpacked(held, this.#slab);
+    const delivered = this.undelivered?.lastDelivered(message.topic.name);
+    if (delivered === undefined) return message;
+    this.isNewer = delivered.number > this.#lastNumber;
+    return delivered.message;
   }
 
   /** Like {@link next}, without the cost of unpacking. */

@@ -60,7 +60,7 @@ export class RetainedReplay {
     for (let levels = 0; levels < levelsPerStep && session.load < queuedMax && session.filled < 0.5; levels++) {
       const filter = filters[this.#index];
       if (filter === undefined) return;
-      const cursor = (this.#cursor ??= retained.match(filter));
+      const cursor = (this.#cursor ??= retained.replay(filter));
       const message = cursor.next(1);
       // A newer message has reached the queue by itself.
       if (message !== null && !cursor.isNewer && localName(message.publisherId) !== publisherId) {

@@ -4,13 +4,7 @@ import type { Publication } from "../../store/mod.ts";
 import { storeSource } from "../routing/durable-forwarding.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import type { HandoffRequest } from "./handoff-entry.ts";
-
-/** A message that waits for its session. */
-export interface HeldMessage {
-  readonly publication: Publication;
-  readonly subscription: Subscription;
-  readonly retain: boolean;
-}
+import { type HeldMessage, HeldMessages } from "./held-messages.ts";
 
 /**
  * Subscribes on behalf of a session that is moving to this shard, and holds its messages until it has arrived.
@@ -30,7 +24,7 @@ export class Arrival implements Receiver {
   readonly #dependencies: ClaimsDependencies;
   /** Parallel to the subscriptions of the request. */
   readonly #subscriptions: (Subscription | undefined)[] = [];
-  readonly #held: HeldMessage[] = [];
+  readonly #held = new HeldMessages();
 
   constructor(request: HandoffRequest, dependencies: ClaimsDependencies) {
     this.clientId = request.clientId;
@@ -64,8 +58,11 @@ export class Arrival implements Receiver {
   }
 
   deliver(publication: Publication, subscription: Subscription, retain: boolean): void {
-    const { sessions, forwarding } = this.#dependencies;
-    if (subscription.group === null && this.#isForOldShard(publication)) return;
+    const { sessions, forwarding, source, shard } = this.#dependencies;
+    if (subscription.group === null && this.#isForOldShard(publication)) {
+      this.#held.takeBefore(publication);
+      return;
+    }
     const { queuedMessagesMax, storedMessagesMax } = sessions.settings;
     // QoS 0 messages get the lower limit, which leaves space for QoS 1 and 2.
     // A flow's queue stores messages of every QoS.
@@ -74,11 +71,13 @@ export class Arrival implements Receiver {
       sessions.settings.queuesQos0 === true ||
       isReservedClientId(this.clientId);
     const mayBeStored = this.persistent && isQueued;
-    if (this.#held.length >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0)) {
+    if (this.#held.size >= queuedMessagesMax + (mayBeStored ? storedMessagesMax : 0)) {
       dropMessage(this.#dependencies, DropReason.queueFull, this.clientId, publication);
       return;
     }
-    this.#held.push({ publication: publication.keep(), subscription, retain });
+    const isInInbox = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
+    const holders = isInInbox || subscription.group !== null ? "one shard" : "both shards";
+    this.#held.add({ publication: publication.keep(), subscription, retain }, holders);
     if (this.#entry !== "none" && forwarding?.takes(publication) === true) {
       forwarding.hold(publication, this.request.timestamp, subscription.group);
     }
@@ -111,6 +110,6 @@ export class Arrival implements Receiver {
 
   #close(): readonly HeldMessage[] {
     for (const each of this.#subscriptions) if (each !== undefined) this.#dependencies.router.unsubscribe(each);
-    return this.#held.splice(0);
+    return this.#held.takeAll();
   }
 }

@@ -6,6 +6,8 @@ import type { Link } from "../link/link.ts";
 import type { DurableForwarding } from "../routing/durable-forwarding.ts";
 import type { MessageReader } from "../routing/message-record.ts";
 import type { MessageSource } from "../routing/message-source.ts";
+import type { Receipts } from "../routing/receipts.ts";
+import type { ReorderBuffers } from "../routing/reorder-buffers.ts";
 import type { ClaimClock } from "./claim-clock.ts";
 import type { PauseGuard } from "./pause-guard.ts";
 import type { Peers } from "./peers.ts";
@@ -38,6 +40,6 @@ export interface ClaimsDependencies extends DropReports {
   readonly isDistributed: () => boolean;
   /** Writes pending changes of this shard's shared groups, so that they come before whatever is written next. */
   readonly announceGroups: () => void;
-  /** Resolves when the client's events from this shard precede all future events; null if they already do. */
-  readonly eventsOrdered: (clientId: string) => Promise<void> | null;
+  readonly receipts: Receipts;
+  readonly buffers: ReorderBuffers;
 }

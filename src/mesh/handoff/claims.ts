@@ -4,6 +4,7 @@ import type { ForwardedMessage } from "../../store/mod.ts";
 import type { BatchReader } from "../link/batch-reader.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
 import { ForwardedKind, readHeld } from "../routing/durable-forwarding.ts";
+import type { ReorderBuffer } from "../routing/reorder-buffer.ts";
 import type { Arrival } from "./arrival.ts";
 import { type Claimant, claimantOf, isForeign } from "./claimant.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
@@ -135,7 +136,7 @@ export class Claims {
 
   /** Handles a mesh record that concerns a claim. @param claimant from the preceding record */
   receive(record: Record, from: number, reader: BatchReader, claimant: Claimant = null): void {
-    const { clock, unswitched, messages, loop, peers, wills } = this.#dependencies;
+    const { clock, unswitched, buffers, messages, loop, peers, wills } = this.#dependencies;
     const claim = { clientId: reader.text(), timestamp: reader.number() };
     clock.saw(claim.timestamp);
     switch (record) {
@@ -150,7 +151,7 @@ export class Claims {
       case Record.moving:
         return this.#moving(from, claim, reader.word());
       case Record.moved:
-        unswitched.switched(from, claim);
+        unswitched.switched(from, claim, buffers.of(from) as ReorderBuffer);
         return this.#departure(claim)?.switched(from);
       case Record.released:
         return this.#own(claim)?.released();
@@ -243,13 +244,14 @@ export class Claims {
   }
 
   #answerNone(from: number, claim: ClaimName): void {
-    const { sessions, journal, eventsOrdered, wills } = this.#dependencies;
+    const { sessions, journal, receipts, wills } = this.#dependencies;
     // The will of a connection that is taken over is published before the new connection is accepted.
     const decided = wills.decided(claim.clientId);
     if (decided !== null) return void decided.then(() => this.#answerNone(from, claim));
-    // The end of the old session has to be stored before the new one begins, and flows must get the client's
-    // disconnect event before its next connect event.
-    const ended = sessions.isEnding(claim.clientId) ? journal.settled() : eventsOrdered(claim.clientId);
+    // The end of the old session has to be stored before the new one begins, and the new connection's messages
+    // and events must not overtake those of the old one.
+    const delivered = receipts.ofClient(claim.clientId);
+    const ended = sessions.isEnding(claim.clientId) ? journal.settled().then(() => delivered) : delivered;
     if (ended === null) return this.#answer(from, claim, ClaimAnswer.none);
     return void ended.then(() => this.#answer(from, claim, ClaimAnswer.none));
   }

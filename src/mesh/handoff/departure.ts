@@ -11,9 +11,9 @@ import {
 import type { Publication } from "../../store/mod.ts";
 import { ClaimAnswer, Record } from "../link/record.ts";
 import { ForwardedKind } from "../routing/durable-forwarding.ts";
-import type { HeldMessage } from "./arrival.ts";
 import type { ClaimsDependencies } from "./claims-dependencies.ts";
 import { beginEntry, writeOffer } from "./handoff-entry.ts";
+import { type HeldMessage, HeldMessages } from "./held-messages.ts";
 import type { ClaimName } from "./peers.ts";
 import { writeState } from "./state-record.ts";
 
@@ -62,13 +62,15 @@ export class Departure implements Receiver, ClaimName {
   readonly #session: Session;
   readonly #dependencies: ClaimsDependencies;
   readonly #onChange: () => void;
-  /** Shards whose mesh messages still belong to this shard. */
-  readonly #sources: Set<number>;
+  /** Shards whose mesh messages belong to this shard up to a position; see `MessageSource.precedes`. */
+  readonly #sources: Map<number, number>;
+  /** True until the other shards have delivered the messages that the client has published here. */
+  #awaitsReceipts: boolean;
   readonly #standIns: Subscription[] = [];
   /** Shared groups that still count the session as a member on this shard. */
   readonly #groups: CrossShardGroup[] = [];
   /** Mesh messages that belong to the new shard, kept in case the handoff is cancelled. */
-  readonly #held: HeldMessage[] = [];
+  readonly #held = new HeldMessages();
   readonly #timers: Timer[] = [];
 
   /**
@@ -88,7 +90,13 @@ export class Departure implements Receiver, ClaimName {
     this.#session = session;
     this.#dependencies = dependencies;
     this.#onChange = onChange;
-    this.#sources = new Set([dependencies.shard, ...dependencies.links.keys()]);
+    this.#sources = new Map([dependencies.shard, ...dependencies.links.keys()].map((shard) => [shard, Infinity]));
+    const receipts = dependencies.receipts.ofClient(this.clientId);
+    this.#awaitsReceipts = receipts !== null;
+    void receipts?.then(() => {
+      this.#awaitsReceipts = false;
+      this.#releaseIfSwitched();
+    });
     const own: Subscription[] = [];
     for (const subscription of session.subscriptions) own.push(subscription);
     const writer = dependencies.peers.send(this.to, Record.answer, this);
@@ -123,10 +131,19 @@ export class Departure implements Receiver, ClaimName {
     if (!this.hasSession) return;
     const { source, shard, forwarding, sessions } = this.#dependencies;
     const isDurable = source.shard < 0 || (source.shard === shard && forwarding?.takesNew(publication) === true);
-    if (isDurable || this.#sources.has(source.shard)) this.#session.deliver(publication, subscription, retain);
-    else if ((publication.qos > 0 || sessions.settings.queuesQos0 === true) && this.#held.length < this.#session.room) {
-      this.#held.push({ publication: publication.keep(), subscription, retain });
+    if (isDurable) this.#deliverAll(this.#held.takeBefore(publication));
+    if (isDurable || source.precedes(this.#sources.get(source.shard) ?? 0)) {
+      this.#session.deliver(publication, subscription, retain);
+      return;
     }
+    const isQueued = publication.qos > 0 || sessions.settings.queuesQos0 === true || this.#session.qosMin > 0;
+    if (!isQueued || this.#held.size >= this.#session.queuedMessagesMax) return;
+    this.#held.add({ publication: publication.keep(), subscription, retain }, "both shards");
+  }
+
+  #deliverAll(messages: readonly HeldMessage[]): void {
+    for (const { publication, subscription, retain } of messages)
+      this.#session.deliver(publication, subscription, retain);
   }
 
   /** Handles the new shard's `moving` record. */
@@ -140,8 +157,17 @@ export class Departure implements Receiver, ClaimName {
 
   /** Handles a shard that sends the session's mesh messages to the new shard from now on. */
   switched(shard: number): void {
-    this.#sources.delete(shard);
-    if (this.#sources.size === 0) this.#release();
+    const buffer = this.#dependencies.buffers.of(shard);
+    if (buffer === undefined || this.#sources.get(shard) !== Infinity) return this.#releaseIfSwitched();
+    this.#sources.set(shard, buffer.position);
+    return buffer.afterWaiting(() => {
+      this.#sources.delete(shard);
+      this.#releaseIfSwitched();
+    });
+  }
+
+  #releaseIfSwitched(): void {
+    if (this.#sources.size === 0 && !this.#awaitsReceipts) this.#release();
   }
 
   #release(): void {
@@ -177,9 +203,7 @@ export class Departure implements Receiver, ClaimName {
   cancel(): void {
     if (!this.hasSession) return;
     const { sessions, peers } = this.#dependencies;
-    for (const { publication, subscription, retain } of this.#held) {
-      this.#session.deliver(publication, subscription, retain);
-    }
+    this.#deliverAll(this.#held.takeAll());
     sessions.adopt(this.#takeState()).claimedAt = this.timestamp;
     peers.send(this.to, Record.withdrawn, this);
     this.end();
@@ -211,7 +235,7 @@ export class Departure implements Receiver, ClaimName {
 
   #enter(state: "transferred" | "ended"): void {
     this.#state = state;
-    this.#held.length = 0;
+    this.#held.takeAll();
     for (const timer of this.#timers.splice(0)) timer.cancel();
     this.#onChange();
   }

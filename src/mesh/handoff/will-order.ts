@@ -8,6 +8,7 @@ import { Record } from "../link/record.ts";
 import type { RetainedReplication } from "../retained/retained-replication.ts";
 import type { Announcements } from "../routing/announcements.ts";
 import { type DurableForwarding, ForwardedKind } from "../routing/durable-forwarding.ts";
+import type { Receipts } from "../routing/receipts.ts";
 import { beginEntry } from "./handoff-entry.ts";
 import type { PauseGuard } from "./pause-guard.ts";
 import type { ClaimName, Peers } from "./peers.ts";
@@ -22,6 +23,7 @@ export interface WillOrderDependencies {
   readonly journal: Journal;
   readonly forwarding: DurableForwarding | null;
   readonly announcements: Announcements;
+  readonly receipts: Receipts;
   readonly retained: RetainedReplication;
   readonly pauses: PauseGuard;
   readonly loop: Loop;
@@ -97,6 +99,10 @@ export class WillOrder implements WillPeers {
     this.#broadcast(Record.published, claim);
   }
 
+  endsPublishing(clientId: string): void {
+    this.#dependencies.receipts.left(clientId);
+  }
+
   /**
    * Call when a client has changed a durable retained message. Writes a will fence to the slots that have not responded
    * to its claim, in the same commit. Unlike an objection, the fence needs no link and survives this shard.
@@ -148,14 +154,10 @@ export class WillOrder implements WillPeers {
   }
 
   async #settle(callbacks: readonly (() => void)[]): Promise<void> {
-    const { announcements, forwarding, journal, links, loop } = this.#dependencies;
-    const inboxes = forwarding?.withForwarded(links.keys()) ?? [];
-    const receipts = announcements.expect(inboxes);
-    forwarding?.requestReceipts(inboxes, receipts.timestamp);
-    await announcements.roundTrip();
+    const { receipts, journal, loop } = this.#dependencies;
+    await receipts.ofShards();
     // No timeout: retained messages are ordered by their commits.
     await journal.settled();
-    await receipts.wait();
     loop.wake();
     for (const callback of callbacks) callback();
   }

@@ -23,10 +23,6 @@ export interface Carrier {
   sendBundle(node: number, bundle: Uint8Array<ArrayBuffer>, parts: readonly BundlePart[]): void;
   /** Synchronously delivers all batches that have already arrived. */
   takeArrived(): void;
-  /** Buffers further batches from a shard. They still count as in flight. */
-  hold(from: number): void;
-  /** Delivers the batches buffered since {@link hold}, and resumes normal delivery. */
-  release(from: number): void;
   /** Bytes in flight to another shard. */
   waiting(to: number): number;
   /** A number that changes while data moves to the machine of another shard, even within one large batch. */

@@ -33,6 +33,10 @@ export class Link {
   readyAt: number = Infinity;
   /** The mesh clock timestamp of the latest batch from the shard. */
   heardUpTo = 0;
+  /** The last of this shard's inbox entries for which the shard has sent a receipt. */
+  confirmedUpTo = 0;
+  /** Bytes of messages that were sent to follow an inbox entry, since their publishers were last paused. */
+  followingBytes = 0;
   /** Called when a new batch is begun, which then has to be sent. */
   readonly #onBegun: () => void;
   /** Null for a shard on this machine, whose batches are never delayed. */

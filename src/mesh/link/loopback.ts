@@ -61,8 +61,8 @@ export class LoopbackNetwork {
   }
 
   /** Returns a shard's carrier. */
-  carrier(shard: number): Carrier {
-    return this.#carriers[shard] as Carrier;
+  carrier(shard: number): LoopbackCarrier {
+    return this.#carriers[shard] as LoopbackCarrier;
   }
 
   /** Simulates a hung shard: drops all further batches to and from it. */
@@ -189,6 +189,7 @@ class LoopbackCarrier implements Carrier {
     this.#network.arrive();
   }
 
+  /** Simulates a stalled link: batches from a shard stay in flight until {@link release}. */
   hold(from: number): void {
     this.#network.hold(from);
   }

@@ -55,27 +55,6 @@ test("a receiver that polls gets the sent data immediately, and once", async () 
   right.close();
 });
 
-test("what arrives while a shard is held waits in its order, counts as not taken, and comes before it is gone", () => {
-  const { left, right } = pair();
-  const got: number[] = [];
-  right.onBatch = (from, [first = 0]) => {
-    got.push(first);
-    // As a barrier among the batches that were held.
-    if (first === 2) right.hold(from);
-  };
-  right.onGone = (shard) => void got.push(-shard);
-  right.hold(1);
-  for (const batch of [1, 2, 3, 4]) left.send(2, new Uint8Array([batch]));
-  right.takeArrived();
-  assert.deepEqual([got, left.waiting(2)], [[], 4]);
-  right.release(1);
-  assert.deepEqual([got, left.waiting(2)], [[1, 2], 2]);
-  right.leave(1);
-  assert.deepEqual(got, [1, 2, 3, 4, -1]);
-  left.close();
-  right.close();
-});
-
 test("what others send to a shard that is still beginning waits until it has its mesh", async () => {
   const { left, right } = pair();
   left.send(2, new Uint8Array([7]));

@@ -28,8 +28,6 @@ interface Channel {
   readonly side: 0 | 1;
   readonly node: number | null;
   readonly progress: Int32Array | undefined;
-  /** Batches buffered since {@link PortCarrier.hold}; null if batches are delivered immediately. */
-  held: Uint8Array<ArrayBuffer>[] | null;
 }
 
 /** Creates a channel and returns its two ends. */
@@ -71,7 +69,7 @@ export class PortCarrier implements Carrier {
   /** Adds the channel to a new shard. */
   join(shard: number, { port, side, waiting, node, progress }: PortEnd): void {
     if (node !== undefined) this.isDistributed = true;
-    const channel = { port, side, node: node ?? null, progress, waiting: new Int32Array(waiting), held: null };
+    const channel = { port, side, node: node ?? null, progress, waiting: new Int32Array(waiting) };
     this.#channels.set(shard, channel);
     this.onJoined(shard);
     if (this.#onBatch !== null) this.#listen(shard, channel);
@@ -90,10 +88,6 @@ export class PortCarrier implements Carrier {
   }
 
   #take(shard: number, channel: Channel, batch: Uint8Array<ArrayBuffer>): void {
-    if (channel.held !== null) {
-      channel.held.push(batch);
-      return;
-    }
     // Release the bytes only after the mesh has processed the whole batch.
     const { byteLength } = batch;
     this.#onBatch?.(shard, batch);
@@ -106,7 +100,6 @@ export class PortCarrier implements Carrier {
     if (channel === undefined) return;
     // The notification comes through another port, and may overtake the shard's last batches.
     this.#takeArrivedFrom(shard, channel);
-    while (channel.held !== null) this.release(shard);
     this.#channels.delete(shard);
     channel.port.close();
     this.onGone(shard);
@@ -137,20 +130,6 @@ export class PortCarrier implements Carrier {
     for (let next = receiveMessageOnPort(channel.port); next !== undefined; next = receiveMessageOnPort(channel.port)) {
       this.#take(shard, channel, (next as { readonly message: Uint8Array<ArrayBuffer> }).message);
     }
-  }
-
-  hold(from: number): void {
-    const channel = this.#channels.get(from);
-    if (channel !== undefined) channel.held ??= [];
-  }
-
-  release(from: number): void {
-    const channel = this.#channels.get(from);
-    const held = channel?.held ?? [];
-    if (channel === undefined) return;
-    channel.held = null;
-    // Any of these batches may put the channel on hold again.
-    for (const batch of held) this.#take(from, channel, batch);
   }
 
   waiting(to: number): number {

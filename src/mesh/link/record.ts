@@ -48,7 +48,7 @@ export const Record = {
   ready: 18,
   /** kind(1), name, number(8): see `LimitUpdates`. */
   limitUpdates: 19,
-  /** number(4), the last record of its batch: see `Barriers`. */
+  /** number(4). Only nodes up to 0.3.0 send it, and it is ignored. */
   barrier: 20,
   /** timestamp(8): the sender's claim clock. Sent only in a cluster. */
   clock: 21,
@@ -82,6 +82,11 @@ export const Record = {
    * record read it as `online` for a client that cannot exist.
    */
   claimant: 43,
+  /**
+   * empty text, sequence number(8): the next record, a message or an `ask`, follows that inbox entry of the
+   * sender. Nodes that do not know this record read it as `online` for a client that cannot exist.
+   */
+  after: 44,
 } as const;
 
 /** One of {@link Record}'s values. */

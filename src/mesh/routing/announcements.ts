@@ -74,17 +74,6 @@ export class Announcements {
     return request.promise;
   }
 
-  /** Expects echoes that the caller requests through the store, with `timestamp`. The timeout starts with `wait`. */
-  expect(shards: readonly number[]): { readonly timestamp: number; wait(): Promise<void> } {
-    const request = this.#begin(shards, true);
-    this.#endIfComplete(request);
-    const wait = (): Promise<void> => {
-      if (request.waiting.size > 0) this.#dependencies.after(echoMilliseconds, () => this.#end(request));
-      return request.promise;
-    };
-    return { timestamp: request.timestamp, wait };
-  }
-
   #request(isUnbounded: boolean): EchoRequest {
     const { links, announceGroups } = this.#dependencies;
     announceGroups();

@@ -1,7 +1,6 @@
-import { hashOf } from "../../base/mod.ts";
 import type { TopicFilter, TopicName } from "../../protocol/mod.ts";
 import type { RemoteInterest, Router, Subscriber, Topic } from "../../router/mod.ts";
-import { type Dispatcher, type GroupProgress, isNewestValueTopic, Session } from "../../session/mod.ts";
+import { type Dispatcher, type GroupProgress, Session } from "../../session/mod.ts";
 import {
   type ForwardedContentKind,
   type ForwardedMessage,
@@ -14,16 +13,19 @@ import { BatchWriter } from "../link/batch-writer.ts";
 import type { MessageSource } from "./message-source.ts";
 import { PublisherNames } from "./publisher-names.ts";
 import { readGroupProgress, writeGroupProgress } from "./group-progress-record.ts";
+import type { ReorderBuffer } from "./reorder-buffer.ts";
+import type { ReorderBuffers } from "./reorder-buffers.ts";
+import { SentEntries } from "./sent-entries.ts";
 
 /** The kinds of messages that one shard sends another through the store. */
 export const ForwardedKind = {
-  /** A message for all subscribers. */
+  /** A message for all subscribers, or none. Header: a stamp, which is absent up to 0.3.0. */
   forward: 1 as typeof ForwardedContentKind.message,
-  /** A message for one member of a shared group. Header: failed attempts(1), filter, ShareName, progress. */
+  /** A message for one member of a shared group. Header: failed attempts(1), filter, ShareName, progress, stamp. */
   handOn: 3,
   /**
-   * A barrier without a message; see `Barriers`. Header: sending shard(4), number(4), and optionally a timestamp(8)
-   * that the receiver echoes over the mesh as a receipt for all earlier entries.
+   * Written only up to 0.3.0. Header: sending shard(4), number(4), and optionally a timestamp(8) that the receiver
+   * echoes over the mesh.
    */
   barrier: 4,
   /** A second copy of a retained message, written up to format 2. It is deleted without being delivered. */
@@ -55,14 +57,12 @@ export interface DurableForwardingDependencies {
   readonly dispatcher: Dispatcher;
   readonly interest: RemoteInterest;
   readonly source: MessageSource;
-  /** The filters of `newest_value_only`; undefined if there are none. */
-  readonly newestValueFilters: readonly TopicFilter[] | undefined;
+  readonly shard: number;
+  readonly buffers: ReorderBuffers;
   /** Called for `redirect` and all later kinds. The entry stays in the inbox until it is removed. */
   readonly onControl: (entry: ForwardedMessage) => void;
   /** See `SessionClaims.pendingShards`. */
   readonly pendingShards: () => Promise<void> | null;
-  /** See {@link ForwardedKind.barrier}. */
-  readonly onBarrier: (shard: number, number: number) => void;
   /** Called for a barrier that asks for a receipt. */
   readonly onReceiptRequest: (shard: number, timestamp: number) => void;
 }
@@ -70,8 +70,8 @@ export interface DurableForwardingDependencies {
 /** Maximum attempts to deliver a message to a shared group in which no member can take it. */
 const triesMax = 100;
 
-/** Size of the table of ordered topics; a power of two. A collision only sends more QoS 0 values through the store. */
-const orderedSlots = 0x1_0000;
+/** Size of an entry's stamp: the sending shard(2), and that shard's sequence number(6); see `SentEntries`. */
+const stampBytes = 8;
 
 /** Identifies an entry in a slot's inbox. */
 export type InboxKey = Pick<ForwardedMessage, "shardIndex" | "number">;
@@ -89,8 +89,7 @@ interface HandOn {
 }
 
 /** Reads the header of {@link ForwardedKind.handOn}. */
-export function readHandOn(header: Buffer): HandOn {
-  const reader = new BatchReader(header);
+export function readHandOn(header: Buffer, reader: BatchReader = new BatchReader(header)): HandOn {
   const tries = reader.byte();
   const group = { filter: reader.text(), shareName: reader.text() };
   return { group, tries, progress: readGroupProgress(reader) };
@@ -104,10 +103,6 @@ export function readHeld(header: Buffer): { readonly timestamp: number; readonly
 /** A redirect is for sessions that have moved to this slot. Other subscribers may get the message over the mesh. */
 function takesRedirected(subscriber: Subscriber): boolean {
   return subscriber instanceof Session ? subscriber.durable?.begunAt === 0 : subscriber.persistent === true;
-}
-
-function orderedSlotOf(topic: TopicName): number {
-  return hashOf(topic) & (orderedSlots - 1);
 }
 
 function firstProgress(): GroupProgress {
@@ -128,25 +123,31 @@ export function storeSource(shardIndex: number): number {
  * deliveries. So a crash of one shard or of all neither loses nor duplicates it.
  */
 export class DurableForwarding {
+  readonly sent: SentEntries = new SentEntries();
   readonly #dependencies: DurableForwardingDependencies;
   readonly #writer = new BatchWriter();
   /** Failed attempts to deliver the message that is being passed on now. */
   #tries = 0;
-  #barriers = 0;
   /** Reused for each message. */
   readonly #slots: number[] = [];
-  readonly #content = { what: ForwardedKind.forward, header: Buffer.alloc(0), publication: null as Publication | null };
-  /** Slots to which something was sent since their last barrier. */
-  readonly #needsBarrier = new Set<number>();
-  /** Marks, by hash, the `newest_value_only` topics that have used the store. Null until there is such a topic. */
-  #orderedTopics: Uint8Array | null = null;
+  readonly #content = {
+    what: ForwardedKind.forward,
+    header: Buffer.alloc(stampBytes),
+    publication: null as Publication | null,
+  };
+  /** The buffer that may have records for the entry being delivered, and that entry's sequence number. */
+  #buffer: ReorderBuffer | undefined;
+  #sequence = 0;
 
   constructor(dependencies: DurableForwardingDependencies) {
     this.#dependencies = dependencies;
-    dependencies.journal.onForwarded = (forwarded) => this.#take(forwarded);
+    this.#content.header.writeUInt16LE(dependencies.shard, 0);
+    dependencies.journal.onForwarded = (forwarded) => this.#takeInOrder(forwarded);
     dependencies.journal.deliverTo({
       topics: dependencies.router.topics,
       names: new PublisherNames(),
+      begin: (bytes, start, end) => this.#beginEntry(bytes, start, end),
+      end: () => this.#buffer?.deliveredUpTo(this.#sequence),
       deliver: (publication, from) => this.#deliverToAll(publication, from),
     });
   }
@@ -154,11 +155,6 @@ export class DurableForwarding {
   /** Upper bound (exclusive) of the slots that share the store. */
   get indexCount(): number {
     return this.#dependencies.journal.indexCount;
-  }
-
-  /** See `SharedJournal.hasLiveBatch`. */
-  get hasLiveBatch(): boolean {
-    return this.#dependencies.journal.hasLiveBatch;
   }
 
   /** Extends the slot range for a shard whose node may have just joined the cluster. */
@@ -181,33 +177,25 @@ export class DurableForwarding {
    * Like {@link takes}, for a message that is being published here. While the store rejects writes, only messages that
    * cannot be resent get this far, such as wills. If commits fail, they go over the mesh, and the receiving shards
    * record them.
-   *
-   * Also true for a QoS 0 value that could overtake an earlier value in the store, which would then replace it.
    */
   takesNew(publication: Publication): boolean {
-    const { journal } = this.#dependencies;
-    if (this.takes(publication)) return journal.admit("replace") === "admitted";
-    return this.#isOrdered(publication) && journal.admit("add") === "admitted";
-  }
-
-  #isOrdered({ topic, durable }: Publication): boolean {
-    if (this.#orderedTopics === null || !durable || this.#orderedTopics[orderedSlotOf(topic.name)] === 0) return false;
-    return isNewestValueTopic(this.#dependencies, topic.name);
+    return this.takes(publication) && this.#dependencies.journal.admit("replace") === "admitted";
   }
 
   forward(publication: Publication, shards: readonly number[]): void {
     if (shards.length === 0) return;
-    const { name } = publication.topic;
-    if (isNewestValueTopic(this.#dependencies, name)) {
-      this.#orderedTopics ??= new Uint8Array(orderedSlots);
-      this.#orderedTopics[orderedSlotOf(name)] = 1;
-      // After a crash, the inbox must not replay an older value without this one.
-      this.#send(shards, ForwardedKind.forward, publication);
-      return;
-    }
+    const slots = this.#slotsOf(shards);
+    this.#stamp(slots, publication.publisherId);
     this.#content.publication = publication;
-    this.#dependencies.journal.forward(this.#slotsOf(shards), this.#content);
+    this.#dependencies.journal.forward(slots, this.#content);
     this.#content.publication = null;
+  }
+
+  /** Returns the stamp of a new entry, valid until the next call. */
+  #stamp(slots: readonly number[], publisherId: string): Buffer {
+    const { header } = this.#content;
+    header.writeUIntLE(this.sent.add(slots, publisherId), 2, 6);
+    return header;
   }
 
   handOn(publication: Publication, shard: number, group: GroupName, progress: GroupProgress): void {
@@ -215,9 +203,11 @@ export class DurableForwarding {
   }
 
   #handOn(publication: Publication, shard: number, header: HandOn): void {
+    const slots = this.#slotsOf([shard]);
     this.#writeHandOn(header);
+    this.#writer.copy(this.#stamp(slots, publication.publisherId), 0, stampBytes);
     const content = { what: ForwardedKind.handOn, header: this.#writer.view(), publication };
-    this.#dependencies.journal.forward(this.#slotsOf([shard]), content);
+    this.#dependencies.journal.forward(slots, content);
   }
 
   #writeHandOn({ group, tries, progress }: HandOn): void {
@@ -274,33 +264,12 @@ export class DurableForwarding {
     void Promise.resolve(pendingShards()).then(() => journal.acceptLive());
   }
 
-  /** Sends a barrier and returns its number. Returns 0 if nothing can be in flight to the shard. */
-  barrier(shard: number): number {
-    const shardIndex = this.shardIndexOf(shard);
-    if (!this.#needsBarrier.has(shardIndex)) return 0;
-    this.#writer.word(this.#dependencies.source.shard);
-    this.#writer.word(++this.#barriers);
-    this.#send([shard], ForwardedKind.barrier, null);
-    this.#needsBarrier.delete(shardIndex);
-    return this.#barriers;
-  }
-
-  /** Returns the shards to which a message may be in flight through the store. */
-  withForwarded(shards: Iterable<number>): number[] {
-    return [...shards].filter((shard) => this.#needsBarrier.has(this.shardIndexOf(shard)));
-  }
-
-  /** Asks the shards to echo the timestamp once they have delivered all messages forwarded so far. */
-  requestReceipts(shards: readonly number[], timestamp: number): void {
-    if (shards.length === 0) return;
-    this.#writer.word(this.#dependencies.source.shard);
-    this.#writer.word(++this.#barriers);
-    this.#writer.number(timestamp);
-    this.#send(shards, ForwardedKind.barrier, null);
-  }
-
-  #send(shards: readonly number[], what: number, publication: Publication | null): void {
-    this.#write(this.#slotsOf(shards), what, publication);
+  /** Tells a successor the current sequence number, since its predecessor may have read the entries that it awaits. */
+  resume(shard: number): void {
+    if (this.sent.lastOf(this.shardIndexOf(shard), null) === 0) return;
+    const slots = this.#slotsOf([shard]);
+    this.#stamp(slots, controlTopic.name);
+    this.#dependencies.journal.log.forwarded(slots, this.#content);
   }
 
   /** Returns the slots of an entry's receivers, valid until the next call. */
@@ -310,7 +279,6 @@ export class DurableForwarding {
     for (const shard of shards) {
       const slot = this.shardIndexOf(shard);
       if (count === 0 || slots.lastIndexOf(slot, count - 1) < 0) slots[count++] = slot;
-      this.#needsBarrier.add(slot);
     }
     if (slots.length !== count) slots.length = count;
     return slots;
@@ -319,6 +287,28 @@ export class DurableForwarding {
   #write(slots: readonly number[], what: number, publication: Publication | null): void {
     // A view is enough, because the log copies it. A separate buffer would cost a page per message.
     this.#dependencies.journal.log.forwarded(slots, { what, header: this.#writer.view(), publication });
+  }
+
+  /** Releases the mesh records that precede an entry. The range has the entry's stamp, or is empty. */
+  #beginEntry(bytes: Buffer, start: number, end: number): void {
+    this.#buffer = undefined;
+    if (end - start !== stampBytes) return;
+    const { shard, buffers } = this.#dependencies;
+    const sender = bytes.readUInt16LE(start);
+    this.#sequence = bytes.readUIntLE(start + 2, 6);
+    if (sender === shard) this.sent.confirmed(this.#ownSlot, this.#sequence);
+    this.#buffer = buffers.of(sender);
+    this.#buffer?.deliveredUpTo(this.#sequence - 1);
+  }
+
+  #takeInOrder(entry: ForwardedMessage): void {
+    const { what, header } = entry;
+    if (what !== ForwardedKind.forward && what !== ForwardedKind.handOn) return this.#take(entry);
+    const reader = new BatchReader(header);
+    if (what === ForwardedKind.handOn) readHandOn(header, reader);
+    this.#beginEntry(header, reader.at, header.length);
+    this.#take(entry);
+    return this.#buffer?.deliveredUpTo(this.#sequence);
   }
 
   #take(entry: ForwardedMessage): void {
@@ -351,7 +341,7 @@ export class DurableForwarding {
   #passBarrier(header: Buffer): void {
     const reader = new BatchReader(header);
     const shard = reader.word();
-    this.#dependencies.onBarrier(shard, reader.word());
+    reader.skip(4);
     if (!reader.done) this.#dependencies.onReceiptRequest(shard, reader.number());
   }
 

@@ -17,6 +17,10 @@ export interface MessageReceiver {
   readonly topics: { find(bytes: Buffer, start: number, end: number): PublicationTopic };
   /** Decodes client identifiers and user names. */
   readonly names: { find(bytes: Buffer, start: number, end: number): string };
+  /** Called before {@link deliver}, with the range of the entry's header. */
+  begin(bytes: Buffer, start: number, end: number): void;
+  /** Called after {@link deliver}, when the removal of the entry is recorded. */
+  end(): void;
   /** @param publication valid only during the call; its topic comes from {@link topics} */
   deliver(publication: LivePublication, from: number): void;
 }
@@ -46,10 +50,16 @@ export class ForwardedReader {
     const messageAt = contentAt + 3 + bytes.readUInt16BE(contentAt + 1);
     if (next === contentAt || messageAt + layout.topic > end) return false;
     if (((bytes[messageAt] as number) & (MessageBit.renamed | MessageBit.author)) !== 0) return false;
+    this.#receiver.begin(bytes, contentAt + 3, messageAt);
     this.#read(bytes, messageAt, end);
     this.#serial = this.#publication.serial;
     this.#receiver.deliver(this.#publication, bytes.readUInt16BE(at + forwardedLayout.from));
     return true;
+  }
+
+  /** Call after each delivery; see {@link MessageReceiver.end}. */
+  end(): void {
+    this.#receiver.end();
   }
 
   /** Returns the body that the log has recorded for the last message; 0 if there is none. */

@@ -44,8 +44,10 @@ interface HeldPage extends Omit<LivePage, "kind"> {
 export class SharedJournal extends EventJournal {
   /** Called for each inbox entry that no {@link MessageReceiver} takes. Call `keep()` to hold its publication. */
   onForwarded: (forwarded: ForwardedMessage) => void = () => {};
-  /** Called before each page of {@link onForwarded} calls. */
+  /** Called before each page of inbox entries or retained changes. */
   onForwardedPage: () => void = () => {};
+  /** Called before events leave for the store, where other shards can see them. */
+  onSubmit: () => void = () => {};
   /** Called if this shard has created a session for a client that already has one. Set by the consumer. */
   onConflict: (clientId: string, session: number) => void = () => {};
   /** Maximum number of shards that share the store. A shard's number modulo this value is its index. */
@@ -99,6 +101,7 @@ export class SharedJournal extends EventJournal {
     this.#shardIndex = shardIndex;
     const fsync = flushPolicy?.fsyncsAcknowledged ?? true;
     const send = (id: number, events: Uint8Array<ArrayBuffer>): void => {
+      this.onSubmit();
       if (!fsync) this.startFlushInterval();
       port.send({ kind: "live", id, events, fsync }, [events.buffer]);
     };
@@ -112,11 +115,6 @@ export class SharedJournal extends EventJournal {
 
   override get pending(): number {
     return Math.max(super.pending, this.#live?.pending ?? 0);
-  }
-
-  /** True if the next commit sends live messages. */
-  get hasLiveBatch(): boolean {
-    return this.#live !== null && this.#live.events.used > 0;
   }
 
   override get state(): StoreState {
@@ -233,6 +231,7 @@ export class SharedJournal extends EventJournal {
   }
 
   protected override seal(): EventSegment {
+    this.onSubmit();
     if (this.#live !== null) {
       this.#live.flush();
       this.#sink.marks = { confirms: this.#unconfirmed.length > 0 ? this.#takenLive : 0, forwards: this.log.forwards };
@@ -283,6 +282,7 @@ export class SharedJournal extends EventJournal {
         this.advance(this.ownCommitted);
         return this.onCommitted();
       case "retainedChanges":
+        this.onForwardedPage();
         return this.retainedChanges.take(message);
       default:
         return this.#sink.receive(message);
@@ -334,9 +334,12 @@ export class SharedJournal extends EventJournal {
       this.#taken = Math.max(this.#taken, number);
       // The store deletes the written copy of a live message itself.
       if (number <= this.#takenLive) continue;
-      if (this.#reader?.deliver(bytes, at + 4, end) !== true) this.#takeOther(number, bytes.subarray(at + 4, end));
-      else
-        this.log.delivered(this.#shardIndex, number, end - at < inboxBodyBytesMin ? 0 : this.#reader.bodyIn(this.log));
+      if (this.#reader?.deliver(bytes, at + 4, end) !== true) {
+        this.#takeOther(number, bytes.subarray(at + 4, end));
+        continue;
+      }
+      this.log.delivered(this.#shardIndex, number, end - at < inboxBodyBytesMin ? 0 : this.#reader.bodyIn(this.log));
+      this.#reader.end();
     }
   }
 
@@ -365,7 +368,8 @@ export class SharedJournal extends EventJournal {
     try {
       for (let at = 0, end = 0; at < bytes.length; at = end, number++) {
         end = eventEnd(bytes, at, bytes.length);
-        if (this.#reader?.deliver(bytes, at, end) !== true) this.#takeOther(number, bytes.subarray(at, end));
+        if (this.#reader?.deliver(bytes, at, end) === true) this.#reader.end();
+        else this.#takeOther(number, bytes.subarray(at, end));
       }
     } finally {
       this.#isInLivePage = false;
