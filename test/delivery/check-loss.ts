@@ -47,7 +47,9 @@ function deadlineOf(broker: ReferenceBroker, { session, routing, qosMin, qosMax,
     if (!queuesQos0 || mayBeInTransit || trace.had(stops, routing.from, until)) return null;
   }
   if (responsiveAt !== undefined) return responsiveAt;
-  return trace.had(stops, routing.from, until) ? null : Infinity;
+  // A message that was written to a broken connection counts as delivered.
+  const isReset = connections.some((each) => each.end === "reset" && trace.settledAfter(each.leftAt) > routing.from);
+  return isReset || trace.had(stops, routing.from, until) ? null : Infinity;
 }
 
 /** QoS 0 messages between undisturbed clients do not wait for a failing store. */

@@ -50,7 +50,7 @@ export type Step =
   | ConnectStep
   | ClientStep
   | { readonly do: "run"; readonly passes: number }
-  | { readonly do: "settle" }
+  | { readonly do: "settle" | "crashShard" }
   | { readonly do: "wait"; readonly seconds: number }
   | { readonly do: "store"; readonly state: StoreState }
   | { readonly do: "restart" | "crash"; readonly shards?: number };

@@ -108,7 +108,8 @@ class HistoryGenerator {
 
   #restart(): void {
     const resized = this.#chance(20) && { shards: this.#pick([1, 2, 3]) };
-    this.#steps.push({ do: this.#pick(["restart", "crash", "crash"]), ...resized });
+    const kind = this.#pick(["restart", "crash", "crash", "crashShard"]);
+    this.#steps.push(kind === "crashShard" ? { do: kind } : { do: kind, ...resized });
     this.#online.clear();
   }
 

@@ -27,6 +27,8 @@ export async function runHistory({ setup, steps }: History): Promise<Trace> {
 class HistoryRun {
   readonly trace: Trace;
   readonly #clients = new Map<string, ScriptedClient>();
+  /** Connections that a new connection has replaced. The broker may still read their input. */
+  readonly #replaced: ScriptedClient[] = [];
   #broker: SimulatedBroker;
 
   constructor(setup: Setup) {
@@ -76,6 +78,8 @@ class HistoryRun {
         return this.#settle();
       case "store":
         return this.#setStore(step.state);
+      case "crashShard":
+        return this.#crashShard();
       case "restart":
       case "crash":
         return this.#restart(step.do, step.shards ?? this.#broker.setup.shards);
@@ -90,6 +94,7 @@ class HistoryRun {
     if (previous?.state === "connected" && this.#broker.database.state !== "open")
       previous.perform({ do: "close", client: step.client });
     previous?.leave("takeover");
+    if (previous !== undefined && previous.connection.end !== "crash") this.#replaced.push(previous);
     this.#clients.set(step.client, new ScriptedClient(step, this.#broker.connect(step.shard), this.trace, previous));
   }
 
@@ -109,6 +114,8 @@ class HistoryRun {
       const recent = trace.messages.filter(({ isWill, sentAt, resentAt }) => !isWill && (resentAt ?? sentAt) > since);
       await this.#broker.advance((recent.length / rate) * 1000 + 200);
     }
+    const replaced = this.#replaced.splice(0);
+    await this.#broker.advance(1500, () => replaced.every(({ isClosed }) => isClosed));
     await this.#broker.drain();
     for (let events = -1; events < trace.log.length;) {
       events = trace.log.length;
@@ -146,6 +153,19 @@ class HistoryRun {
     await this.#broker.start();
     const startedAt = trace.record("started");
     for (const outage of trace.outages) outage.to = Math.min(outage.to, startedAt);
+  }
+
+  /** All clients leave at the same moment, so the promises are those for a crash of the process. */
+  async #crashShard(): Promise<void> {
+    const { trace } = this;
+    const { durable, shards } = this.#broker.setup;
+    if (!durable || shards === 1 || this.#broker.database.state !== "open") return;
+    const outage = { kind: "crash" as const, from: trace.record("shard crash"), to: Infinity };
+    trace.outages.push(outage);
+    for (const client of this.#clients.values())
+      if (client.state !== "offline") client.perform({ do: "close", client: client.connection.options.client });
+    await this.#broker.crashShard();
+    outage.to = trace.record("started");
   }
 
   async #finish(): Promise<void> {

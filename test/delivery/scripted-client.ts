@@ -22,6 +22,8 @@ interface SessionState {
 /** One connection of a client. */
 export class ScriptedClient {
   readonly connection: Connection;
+  /** True once the broker has closed its direction. */
+  isClosed = false;
   readonly #trace: Trace;
   readonly #peer: MemoryPeer;
   readonly #version: packets.Version;
@@ -54,6 +56,7 @@ export class ScriptedClient {
       this.flush();
     };
     peer.onClosed = () => {
+      this.isClosed = true;
       this.leave("closed by broker");
       peer.end();
     };

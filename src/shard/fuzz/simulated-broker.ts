@@ -1,9 +1,17 @@
 // One run of Akasa, from its start to a shutdown or crash, without threads, sockets, files or real time. The histories
 // in test/delivery use it.
-import { type Logger, ManualClock, type Random, SeededRandom, silentLogger } from "../../base/mod.ts";
-import { type ConfigSettings, createConfig } from "../../config/mod.ts";
+import {
+  type Clock,
+  type Logger,
+  ManualClock,
+  type Random,
+  runImmediately,
+  SeededRandom,
+  silentLogger,
+} from "../../base/mod.ts";
+import { type Config, type ConfigSettings, createConfig } from "../../config/mod.ts";
 import { HookRunner, type Hooks } from "../../hooks/mod.ts";
-import { loadMesh, LoopbackNetwork } from "../../mesh/mod.ts";
+import { type Carrier, loadMesh, LoopbackNetwork } from "../../mesh/mod.ts";
 import { memoryListenerContext } from "./memory-listener-context.ts";
 import { restoreShard } from "../restore-shard.ts";
 import { settingsOf } from "../settings.ts";
@@ -44,50 +52,43 @@ export interface Machine {
   readonly onError: (text: string) => void;
 }
 
+/** A shard, and what would end with its thread. */
+interface Thread {
+  readonly shard: Shard;
+  readonly listener: MemoryListener;
+  readonly state: { isDead: boolean; reportedDrops: number };
+}
+
 /** The broker runs only during calls to this class. */
 export class SimulatedBroker {
   readonly setup: Setup;
   readonly database: MemoryDatabase;
   readonly #clock: ManualClock;
   readonly #random: Random;
-  readonly #logger: Logger;
-  readonly #shards: Shard[] = [];
-  readonly #listeners: MemoryListener[] = [];
+  readonly #machine: Machine;
+  readonly #config: Config;
+  readonly #network: LoopbackNetwork;
+  /** By slot. */
+  readonly #threads: Thread[] = [];
+
   /** The chance of each link, in percent, to make a delivery in a pass. */
   readonly #links = new Map<Link, number>();
   #server: store.StoreServer | null = null;
   #idlePasses = 0;
-  #reportedDrops = 0;
-  #isDead = false;
+  #crashes = 0;
 
-  constructor(setup: Setup, { database, startedAt, onDropped, onError }: Machine) {
+  constructor(setup: Setup, machine: Machine) {
+    const { database, startedAt } = machine;
+    this.#machine = machine;
     this.setup = setup;
     this.database = database;
-    const uptime = (): { boot: string; milliseconds: number } => ({ boot: "boot", milliseconds: this.now });
-    const clock = (this.#clock = Object.assign(new ManualClock(epoch + startedAt), { uptime }));
-    const random = (this.#random = new SeededRandom(setup.schedule + startedAt));
-    const error: Logger["error"] = (text, fields) => {
-      if (!this.#isDead && !text.startsWith("store ")) onError(`${text} ${JSON.stringify(fields)}`);
-    };
-    const logger = (this.#logger = { ...silentLogger, error });
-    const dropped: Machine["onDropped"] = (event, ...rest) => {
-      this.#reportedDrops += event.count;
-      return this.#isDead ? undefined : onDropped(event, ...rest);
-    };
-    const network = new LoopbackNetwork(setup.shards, random);
-    this.#addLinks(network, database.reads, database.writes);
-    const config = createConfig({ topic_cache_entries: 1024, ...setup.settings, shards: setup.shards });
-    const transport = { ...nodeTransport, schedule: (run: () => void) => this.#scheduleTurn(run) };
-    for (let index = 0; index < setup.shards; index++) {
-      const hooks = new HookRunner({ clock, logger });
-      hooks.use([{ name: "trace", hooks: { dropped } }]);
-      const mesh = setup.shards > 1 && { carrier: network.carrier(index), createMesh };
-      const services = { clock, random, logger, hooks, transport, journal: this.#openJournal(index), ...mesh };
-      const shard = new Shard(settingsOf(config, 1000), { ...services, memoryUsed: () => 0 });
-      const context = memoryListenerContext(config, shard);
-      this.#shards.push(shard);
-      this.#listeners.push(new MemoryListener(shard.turn, (channel) => shard.accept(channel, context)));
-    }
+
+    this.#clock = new ManualClock(epoch + startedAt);
+    this.#random = new SeededRandom(setup.schedule + startedAt);
+    this.#network = new LoopbackNetwork(setup.shards, this.#random);
+    this.#addLinks(this.#network, database.reads, database.writes);
+    this.#config = createConfig({ topic_cache_entries: 1024, ...setup.settings, shards: setup.shards });
+    for (let slot = 0; slot < setup.shards; slot++) this.#openShard(this.#network.carrier(slot));
   }
 
   /** Milliseconds since the start of the history. */
@@ -97,8 +98,10 @@ export class SimulatedBroker {
 
   /** Statistics that must be zero once all clients have received everything. */
   get leftovers(): Record<string, number> {
-    const totals = { queuedBytes: 0, unreportedDrops: 0 - this.#reportedDrops };
-    for (const { statistics } of this.#shards) {
+    const totals = { queuedBytes: 0, unreportedDrops: 0 };
+    for (const { shard, state } of this.#threads) {
+      const { statistics } = shard;
+      totals.unreportedDrops -= state.reportedDrops;
       totals.queuedBytes += statistics.queuedBytes;
       for (const count of statistics.messagesDropped) totals.unreportedDrops += count;
     }
@@ -106,24 +109,32 @@ export class SimulatedBroker {
   }
 
   async start(): Promise<void> {
-    const started = this.#shards.map(async (shard) => {
-      await shard.mesh?.met();
-      await restoreShard(shard, shard.journal, this.#logger);
-    });
-    await this.#finish("start", Promise.all(started));
+    await this.#finish("start", Promise.all(this.#threads.map(restore)));
+  }
+
+  /** Crashes and replaces one of several shards. The slots take turns. */
+  async crashShard(): Promise<void> {
+    const number = this.#crashes++;
+    const slot = number % this.setup.shards;
+    (this.#threads[slot] as Thread).state.isDead = true;
+    this.#network.cut(number);
+    this.#server?.detach(slot);
+    this.#network.remove(number);
+    await this.advance(this.#random.below(100));
+    await this.#finish("replace a shard", restore(this.#openShard(this.#network.add())));
   }
 
   async stop(): Promise<void> {
-    const stopped = Promise.all(this.#shards.map((shard) => shard.stop(5000))).then(() => this.#server?.close());
+    const stopped = Promise.all(this.#threads.map(({ shard }) => shard.stop(5000))).then(() => this.#server?.close());
     await this.#finish("stop", stopped);
   }
 
   kill(): void {
-    this.#isDead = true;
+    for (const { state } of this.#threads) state.isDead = true;
   }
 
   connect(shard: number): MemoryPeer {
-    const peer = this.#listeners[shard % this.#listeners.length]?.connect() ?? null;
+    const peer = this.#threads[shard % this.setup.shards]?.listener.connect() ?? null;
     if (peer === null) throw new Error("the broker refused a connection");
     return peer;
   }
@@ -170,28 +181,65 @@ export class SimulatedBroker {
     await work;
   }
 
-  #scheduleTurn(run: () => void): void {
-    this.#idlePasses = 0;
-    setImmediate(() => {
-      if (!this.#isDead) run();
+  #openShard(carrier: Carrier): Thread {
+    const slot = carrier.shard % this.setup.shards;
+    const state = { isDead: false, reportedDrops: 0 };
+    const whileAlive = (run: () => void) => (): void => (state.isDead ? undefined : run());
+    const clock: Clock = {
+      now: () => this.#clock.now(),
+      wallTime: () => this.#clock.wallTime(),
+      uptime: () => ({ boot: "boot", milliseconds: this.now }),
+      after: (milliseconds, run) => this.#clock.after(milliseconds, whileAlive(run)),
+    };
+    const schedule = (run: () => void): void => {
+      this.#idlePasses = 0;
+      runImmediately(whileAlive(run));
+    };
+    const error: Logger["error"] = (text, fields) => {
+      if (!state.isDead && !text.endsWith("rejecting durable writes"))
+        this.#machine.onError(`${text} ${JSON.stringify(fields)}`);
+    };
+    const dropped: Machine["onDropped"] = (event, ...rest) => {
+      state.reportedDrops += event.count;
+      return state.isDead ? undefined : this.#machine.onDropped(event, ...rest);
+    };
+    const services = { clock, logger: { ...silentLogger, error } };
+    const hooks = new HookRunner(services);
+    hooks.use([{ name: "trace", hooks: { dropped } }]);
+    const shard = new Shard(settingsOf(this.#config, 1000), {
+      ...services,
+      hooks,
+      random: this.#random,
+      transport: { ...nodeTransport, schedule },
+      journal: this.#openJournal(slot, services),
+      memoryUsed: () => 0,
+      ...(this.setup.shards > 1 && { carrier, createMesh }),
     });
+    const context = memoryListenerContext(this.#config, shard);
+    const listener = new MemoryListener(shard.turn, (channel) => shard.accept(channel, context));
+    return (this.#threads[slot] = { shard, listener, state });
   }
 
   #addLinks(...links: Link[]): void {
     for (const link of links) this.#links.set(link, [15, 50, 80, 95][this.#random.below(4)] as number);
   }
 
-  #openJournal(shardIndex: number): store.Journal {
+  #openJournal(shardIndex: number, { clock, logger }: { clock: Clock; logger: Logger }): store.Journal {
     const { durable, shards } = this.setup;
     if (!durable) return new store.MemoryJournal();
     const disk = { path: "simulated", database: this.database, close: () => this.database.close() };
-    const services = { clock: this.#clock, pace: this.#clock, logger: this.#logger };
+    const services = { clock, pace: clock, logger };
     if (shards === 1) return new store.LocalJournal(disk, limits, services);
-    this.#server ??= new StoreServer(new store.StoreWriter(disk, limits, services), shards);
+    this.#server ??= new StoreServer(new store.StoreWriter(disk, limits, { pace: this.#clock, logger }), shards);
     const directions = [new PacedChannel(), new PacedChannel()] as const;
     this.#addLinks(...directions);
     const [storeEnd, port] = PacedPort.pair<store.FromStore, store.ToStore>(directions);
     this.#server.attach(shardIndex, storeEnd);
     return new SharedJournal({ port, shardIndex, lease: null, flushPolicy: store.localFlushPolicy, ...services });
   }
+}
+
+async function restore({ shard }: Thread): Promise<void> {
+  await shard.mesh?.met();
+  await restoreShard(shard, shard.journal, silentLogger);
 }
