@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { configSchema, keyPaths } from "../src/config/mod.ts";
-import { configJsonSchema, configReference } from "./config-reference.ts";
+import { configJsonSchema, configReference, referenceKeys } from "./config-reference.ts";
 
 /** The words of a schema and of those in it; the names of keys, which may be any word, are not among them. */
 function wordsOf(schema: unknown): Set<string> {
@@ -18,10 +18,23 @@ function wordsOf(schema: unknown): Set<string> {
 }
 
 describe("the schema of the configuration", () => {
-  it("has a row for every key in the reference", () => {
+  it("has a row for every key in the reference, or a row that names the section that describes it", () => {
     const reference = configReference();
-    for (const path of keyPaths(configSchema))
-      assert.ok(reference.includes(`| \`${path.join(".")}\` |`), path.join("."));
+    const shared = [...reference.matchAll(/^\| `(\S+)\.\*` .* As in `(\S+)`: (.*)/gm)];
+    const isDescribed = (key: string): boolean =>
+      reference.includes(`| \`${key}\` |`) ||
+      shared.some(([, section = "", origin = "", names = ""]) => {
+        const rest = key.slice(section.length);
+        return (
+          key.startsWith(`${section}.`) && names.includes(`\`${rest.split(".")[1]}\``) && isDescribed(origin + rest)
+        );
+      });
+    for (const key of [...keyPaths(configSchema).map((path) => path.join(".")), ...referenceKeys()])
+      assert.ok(isDescribed(key), key);
+  });
+
+  it("describes the keys that listeners share once", () => {
+    assert.equal(configReference().match(/^\| `listeners\.\w+\.limits\.max_qos`/gm)?.length, 1);
   });
 
   it("becomes a JSON Schema without custom keywords", () => {

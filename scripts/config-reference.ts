@@ -25,30 +25,73 @@ export function configReference(): string {
     "broker. Environment variables override the file, and their values are read as YAML:",
     "`AKASA_LISTENERS_HTTP_ADDR=127.0.0.1:8881`, `AKASA_LISTENERS_MQTT=null`. [The guide](../guide/configuration.md)",
     "explains the details. Files of the Rust original work unchanged: all of its keys are listed here.",
+    "",
+    "Keys that several sections share are described once. A row such as `listeners.ws.*` lists them.",
   ];
   for (const chapter of chapters) {
     lines.push("", `## ${chapter.title}`, "", "| Key | Value | Default | Meaning |", "|---|---|---|---|");
-    lines.push(...rows(chapter.keys, []));
+    lines.push(...rows(entriesOf(chapter.keys, []), new Map()));
   }
   return `${lines.join("\n")}\n`;
 }
 
-function rows(keys: KeySchemas, path: readonly string[]): string[] {
-  return Object.entries(keys).flatMap(([name, key]) => {
-    const here = [...path, name];
-    const inner = isSection(key) ? rows(key.properties, here) : entryRows(key, here);
-    return [row(here, key), ...inner];
+/** Every key as the reference writes it, with `NAME` for an entry of a map and `NUMBER` for an item of a list. */
+export function referenceKeys(): string[] {
+  const pathsOf = ({ path, children }: Entry): string[] => [dotted(path), ...children.flatMap(pathsOf)];
+  return chapters.flatMap(({ keys }) => entriesOf(keys, []).flatMap(pathsOf));
+}
+
+/** A key, with the cells of its row and the keys below it. */
+interface Entry {
+  readonly name: string;
+  readonly path: readonly string[];
+  readonly cells: string;
+  readonly children: readonly Entry[];
+}
+
+function entriesOf(keys: KeySchemas, section: readonly string[]): Entry[] {
+  return Object.entries(keys).map(([name, key]) => {
+    const path = [...section, name];
+    return { name, path, cells: cellsOf(key), children: childrenOf(key, path) };
   });
 }
 
-function entryRows(key: KeySchema, path: readonly string[]): string[] {
+function childrenOf(key: KeySchema, path: readonly string[]): Entry[] {
+  if (isSection(key)) return entriesOf(key.properties, path);
   const entry = key.additionalProperties;
-  if (typeof entry === "object" && isSection(entry)) return rows(entry.properties, [...path, "NAME"]);
+  if (typeof entry === "object" && isSection(entry)) return entriesOf(entry.properties, [...path, "NAME"]);
   const item = itemOf(key);
-  return item !== undefined && isSection(item) ? rows(item.properties, [...path, "NUMBER"]) : [];
+  return item !== undefined && isSection(item) ? entriesOf(item.properties, [...path, "NUMBER"]) : [];
 }
 
-function row(path: readonly string[], key: KeySchema): string {
+/** Equal for two keys that are documented identically, including the keys below them. */
+function signatureOf({ name, cells, children }: Entry): string {
+  return `${name}|${cells}(${children.map(signatureOf).join()})`;
+}
+
+/**
+ * The rows of one section. Keys that an earlier section describes share one row, which names that section.
+ * @param described the section that describes each signature; this function adds to it
+ */
+function rows(entries: readonly Entry[], described: Map<string, string>): string[] {
+  const section = dotted(entries[0]?.path.slice(0, -1) ?? []);
+  const byOrigin = Map.groupBy(entries, (entry) => described.get(signatureOf(entry)));
+  const lines: string[] = [];
+  const shared = new Set<Entry>();
+  for (const [origin, group] of byOrigin) {
+    if (origin === undefined || group.length === 1) continue;
+    const names = group.map(({ name }) => `\`${name}\``).join(", ");
+    lines.push(`| \`${section}.*\` | | | As in \`${origin}\`: ${names}. |`);
+    for (const entry of group) shared.add(entry);
+  }
+  for (const entry of entries.filter((candidate) => !shared.has(candidate))) {
+    if (section !== "" && !described.has(signatureOf(entry))) described.set(signatureOf(entry), section);
+    lines.push(`| \`${dotted(entry.path)}\` | ${entry.cells} |`, ...rows(entry.children, described));
+  }
+  return lines;
+}
+
+function cellsOf(key: KeySchema): string {
   const list = key.listKey === undefined ? "" : `, list (of ${key.listKey})`;
   const several = key.several === true ? ", list of such sections" : list;
   const valueType = isSection(key)
@@ -59,7 +102,7 @@ function row(path: readonly string[], key: KeySchema): string {
   const fallback = key.default === undefined ? "required" : `\`${JSON.stringify(key.default)}\``;
   const noEffect = key.noEffect === undefined ? "" : ` Accepted without effect: ${sentence(key.noEffect)}.`;
   const meaning = `${sentence(key.description)}${noEffect}`;
-  return `| \`${dotted(path)}\` | ${valueType} | ${fallback} | ${meaning} |`.replaceAll("`{}`", "");
+  return `${valueType} | ${fallback} | ${meaning}`.replaceAll("`{}`", "");
 }
 
 /** The schema as a JSON Schema file, for editors. */

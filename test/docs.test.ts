@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { text } from "node:stream/consumers";
 import { after, before, describe, it, test } from "node:test";
 import { pathToFileURL } from "node:url";
+import { referenceKeys } from "../scripts/config-reference.ts";
 import { flowKeyNames } from "../src/flow/mod.ts";
 import { ruleOptionNames } from "../src/builtins/mod.ts";
 import { createConfig, loadConfig } from "../src/mod.ts";
@@ -18,8 +19,7 @@ import { temporaryFolder } from "./kit/temporary-folder.ts";
 const root = join(import.meta.dirname, "..");
 const pages = sourceFiles().filter(({ path }) => path.endsWith(".md"));
 const blocks = pages.flatMap((page) => codeBlocksOf(page.path, page.text));
-/** Every key, as the generated reference names it. */
-const keys = Array.from(textOf("docs/reference/config.md").matchAll(/^\| `([\w.]+)` \|/gm), ([, key = ""]) => key);
+const keys = referenceKeys();
 /** A call of the command: its name, and what follows. */
 const commandCall = /(?:^|[\s|`])(?:akasa|(?:npx )?node bin\/akasa\.js) ([a-z][a-z-]*)([^|>`\n]*)/g;
 

@@ -1,0 +1,20 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cliReference } from "./generate-cli-docs.ts";
+
+function sectionWith(options: string): string {
+  const status = { name: "status", text: "Options:\n  --url <url>  URL of the broker\n  --json  print JSON\n" };
+  const page = cliReference({ general: "", commands: [status, { name: "other", text: `Options:\n${options}` }] });
+  return page.slice(page.indexOf("## akasa other"));
+}
+
+test("the CLI reference links to the shared options, however their descriptions are wrapped", () => {
+  const section = sectionWith("  --yes  confirm\n  --url <url>  URL of\n      the broker\n  --json  print JSON\n");
+  assert.match(section, /--yes {2}confirm\n```\n\nTakes the \[API options\]/);
+});
+
+test("the CLI reference keeps an option that has another meaning in one command", () => {
+  const section = sectionWith("  --url <url>  URL to save\n  --json  print JSON\n");
+  assert.match(section, /URL to save\n {2}--json/);
+  assert.doesNotMatch(section, /API options/);
+});
