@@ -4,7 +4,7 @@ import { drawLatencies } from "./latency-chart.ts";
 import { replaceTable, writeCosts, writeRates } from "./readme-table.ts";
 import { latestResults, ofNewestProcessor } from "./results.ts";
 import { writeTable } from "./result-table.ts";
-import { summarize, summaryWorkloads } from "./summary.ts";
+import { headlineWorkloads, summarize, summaryWorkloads } from "./summary.ts";
 
 // Renders the latest results: the charts, bench/results.md, and the tables in the READMEs and the performance page.
 const results = latestResults();
@@ -16,10 +16,12 @@ writeFileSync(new URL("benchmark.svg", images), drawBars(summary));
 const latencies = drawLatencies(ofNewestProcessor(results.filter(({ workload }) => workload.startsWith("tail-"))));
 if (latencies !== null) writeFileSync(new URL("latency.svg", images), latencies);
 writeFileSync(new URL("results.md", import.meta.url), writeTable(results));
+const headlines = summary.filter(({ workload }) => headlineWorkloads.has(workload.name));
+const others = summary.filter((row) => !headlines.includes(row));
 for (const [name, table] of [
-  ["../README.md", writeCosts(summary, "en")],
-  ["../README-CN.md", writeCosts(summary, "zh")],
-  ["../docs/reference/topics/performance.md", writeRates(summary)],
+  ["../README.md", writeCosts(headlines, "en")],
+  ["../README-CN.md", writeCosts(headlines, "zh")],
+  ["../docs/reference/topics/performance.md", `${writeCosts(others, "en")}\n${writeRates(summary)}`],
 ] as const) {
   const page = new URL(name, import.meta.url);
   writeFileSync(page, replaceTable(readFileSync(page, "utf8"), table));

@@ -36,7 +36,7 @@ function costCells({ cells }: SummaryRow): string[] {
   return [...shown, shortNumber(bestPeer < Infinity ? own / bestPeer : undefined)];
 }
 
-/** The table of a README: each broker's cost with the lowest in bold, and what each broker guarantees. */
+/** The table of CPU times: each broker's cost with the lowest in bold, and what each broker guarantees. */
 export function writeCosts(rows: readonly SummaryRow[], language: Language): string {
   const { workload, ratio, guarantee, yes, no } = texts[language];
   const guarantees = summaryPeers.map(({ name }) => (name === "akasa" ? yes : no));

@@ -4,7 +4,7 @@ import type { Result } from "./results.ts";
 /** The languages of the READMEs. */
 export type Language = "en" | "zh";
 
-/** A workload that the READMEs and the chart show. */
+/** A workload that the tables and the chart show. */
 export interface SummaryWorkload extends Readonly<Record<Language, string>> {
   readonly name: string;
 }
@@ -31,6 +31,18 @@ export const summaryWorkloads: readonly SummaryWorkload[] = (
     ["idle-wakeups", "Idle (wake-ups per second)", "空闲（每秒唤醒次数）"],
   ] as const
 ).map(([name, en, zh]) => ({ name, en, zh }));
+
+/** The workloads that the READMEs show, including Akasa's worst. The performance page has the others. */
+export const headlineWorkloads: ReadonlySet<string> = new Set([
+  "persistent",
+  "persistent-30ms",
+  "persistent-qos2",
+  "offline-pipelined",
+  "mixed-fleet",
+  "offered-1k-qos0",
+  "window-qos1",
+  "fan-out-qos0",
+]);
 
 /** The brokers of the summary, Akasa first. */
 export const summaryPeers = [
