@@ -54,7 +54,10 @@ export class BodyCounts {
   }
 
   has(body: number): boolean {
-    const segment = this.#segments.get(Math.floor(body / segmentSize));
-    return (segment?.counts[body % segmentSize] ?? 0) > 0;
+    return this.referencesTo(body) > 0;
+  }
+
+  referencesTo(body: number): number {
+    return this.#segments.get(Math.floor(body / segmentSize))?.counts[body % segmentSize] ?? 0;
   }
 }

@@ -1,17 +1,20 @@
-import { bodyLayout, EventType, numberBytes } from "../events/event-type.ts";
+import { memoryFraction } from "../../base/mod.ts";
+import { entryEnd, EntryList, keyAfter, keyAt, keyEnd, ownCopy, valueAt } from "../engine/entries.ts";
+import { BodyCounts } from "../events/body-counts.ts";
+import { bodyLayout, EventType, numberBytes, queuedLayout } from "../events/event-type.ts";
 import { LastTopic, type MessageReadOptions, readMessage } from "../events/message-bytes.ts";
 import { readEntry } from "../events/queue-entry.ts";
-import { KeySpace, spaceRange } from "../events/store-keys.ts";
+import { KeySpace, numberKey, spaceRange } from "../events/store-keys.ts";
 import type { Publication } from "../publication.ts";
 import type { StoredMessage } from "../stored-message.ts";
-import { type Database, entriesOf, pagesOf } from "../engine/database.ts";
+import { type Database, entriesOf, type KeyRange, pagesOf } from "../engine/database.ts";
 import { bodyReference } from "./read-queue.ts";
 import { openIfIntact } from "../events/value-checksum.ts";
 
 /** A message's entry in one session's queue. */
 export type QueuedEntry = readonly [session: number, message: StoredMessage];
 
-/** A message with all its queue entries. */
+/** A message with its queue entries. A message with very many entries is returned several times. */
 export interface QueuedMessage {
   /** Null if the client has the message and only PUBREL is pending. */
   readonly publication: Publication | null;
@@ -25,69 +28,162 @@ export interface QueuesRequest {
   readonly monotonicOf: (stored: number) => number;
   /** Called with the number of missing or corrupt messages. */
   readonly onLost: (messages: number) => void;
+  /** The entries of shared bodies that are in memory at a time. Default: a million, or less with little memory. */
+  readonly entriesMax?: number;
+}
+
+/** An estimate of the memory for one entry of a shared body, outside the V8 heap. */
+const entryBytes = 128;
+
+/** Limits the heap for one group of bodies. */
+const bodiesMax = 100_000;
+
+/** The entries of one result. A large message gets more, so that repeating it adds little to an export. */
+const placesMax = 10_000;
+
+/** A page of the queues, with the lowest and the highest shared body that it refers to. */
+interface QueuePage extends KeyRange {
+  readonly firstBody: number;
+  readonly lastBody: number;
 }
 
 /**
- * Reads the queues of all sessions in one pass, page by page. Shared bodies sort after all queues, so their queue
- * entries are held in memory until then.
+ * Reads the queues of all sessions in bounded memory. The first pass yields the messages that have one entry. Shared
+ * bodies follow in groups, and the pages that refer to a group are read again for it. The queues must not change.
  */
 export async function* readAllQueues(
   database: Database,
   request: QueuesRequest,
 ): AsyncGenerator<readonly QueuedMessage[]> {
-  const reading = new QueueScan(request);
-  const range = { ...spaceRange(KeySpace.queued, KeySpace.body), bytesMax: 1 << 20 };
-  for await (const page of pagesOf(database, range)) yield reading.take(entriesOf(page));
-  reading.finish();
+  const scan = new QueueScan(database, request);
+  yield* scan.unshared();
+  for await (const [first, last] of scan.bodyGroups()) yield* scan.shared(first, last);
+  if (scan.entriesWithoutBody > 0) request.onLost(scan.entriesWithoutBody);
 }
 
 class QueueScan {
+  /** The entries whose shared body has not been found so far. */
+  entriesWithoutBody = 0;
+  readonly #database: Database;
   readonly #request: QueuesRequest;
   readonly #messages: MessageReadOptions;
-  /** Queue entries whose bodies have not been read yet, by body number. */
-  readonly #waiting = new Map<number, QueuedEntry[]>();
+  readonly #counts = new BodyCounts();
+  readonly #pages: QueuePage[] = [];
+  /** The entries of the current group. Each key is a session, and the offset + 1 of its body's previous entry. */
+  readonly #entries = new EntryList();
 
-  constructor(request: QueuesRequest) {
+  constructor(database: Database, request: QueuesRequest) {
+    this.#database = database;
     this.#request = request;
     this.#messages = { monotonicOf: request.monotonicOf, topics: new LastTopic() };
   }
 
-  take(entries: readonly (readonly [key: Buffer, stored: Buffer])[]): readonly QueuedMessage[] {
-    const found: QueuedMessage[] = [];
-    for (const [key, stored] of entries) {
-      const message = key[0] === KeySpace.queued ? this.#queued(key, stored) : this.#body(key, stored);
-      if (message !== null) found.push(message);
+  async *unshared(): AsyncGenerator<readonly QueuedMessage[]> {
+    for await (const page of pagesOf(this.#database, {
+      ...spaceRange(KeySpace.queued),
+      limit: 4000,
+      bytesMax: 1 << 20,
+    })) {
+      const found: QueuedMessage[] = [];
+      let [firstBody, lastBody] = [Infinity, 0];
+      let lastKey: Buffer | null = null;
+      for (const [key, stored] of entriesOf(page)) {
+        if (!this.#request.isWanted(numberIn(key))) continue;
+        const value = openIfIntact(key, stored);
+        const body = value === null ? 0 : bodyReference(value);
+        if (value === null) this.#request.onLost(1);
+        else if (body === 0) {
+          const message = readEntry(value, this.#messages);
+          found.push({ publication: message.publication, places: [[numberIn(key), message]] });
+        } else {
+          this.#counts.add(body, 1);
+          this.entriesWithoutBody++;
+          firstBody = Math.min(firstBody, body);
+          lastBody = Math.max(lastBody, body);
+          lastKey = key;
+        }
+      }
+      if (lastKey !== null)
+        this.#pages.push({ gte: ownCopy(keyAt(page.bytes, 0)), lt: ownCopy(keyAfter(lastKey)), firstBody, lastBody });
+      yield found;
     }
-    return found;
   }
 
-  finish(): void {
-    for (const places of this.#waiting.values()) this.#request.onLost(places.length);
-  }
-
-  #queued(key: Buffer, stored: Buffer): QueuedMessage | null {
-    const session = key.readUIntBE(1, numberBytes);
-    if (!this.#request.isWanted(session)) return null;
-    const value = openIfIntact(key, stored);
-    if (value === null) {
-      this.#request.onLost(1);
-      return null;
+  /** Yields ranges of body numbers whose entries fit into memory. */
+  async *bodyGroups(): AsyncGenerator<readonly [first: number, last: number]> {
+    const { entriesMax = memoryFraction(16, 128 * 1024 * 1024) / entryBytes } = this.#request;
+    let [first, last, bodies, entries] = [1, 0, 0, 0];
+    for await (const page of pagesOf(this.#database, { ...spaceRange(KeySpace.body), keysOnly: true })) {
+      for (const [key] of entriesOf(page)) {
+        last = numberIn(key);
+        if (bodies++ === 0) first = last;
+        entries += this.#counts.referencesTo(last);
+        if (entries < entriesMax && bodies < bodiesMax) continue;
+        yield [first, last];
+        [bodies, entries] = [0, 0];
+      }
     }
-    const message = readEntry(value, this.#messages);
-    const body = bodyReference(value);
-    if (body === 0) return { publication: message.publication, places: [[session, message]] };
-    const places = this.#waiting.get(body);
-    if (places === undefined) this.#waiting.set(body, [[session, message]]);
-    else places.push([session, message]);
-    return null;
+    if (entries > 0) yield [first, last];
   }
 
-  #body(key: Buffer, stored: Buffer): QueuedMessage | null {
-    const number = key.readUIntBE(1, numberBytes);
-    const places = this.#waiting.get(number);
-    const value = places === undefined ? null : openIfIntact(key, stored);
-    if (places === undefined || value === null || value[0] !== EventType.body) return null;
-    this.#waiting.delete(number);
-    return { publication: readMessage(value, bodyLayout.message, value.length, this.#messages), places };
+  async *shared(first: number, last: number): AsyncGenerator<readonly QueuedMessage[]> {
+    const lastEntries = await this.#collect(first, last);
+    const { bytes } = this.#entries;
+    const range = { gte: numberKey(KeySpace.body, first), lt: keyAfter(numberKey(KeySpace.body, last)) };
+    for await (const page of pagesOf(this.#database, range)) {
+      for (const [key, stored] of entriesOf(page)) {
+        const offsets: number[] = [];
+        for (
+          let link = lastEntries.get(numberIn(key)) ?? 0;
+          link > 0;
+          link = keyAt(bytes, link - 1).readUInt32BE(numberBytes)
+        ) {
+          offsets.push(link - 1);
+        }
+        const value = offsets.length === 0 ? null : openIfIntact(key, stored);
+        if (value?.[0] !== EventType.body) continue;
+        this.entriesWithoutBody -= offsets.length;
+        const publication = readMessage(value, bodyLayout.message, value.length, this.#messages);
+        while (offsets.length > 0) {
+          const part = offsets.splice(-Math.max(placesMax, value.length >> 7)).toReversed();
+          const places = part.map((at): QueuedEntry => [
+            keyAt(bytes, at).readUIntBE(0, numberBytes),
+            readEntry(valueAt(bytes, at), this.#messages),
+          ]);
+          yield [{ publication, places }];
+        }
+      }
+    }
   }
+
+  /** Fills `#entries`. Returns the offset + 1 of each body's last entry. */
+  async #collect(first: number, last: number): Promise<ReadonlyMap<number, number>> {
+    const lastEntries = new Map<number, number>();
+    const link = Buffer.alloc(numberBytes + 4);
+    this.#entries.clear(Infinity);
+    for (const { gte, lt, firstBody, lastBody } of this.#pages) {
+      if (lastBody < first || firstBody > last) continue;
+      for await (const { bytes } of pagesOf(this.#database, { gte, lt, limit: Infinity })) {
+        for (let at = 0; at < bytes.length; at = entryEnd(bytes, at)) {
+          // Most entries belong to other groups, and are passed over without an allocation or a checksum.
+          const bodyAt = keyEnd(bytes, at) + queuedLayout.body;
+          const body = bodyAt + numberBytes > entryEnd(bytes, at) ? 0 : bytes.readUIntBE(bodyAt, numberBytes);
+          if (body < first || body > last) continue;
+          const key = keyAt(bytes, at);
+          const value = this.#request.isWanted(numberIn(key)) ? openIfIntact(key, valueAt(bytes, at)) : null;
+          if (value === null || bodyReference(value) !== body) continue;
+          link.writeUIntBE(numberIn(key), 0, numberBytes);
+          link.writeUInt32BE(lastEntries.get(body) ?? 0, numberBytes);
+          lastEntries.set(body, this.#entries.length + 1);
+          this.#entries.put(link, value);
+        }
+      }
+    }
+    return lastEntries;
+  }
+}
+
+/** Returns the session or the body of a key. */
+function numberIn(key: Buffer): number {
+  return key.readUIntBE(1, numberBytes);
 }
